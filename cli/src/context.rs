@@ -141,6 +141,8 @@ impl Context {
     pub(crate) async fn connect_again(&self) -> Result<Link<'_>, Fault> {
         let mut said = false;
         loop {
+            // Before the first try, too: a daemon that is stopping still greets, and then refuses every call.
+            tokio::time::sleep(AGAIN).await;
             match self.connect().await {
                 Err(fault) if fault.is_absence() => {}
                 Ok(link) => {
@@ -155,7 +157,6 @@ impl Context {
                 said = true;
                 self.note("The daemon went away; waiting for it.");
             }
-            tokio::time::sleep(AGAIN).await;
         }
     }
 

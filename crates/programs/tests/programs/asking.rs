@@ -1,12 +1,15 @@
 //! Questions to a daemon, and how its answers are shown.
 
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::hello::Hello;
 use serde_json::{Value, json};
 
-use crate::run::with;
+use crate::run::{clean, messaging, with};
 
 pub(crate) const MACHINE: &str = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
 pub(crate) const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -213,4 +216,27 @@ fn completions_come_from_the_daemon_while_it_runs() {
     command.env("MESSAGING_COMPLETE", "fish").env("MESSAGING_HOME", daemon.home());
     let ran = crate::run::ran(command.args(["--", "messaging", "send", "bo"]));
     assert_eq!(ran.stdout.lines().collect::<Vec<_>>(), ["bob/api@laptop", "bob"]);
+}
+
+#[test]
+fn whoever_follows_a_daemon_that_is_stopping_pauses_between_two_tries() {
+    for command in
+        [&["status", "--watch"][..], &["notices", "watch"], &["task", "list", "--follow"]]
+    {
+        let (greeted, greetings) = mpsc::channel();
+        let greeting = move || {
+            let _ = greeted.send(Instant::now());
+            Hello::new(std::process::id(), None).line()
+        };
+        let daemon = FakeDaemon::greeting_by(greeting, |_, _| {
+            Step::Refuse(Refusal::code(Code::DaemonUnavailable))
+        });
+        let mut follower =
+            clean(&messaging()).arg("--home").arg(daemon.home()).args(command).spawn().unwrap();
+        let tries = [(); 4].map(|()| greetings.recv_timeout(Duration::from_secs(30)));
+        follower.kill().unwrap();
+        follower.wait().unwrap();
+        let took = tries[3].unwrap() - tries[0].unwrap();
+        assert!(took >= Duration::from_millis(500), "{command:?}: four tries in {took:?}");
+    }
 }

@@ -11,6 +11,7 @@ pub(crate) mod keys;
 pub(crate) mod login;
 mod parked;
 pub(crate) mod replacing;
+mod succession;
 mod waking;
 mod words;
 
@@ -252,6 +253,10 @@ fn changed(
             references::follow(work.tx, &device.machine, &new, label.as_ref())?;
         }
         gone(engine, work, device)?;
+    }
+    if !old.is_empty() {
+        // It may be the one whose place this device took.
+        outbox::looked_up(engine, work)?;
     }
     // Whoever is erased may have had no device left by then.
     chats::drop_gone(engine, work, &person.into())?;

@@ -7,8 +7,9 @@
 
 use messaging_core::code::Code;
 use messaging_core::envelope::{Checked, EnvelopeType, Glance, SealedType, signed_head};
-use messaging_core::ids::{MachineId, PersonId};
+use messaging_core::ids::{HostedPerson, MachineId, PersonId};
 use messaging_core::limits::{BODY_CHARS, CLOCK_SKEW_MS, TTL_MS};
+use messaging_core::payload::Payload;
 use messaging_core::realm::{Anchor, RealmView, Relation};
 use messaging_core::seal::Opened;
 use messaging_core::time::{Mono, Ms};
@@ -20,7 +21,7 @@ use super::{Need, file, needs, type_word, word_of};
 use crate::budgets::Budget;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::key_directory;
+use crate::key_directory::{self, Freshness};
 use crate::store::{seen, sent};
 use crate::work::Work;
 use crate::{presence, realm, receipts};
@@ -185,8 +186,43 @@ pub(super) fn judge(
             mark(work, &checked)?;
             Ok(Outcome::Done)
         }
+        Err(Code::NotFound) if via == Via::Relay && is_about_task(&opened.payload) => {
+            no_counterpart(engine, work, checked)
+        }
         Err(code) => refuse(engine, work, &checked, code, Count::Charged),
     }
+}
+
+fn is_about_task(payload: &Payload) -> bool {
+    match payload {
+        Payload::TaskStatus(_) | Payload::TaskArtifact(_) | Payload::TaskCancel(_) => true,
+        Payload::Message(payload) => payload.message.task_id.is_some(),
+        Payload::Receipt(_) => false,
+    }
+}
+
+/// A device speaks of a task that is not its own. It may have taken the place of another one of its person since they were read
+/// here, and a refusal is for good: so they are read first. Spec: §5 "The successor rule"
+fn no_counterpart(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    checked: Checked,
+) -> Result<Outcome, StoreError> {
+    let person = &checked.envelope().from.person;
+    if let Some(directory) = engine.realm.directory().filter(|it| !it.has_contradicted_itself())
+        && engine.realm.devices_of(person).count() > 1
+        && let Ok(person) = HostedPerson::parse(person.as_str())
+    {
+        // Not so when word of a change came after the last read.
+        let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, work.now);
+        let need = Need::Person(person);
+        match engine.inbound.needs.outcome(&need, work.mono()) {
+            Some(Ok(())) if is_fresh => {}
+            Some(Err(_)) => return Ok(Outcome::Unacked),
+            None | Some(Ok(())) => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
+        }
+    }
+    refuse(engine, work, &checked, Code::NotFound, Count::Charged)
 }
 
 /// Step 3a: the head that a sender has seen and this machine has not, when the envelope is its sender's beyond doubt.

@@ -15,7 +15,7 @@ use messaging_core::time::Mono;
 /// Something to learn.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
-    /// Who the devices of a person are: the sender is none that is known here.
+    /// Who the devices of a person are: the sender is none that is known here, or may have taken another's place.
     Person(HostedPerson),
     /// How a tree head that the sender adopted stands to the one adopted here.
     Anchor(u64, Hash),

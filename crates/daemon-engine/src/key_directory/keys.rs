@@ -131,6 +131,7 @@ fn settle(
     let old = engine.home.machine.replace(machine);
     if let Some(old) = old {
         references::follow(work.tx, &old, &machine, None)?;
+        super::succession::begin(engine, work, old)?;
         // What the old keys sealed, nobody takes from these.
         outbox::abandon(engine, work)?;
         rotation::replaced(engine, work);

@@ -14,8 +14,8 @@ use messaging_ipc::methods::Method;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::drive;
 use super::words::unread;
+use super::{drive, succession};
 use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::handlers;
@@ -133,7 +133,8 @@ pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshn
     engine.key_directory.parked.learned.late.get(person).copied()
 }
 
-/// Whether what waits for a person may go out: what is held of them is new enough. Else they are read.
+/// Whether what waits for a person may go out: this device may say it, and what is held of them is new enough. If that is
+/// too old, they are read.
 pub(crate) fn may_go_out(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
@@ -145,6 +146,9 @@ pub(crate) fn may_go_out(
     else {
         return Ok(true);
     };
+    if succession::holds_back(engine, work.tx, person)? {
+        return Ok(false);
+    }
     // Whoever was erased never comes back.
     if directory.client.is_erased(&hosted) || directory.client.is_fresh(&hosted, bound, work.now) {
         return Ok(true);

@@ -27,6 +27,8 @@ pub(crate) const CARD_SEQ: &str = "card.seq";
 pub(crate) const DEVICE_CURSOR: &str = "notice.deviceCursor";
 /// A replacement of this device's keys that ended and that nobody was told of, as JSON.
 pub(crate) const REPLACED: &str = "identity.replaced";
+/// The device whose place this one took last, and when, as JSON.
+pub(crate) const PREDECESSOR: &str = "identity.predecessor";
 /// The wake ticket that the relay is still to be given, as JSON. No copy of the home has it.
 pub(crate) const WAKE_PENDING: &str = "wake.pending";
 /// What the relay has of this device's host, while it may have a wake ticket.

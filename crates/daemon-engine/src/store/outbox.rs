@@ -138,6 +138,17 @@ pub(crate) fn any(view: &View<'_>) -> Result<bool, StoreError> {
     Ok(row.is_some())
 }
 
+/// Whether something waits for a person that is about a task which was there at `at`.
+pub(crate) fn is_about_task_of(
+    view: &View<'_>,
+    person: &PersonId,
+    at: Ms,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM outbox AS o JOIN sent AS s ON s.id = o.id JOIN tasks AS t ON t.id = s.task_id
+               WHERE o.to_person = ?1 AND t.created_at <= ?2 LIMIT 1";
+    Ok(view.row(sql, params![person.as_str(), at.as_i64()], |_| Ok(()))?.is_some())
+}
+
 /// Puts a row off until `next_at`, after the relay answered `code`.
 pub(crate) fn put_off(
     tx: &mut Tx<'_>,

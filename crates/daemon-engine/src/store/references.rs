@@ -4,7 +4,7 @@
 use messaging_core::ids::{Label, MachineId};
 use messaging_store::{StoreError, Tx, params};
 
-/// Has everything that is bound to `old` bound to `new`: what was sent there and what came from there, and the tasks between.
+/// Has everything that is bound to `old` bound to `new`: what was sent there, what came from there, held or not, and the tasks between.
 ///
 /// `label` is what the new device is called, if that is known. Cost: one walk over what was sent, and one over the tasks.
 pub(crate) fn follow(
@@ -16,6 +16,7 @@ pub(crate) fn follow(
     let (old, new) = (old.as_str(), new.as_str());
     tx.execute("UPDATE sent SET to_device = ?2 WHERE to_device = ?1", params![old, new])?;
     tx.execute("UPDATE inbox SET from_device = ?2 WHERE from_device = ?1", params![old, new])?;
+    tx.execute("UPDATE held SET device = ?2 WHERE device = ?1", params![old, new])?;
     tx.execute(
         "UPDATE tasks SET peer_device = ?2, peer_label = coalesce(?3, peer_label) WHERE peer_device = ?1",
         params![old, new, label.map(Label::as_str)],

@@ -126,6 +126,66 @@ fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
     assert_eq!(ada.fate(&mut bench, &sent).0, "delivered");
 }
 
+/// One of the two sign-ins by which a home's keys are replaced, and the epochs after it.
+fn sign_in_to_replace(bench: &mut Bench, home: usize, account: &str) {
+    let start = bench.ask(home, "identity.replace", json!({}));
+    bench.decide(&start, Some(account));
+    bench.look_until(home, "device.login.status", |status| status["state"] == "done");
+    bench.pass(20_000);
+}
+
+#[test]
+fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterwards() {
+    for reads_late in [false, true] {
+        let mut bench = Bench::new();
+        let (ada, ben) = two(&mut bench);
+        let task =
+            ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}))["taskId"].clone();
+        bench.pass(10_000);
+        sign_in_to_replace(&mut bench, ben.home, "bob");
+        let sent = ben.send(&mut bench, &ada.address, "other mail does not wait", json!({}));
+        bench.pass(10_000);
+        assert_eq!(ben.fate(&mut bench, &sent).0, "delivered");
+        for state in ["TASK_STATE_WORKING", "TASK_STATE_COMPLETED"] {
+            ben.ask(&mut bench, "task.update", json!({"taskId": task, "state": state}));
+        }
+        bench.pass(10_000);
+        bench.restart(ben.home);
+        bench.pass(70_000);
+        if reads_late {
+            // The updates come while the requester still fetches the key that vouches for the removal.
+            let now = bench.world.true_time();
+            let accounts = &mut bench.world.outside_mut().unwrap().accounts;
+            accounts.replace_key(false, now);
+            accounts.faults.slow_ms = 3_000;
+        }
+        sign_in_to_replace(&mut bench, ben.home, "bob");
+        let held = ada.ask(&mut bench, "task.get", json!({"taskId": task}));
+        assert_eq!(held["task"]["status"]["state"], "TASK_STATE_COMPLETED", "{reads_late}");
+    }
+}
+
+#[test]
+fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
+    let mut bench = Bench::new();
+    let (alice, bob) = (bench.host(), bench.settled("bob"));
+    bench.bind(alice, "alice");
+    let (ada, ben) = (Agent::new(&mut bench, alice, "ada"), Agent::new(&mut bench, bob, "ben"));
+    let sent = ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}));
+    bench.pass(10_000);
+    assert_eq!(ada.fate(&mut bench, &sent).0, "held");
+    bench.replace_hosted(alice, "alice");
+    bench.pass(30_000);
+    let task = json!({"taskId": sent["taskId"]});
+    ada.ask(&mut bench, "task.cancel", task.clone());
+    bench.pass(10_000);
+    assert_eq!(bench.ask(bob, "request.list", json!({}))["requests"], json!([]));
+    assert_eq!(
+        ada.ask(&mut bench, "task.get", task)["task"]["status"]["state"],
+        "TASK_STATE_CANCELED"
+    );
+}
+
 #[test]
 fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_other() {
     let mut bench = Bench::new();

@@ -7,6 +7,7 @@
 mod channels;
 mod delivery;
 mod fold;
+mod naming;
 mod pace;
 mod post;
 mod view;
@@ -28,6 +29,7 @@ pub(crate) use channels::{
 };
 pub(crate) use delivery::{advance, expire, gone, receipt};
 pub(crate) use fold::fold;
+pub(crate) use naming::name;
 pub(crate) use pace::Pace;
 pub(crate) use post::{Draft, write};
 pub(crate) use view::{Names, addressees, conversation, conversations, find, known, line, unread};

@@ -258,6 +258,7 @@ fn changed(
         // It may be the one whose place this device took.
         outbox::looked_up(engine, work)?;
     }
+    chats::name(engine, work, &person.into())?;
     // Whoever is erased may have had no device left by then.
     chats::drop_gone(engine, work, &person.into())?;
     for machine in &new {

@@ -135,6 +135,33 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError
     Ok(())
 }
 
+/// The notice lines in which a person's id stands.
+pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<LineRow>, StoreError> {
+    view.rows(
+        &format!(
+            "SELECT {COLUMNS} FROM lines
+             WHERE notice AND seq IN (SELECT rowid FROM lines_found WHERE lines_found MATCH ?1) ORDER BY seq"
+        ),
+        params![format!("\"{person}\"")],
+        read,
+    )
+}
+
+/// Writes another text of a line, which is found by `fold`, under a new number of change.
+pub(crate) fn set_text(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
+    let (seq, fold) = (stored(row.seq), search::indexed(fold));
+    tx.execute(
+        "INSERT INTO lines_found (lines_found, rowid, fold) SELECT 'delete', seq, fold FROM lines WHERE seq = ?1",
+        params![seq],
+    )?;
+    tx.execute(
+        "UPDATE lines SET text = ?2, fold = ?3, bytes = ?4, change_seq = ?5 WHERE seq = ?1",
+        params![seq, row.text, fold, stored(row.text.len() as u64), stored(row.change_seq)],
+    )?;
+    tx.execute("INSERT INTO lines_found (rowid, fold) VALUES (?1, ?2)", params![seq, fold])?;
+    Ok(())
+}
+
 fn refused_text(refused: &[PersonId]) -> Result<Option<String>, StoreError> {
     if refused.is_empty() {
         return Ok(None);

@@ -1,8 +1,10 @@
 //! Persons of several organisations in one key directory.
 
 mod anchors;
+mod channels;
 mod dealings;
 mod finding;
+mod freshness;
 mod leaving;
 mod requests;
 

@@ -1,0 +1,37 @@
+//! Channels among persons of whom nobody is an admin, and who may never have met.
+
+use messaging_core::roster::Role;
+use serde_json::json;
+
+use super::{ALICE, BOB, Bench, CAROL, CONN, THREE};
+
+/// Alice and Bob are in a channel, and she adds Carol, whom he never met.
+fn with_carol_added() -> Bench {
+    let mut bench = Bench::of_directory(&THREE);
+    for (method, at) in [("channel.create", BOB), ("channel.invite", CAROL)] {
+        let params = json!({"name": "ops", "persons": [bench.person(at)]});
+        bench.wait(ALICE, CONN, method, params).unwrap();
+        bench.advance(10_000);
+    }
+    bench
+}
+
+#[test]
+fn whoever_is_added_before_they_were_read_is_named_once_they_are() {
+    let mut bench = with_carol_added();
+    let read = bench.call(BOB, CONN, "conv.read", json!({"conversation": "channel:ops"})).unwrap();
+    assert_eq!(read["lines"][1]["text"], "Alice added Carol");
+    let found =
+        |word: &str| bench.count(BOB, &format!("SELECT count(*) FROM lines_found('\"{word}\"')"));
+    assert_eq!((found("carol"), found(bench.person(CAROL).as_str())), (1, 0));
+}
+
+#[test]
+fn every_device_of_a_directory_is_a_member_and_has_no_admins_say() {
+    let mut bench = with_carol_added();
+    for at in [ALICE, BOB, CAROL] {
+        assert_eq!(bench.engine(BOB).realm.device(&bench.machine(at)).unwrap().role, Role::Member);
+    }
+    let params = json!({"name": "ops", "persons": [bench.person(CAROL)]});
+    assert_eq!(bench.wait(BOB, CONN, "channel.remove", params).unwrap_err(), "forbidden");
+}

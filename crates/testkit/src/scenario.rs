@@ -445,6 +445,12 @@ impl Scenario {
 
     fn refused(&mut self, client: ClientId, asked: Asked, code: &str) {
         match asked {
+            Asked::Send(_) | Asked::Line(_)
+                if code == "binding_invalid" && self.world.has_new_account_key() =>
+            {
+                // As fair as when the key could not be fetched.
+                self.refused(client, asked, "jelly_unavailable");
+            }
             Asked::Register(agent)
             | Asked::Subscribe(agent)
             | Asked::List(agent)

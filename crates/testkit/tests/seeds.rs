@@ -83,6 +83,17 @@ fn worlds_of_a_key_directory_hold_also_when_it_lies() {
     assert_eq!(again.fingerprint, reports[0].fingerprint);
 }
 
+/// Seed 5069, where mail waits at the daily limit for strangers, plays sixteen hours: that is for `simulate`.
+#[test]
+fn what_the_rules_of_a_key_directory_allow_is_no_violation() {
+    for (seed, what) in [
+        (5072, "a call passes one that waits for the directory"),
+        (5075, "a new key of the account service is not fetched for a minute"),
+    ] {
+        assert_eq!(messaging_testkit::run_directory(seed, None).violations, [""; 0], "{what}");
+    }
+}
+
 #[test]
 fn a_seed_is_the_same_run_every_time() {
     let run = |seed| messaging_testkit::run(seed, None);

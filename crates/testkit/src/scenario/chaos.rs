@@ -58,7 +58,7 @@ impl Scenario {
         match kind {
             0 => outside.accounts.faults.down = true,
             1 => outside.accounts.faults.slow_ms = slow_ms,
-            _ => outside.accounts.replace_key(false, now),
+            _ => outside.rekey(now),
         }
         let lasts = self.dice.tail(5_000, 120_000);
         self.remind(lasts, Reminder::Heal(Mend::Accounts));

@@ -10,7 +10,7 @@ use super::teams::Standing;
 use super::{Asked, Reminder, Scenario};
 use crate::world::World;
 pub(super) use directory::{LyingDirectory, knows_its_removal};
-use messaging_core::limits::CLOCK_SKEW_MS;
+use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::roster::Roster;
 use messaging_core::time::Ms;
 use messaging_store::{View, params};
@@ -46,7 +46,8 @@ impl Scenario {
 
     /// Lets the world go on for `first` ms, and then until nothing is under way.
     pub(super) fn rest(&mut self, first: u64) {
-        let end = self.world.now() + LONGEST_SETTLING;
+        let mut end = self.world.now() + LONGEST_SETTLING;
+        let latest = end + TTL_MS;
         let mut look = self.world.now() + first;
         while self.world.now() < end {
             while let Some(happened) = self.world.next(look) {
@@ -58,11 +59,24 @@ impl Scenario {
             if self.what_is_under_way().is_empty() {
                 return;
             }
+            if self.is_paced() {
+                end = latest.min(look + LONGEST_SETTLING);
+            }
             look += LOOK;
         }
         for what in self.what_is_under_way() {
             self.world.watch.violation(format!("does not settle: {what}"));
         }
+    }
+
+    /// Whether mail waits as a directory told it to. Its limits for strangers are by the day, so the time to settle begins after
+    /// that; the mail has to arrive all the same. Spec: §15.10 "Pacing", D3.7
+    fn is_paced(&self) -> bool {
+        let sql =
+            "SELECT max(next_at) FROM outbox WHERE code = 'rate_limited' AND class = 'contact'";
+        let mut machines =
+            (0..self.seats.len()).filter_map(|seat| self.rows(seat).zip(self.world.wall(seat)));
+        self.profile.directory && machines.any(|(rows, wall)| count(&rows, sql) > wall.as_i64())
     }
 
     fn what_is_under_way(&self) -> Vec<String> {

@@ -21,6 +21,8 @@ pub(super) struct Message {
     /// How often it was asked for.
     pub(super) tries: u32,
     pub(super) fate: Fate,
+    /// How many messages there were when it was promised: those from that number on were written after the answer.
+    pub(super) answered_before: usize,
 }
 
 /// What a message has to do with a task.
@@ -101,6 +103,7 @@ impl Ledger {
             text,
             tries: 0,
             fate: Fate::Open,
+            answered_before: 0,
         });
         self.messages.len() - 1
     }
@@ -126,6 +129,7 @@ impl Ledger {
     }
 
     pub(super) fn promised(&mut self, index: usize, result: &Value, watch: &mut Watch) {
+        let written = self.messages.len();
         let Some(message) = self.messages.get_mut(index) else { return };
         let id = result["results"][0]["envelopeId"].as_str().unwrap_or_default().to_owned();
         if message.to.is_none() && result["results"][0]["stage"] != "rejected" {
@@ -142,6 +146,7 @@ impl Ledger {
         if result["results"][0]["stage"] == "rejected" {
             self.refused.insert(id.clone());
         }
+        message.answered_before = written;
         message.fate = Fate::Promised(id.clone());
         self.by_envelope.insert(id, index);
     }

@@ -25,12 +25,20 @@ pub struct Outside {
     /// Where its persons have their accounts.
     pub accounts: AccountService,
     pub(super) witness: Vec<WitnessLine>,
+    /// When the account service last took a new key.
+    rekeyed_at: Option<Ms>,
 }
 
 impl Outside {
     fn new() -> Self {
         let accounts = AccountService::new(Settings::new(ISSUER, RESOURCE));
-        Self { accounts, witness: Vec::new() }
+        Self { accounts, witness: Vec::new(), rekeyed_at: None }
+    }
+
+    /// The account service signs with a new key from now on.
+    pub(crate) fn rekey(&mut self, now: Ms) {
+        self.accounts.replace_key(false, now);
+        self.rekeyed_at = Some(now);
     }
 
     /// Asks the account service as a program would.
@@ -147,6 +155,13 @@ impl World {
         self.outside.as_mut()
     }
 
+    /// Whether the account service's key is so new that a daemon may take what it signed for invalid: whoever fetched the keys just
+    /// before does not fetch them again for a minute, and goes by that answer. Spec: §15.2 "Finding the key", W4.16 step 5
+    pub(crate) fn has_new_account_key(&self) -> bool {
+        let at = self.outside.as_ref().and_then(|outside| outside.rekeyed_at);
+        at.is_some_and(|at| self.true_time().since(at) <= WEB_MS + REFETCH_MS)
+    }
+
     /// The time as it is, whatever any clock says.
     #[must_use]
     pub fn true_time(&self) -> Ms {
@@ -197,3 +212,5 @@ impl World {
 
 /// The longest that a program waits for the account service, ms.
 const WEB_MS: u64 = 10_000;
+/// How long a program does not ask it for its keys again, ms.
+const REFETCH_MS: u64 = 60_000;

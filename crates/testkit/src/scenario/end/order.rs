@@ -5,23 +5,28 @@ use super::super::Scenario;
 use super::super::ledger::{About, Fate};
 use super::{sent_row, texts};
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 impl Scenario {
     /// What waited for the person comes when they let it in, and whoever asked again after a lost answer may have been answered in
     /// another order. A relay that could not store one message, and took those behind it, has it after them.
+    ///
+    /// Calls of one connection run side by side (D1.1): one that waits for a directory may be passed until it is answered.
     pub(super) fn verify_order(&self, found: &mut Vec<String>) {
         if self.profile.store_faults > 0 {
             return;
         }
-        let mut written: BTreeMap<(usize, usize), Vec<&str>> = BTreeMap::new();
-        for message in self.ledger.messages() {
+        let mut written: BTreeMap<(usize, usize), Vec<(&str, Range<usize>)>> = BTreeMap::new();
+        for (number, message) in self.ledger.messages().iter().enumerate() {
             if let (Some(to), Fate::Promised(id), About::Mail, 1) =
                 (message.to, &message.fate, message.about, message.tries)
             {
                 let rows = self.agents.get(message.by).and_then(|agent| self.rows(agent.seat));
                 let sent = rows.and_then(|rows| sent_row(&rows, id));
                 if sent.is_some_and(|sent| !sent.history.contains("\"held\"")) {
-                    written.entry((message.by, to)).or_default().push(id);
+                    let end =
+                        if self.profile.directory { message.answered_before } else { number + 1 };
+                    written.entry((message.by, to)).or_default().push((id, number..end));
                 }
             }
         }
@@ -29,11 +34,36 @@ impl Scenario {
             let seat = self.agents.get(to).map(|agent| agent.seat);
             let Some(rows) = seat.and_then(|seat| self.rows(seat)) else { continue };
             let arrived = texts(&rows, "SELECT id FROM inbox ORDER BY seq");
-            let places: Vec<usize> =
-                ids.iter().filter_map(|id| arrived.iter().position(|it| it == id)).collect();
-            if !places.is_sorted() {
+            let calls: Vec<Range<usize>> = arrived
+                .iter()
+                .filter_map(|id| ids.iter().find(|(it, _)| it == id))
+                .map(|(_, call)| call.clone())
+                .collect();
+            if !keeps_order(&calls) {
                 found.push(format!("what agent {by} wrote to agent {to} came in another order"));
             }
         }
+    }
+}
+
+/// Whether nothing came after what was written once it was answered. Each call spans the messages written while it was open.
+fn keeps_order(came: &[Range<usize>]) -> bool {
+    let mut newest = 0;
+    came.iter().all(|call| {
+        newest = call.start.max(newest);
+        newest < call.end
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_call_that_is_still_open_may_be_passed() {
+        assert!(keeps_order(&[0..1, 1..2]));
+        assert!(!keeps_order(&[1..2, 0..1]));
+        assert!(keeps_order(&[1..2, 0..2, 2..3]));
+        assert!(!keeps_order(&[2..3, 1..3, 0..2]));
     }
 }

@@ -1,5 +1,7 @@
 //! Daemons and a relay in one test, on one clock that only the test moves.
 
+mod directory;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use messaging_core::consent::{AskLevel, GrantDraft, Levels, Subject, VerifiedGrant};
@@ -158,61 +160,6 @@ impl Bench {
         Self { now: START, daemons: Vec::new(), relay: Relay::new(roster), directory: None }
     }
 
-    /// Daemons in a key directory, each bound to whoever has its address, connected and ready.
-    pub(crate) fn of_directory(names: &[(&str, &str)]) -> Self {
-        let mut bench = Self::over(Roster::new());
-        bench.relay.up = true;
-        bench.directory = Some(Directory::new(START));
-        for (email, label) in names {
-            bench.join(email, label);
-        }
-        bench.advance(10_000);
-        bench
-    }
-
-    /// A new home of somebody in the key directory. Its number.
-    pub(crate) fn join(&mut self, email: &str, label: &str) -> usize {
-        let at = self.daemons.len();
-        let keys = IdentityFile::generate(&mut SeededRandom::new(99 + at as u64));
-        let config = Config { realm: Some(Directory::pins()), ..Config::default() };
-        self.daemons.push(Daemon::new(keys, config, at as u64));
-        self.daemons[at].has_keys = false;
-        self.daemons[at].email = Some(email.to_owned());
-        self.start(at, Store::memory(&LAYOUT, &[]).unwrap());
-        self.settle();
-        let machine = self.machine(at);
-        let token = self.directory.as_ref().unwrap().token(email, &machine, self.now.wall);
-        self.admin(at);
-        let params = json!({"token": token, "label": label});
-        self.wait(at, CONN, "device.bind", params).unwrap();
-        for _ in 0..60 {
-            if self.engine(at).link.is_ready() {
-                return at;
-            }
-            self.advance(1_000);
-        }
-        panic!("{email} never got into the directory");
-    }
-
-    /// A call that the key directory may have to be asked for first: time passes until it is answered.
-    pub(crate) fn wait(
-        &mut self,
-        at: usize,
-        conn: u64,
-        method: &str,
-        params: Value,
-    ) -> Result<Value, String> {
-        let id = self.begin(at, conn, method, params);
-        self.settle();
-        for _ in 0..120 {
-            if let Some(answer) = self.answer(at, &id) {
-                return answer;
-            }
-            self.advance(500);
-        }
-        panic!("{method} was not answered");
-    }
-
     /// Adds a daemon that is in no team, and gives its number.
     pub(crate) fn newcomer(&mut self) -> usize {
         let at = self.daemons.len();
@@ -341,28 +288,6 @@ impl Bench {
         true
     }
 
-    fn next_frame(&mut self) -> Option<(usize, LinkId, String)> {
-        match &mut self.directory {
-            Some(directory) => directory.next_frame(),
-            None => self.relay.next_frame(),
-        }
-    }
-
-    fn next_hang_up(&mut self) -> Option<(usize, LinkId, u16)> {
-        match &mut self.directory {
-            Some(directory) => directory.next_hang_up(),
-            None => self.relay.next_hang_up(),
-        }
-    }
-
-    /// A daemon's link is gone on its own side.
-    fn hung_up(&mut self, at: usize, link: LinkId) {
-        match &mut self.directory {
-            Some(directory) => directory.closed(at, link, self.now),
-            None => self.relay.closed(at, link),
-        }
-    }
-
     fn carry_out(&mut self, at: usize, wish: Out) {
         match wish {
             Out::IpcSend { line, .. } => self.daemons[at].hear(&line),
@@ -370,10 +295,7 @@ impl Bench {
             Out::Dial { link, .. } if self.relay.up => {
                 self.daemons[at].link = Some(link);
                 self.turn(at, [In::LinkUp { link }]);
-                match &mut self.directory {
-                    Some(directory) => directory.opened(at, link, self.now),
-                    None => self.relay.opened(at, link),
-                }
+                self.dialled(at, link);
             }
             Out::Dial { link, .. } => {
                 let why = LinkFault::Refused;
@@ -381,10 +303,7 @@ impl Bench {
             }
             Out::LinkSend { link, text } => {
                 if self.daemons[at].link == Some(link) {
-                    match &mut self.directory {
-                        Some(directory) => directory.hear(at, link, &text, self.now),
-                        None => self.relay.hear(at, link, &text, self.now.wall),
-                    }
+                    self.sent_frame(at, link, &text);
                 }
             }
             Out::LinkClose { link } => {

@@ -72,20 +72,20 @@ struct Begin {
     no_wait: bool,
 }
 
-/// How a device is called in its person's list.
+/// How a device is called in its person's list, and which of the kinds `K` it is.
 #[derive(Debug, clap::Args)]
-pub(in crate::commands) struct Named {
+pub(in crate::commands) struct Named<K: ValueEnum + Send + Sync + 'static = Kind> {
     /// This device's name among yours [default: the present one, else the host name]
     #[arg(long, value_name = "LABEL")]
-    label: Option<Label>,
+    pub(in crate::commands) label: Option<Label>,
     /// What it is [default: as now, else laptop]
     #[arg(long, value_name = "KIND")]
-    kind: Option<Kind>,
+    pub(in crate::commands) kind: Option<K>,
 }
 
 /// What a device that no host runs can be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Kind {
+pub(in crate::commands) enum Kind {
     Laptop,
     Server,
     Other,

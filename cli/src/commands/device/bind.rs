@@ -2,11 +2,11 @@
 //! Spec: D6.4, D1.7 row 5, §15.9 "Binding"
 
 use clap::ValueEnum;
-use messaging_core::ids::Label;
 use messaging_ipc::call;
 use messaging_ipc::params::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
+use crate::commands::login::Named;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::prompt;
@@ -24,15 +24,13 @@ use crate::render::{Facts, Report};
 /// See also: messaging login, messaging device status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
+#[command(mut_arg("label", |it| it.help("This device's name among yours [default: the present one]")))]
 pub(crate) struct Bind {
-    /// This device's name among yours [default: the present one]
-    #[arg(long, value_name = "LABEL")]
-    label: Option<Label>,
-    /// What it is
-    #[arg(long, value_name = "KIND")]
-    kind: Option<Kind>,
+    #[command(flatten)]
+    named: Named<Kind>,
 }
 
+/// What a device can be, also one that a host runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Kind {
     Laptop,
@@ -48,13 +46,13 @@ impl Bind {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let token = token().await?;
         let link = context.connect().await?;
-        let kind = self.kind.map(|kind| match kind {
+        let kind = self.named.kind.map(|kind| match kind {
             Kind::Laptop => DeviceKind::Laptop,
             Kind::Server => DeviceKind::Server,
             Kind::JellyHost => DeviceKind::JellyHost,
             Kind::Other => DeviceKind::Other,
         });
-        let params = Params { token, label: self.label, kind };
+        let params = Params { token, label: self.named.label, kind };
         let bound = link.call::<call::DeviceBind>(&params).await?;
         let mut facts = Facts::default();
         facts.add("Person", &bound.person).add("Device", bound.device);

@@ -7,6 +7,9 @@ use super::{sent_row, texts};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// The numbers of the messages that were written while a call was open, beginning with its own.
+type Call = Range<usize>;
+
 impl Scenario {
     /// What waited for the person comes when they let it in, and whoever asked again after a lost answer may have been answered in
     /// another order. A relay that could not store one message, and took those behind it, has it after them.
@@ -16,7 +19,7 @@ impl Scenario {
         if self.profile.store_faults > 0 {
             return;
         }
-        let mut written: BTreeMap<(usize, usize), Vec<(&str, Range<usize>)>> = BTreeMap::new();
+        let mut written: BTreeMap<(usize, usize), Vec<(&str, Call)>> = BTreeMap::new();
         for (number, message) in self.ledger.messages().iter().enumerate() {
             if let (Some(to), Fate::Promised(id), About::Mail, 1) =
                 (message.to, &message.fate, message.about, message.tries)
@@ -34,7 +37,7 @@ impl Scenario {
             let seat = self.agents.get(to).map(|agent| agent.seat);
             let Some(rows) = seat.and_then(|seat| self.rows(seat)) else { continue };
             let arrived = texts(&rows, "SELECT id FROM inbox ORDER BY seq");
-            let calls: Vec<Range<usize>> = arrived
+            let calls: Vec<Call> = arrived
                 .iter()
                 .filter_map(|id| ids.iter().find(|(it, _)| it == id))
                 .map(|(_, call)| call.clone())
@@ -46,8 +49,8 @@ impl Scenario {
     }
 }
 
-/// Whether nothing came after what was written once it was answered. Each call spans the messages written while it was open.
-fn keeps_order(came: &[Range<usize>]) -> bool {
+/// Whether nothing came after what was written once it was answered.
+fn keeps_order(came: &[Call]) -> bool {
     let mut newest = 0;
     came.iter().all(|call| {
         newest = call.start.max(newest);

@@ -124,6 +124,7 @@ impl Connection {
                         return Ok(End::Drop);
                     }
                     self.socket.ping();
+                    self.preparer.rest();
                     let next = Instant::now() + ping;
                     alarm.as_mut().reset(next.min(self.heard + silence));
                 }

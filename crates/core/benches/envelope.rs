@@ -10,9 +10,9 @@ use aes_gcm::{Aes256Gcm, Nonce};
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use ed25519_dalek::Signer as _;
 use hkdf::Hkdf;
-use messaging_core::envelope::{Checked, End, SealedType};
+use messaging_core::envelope::{Checked, End, SealedType, Written};
 use messaging_core::ids::{Hash, Label, PersonId, SessionName, Ulid};
-use messaging_core::keys::{Identity, PublicKey};
+use messaging_core::keys::{BaseTable, Identity, PrecomputedKey, PublicKey};
 use messaging_core::limits::{FRAME_BYTES, TTL_MS};
 use messaging_core::realm::{Anchor, DeviceView, TableView};
 use messaging_core::seal::{SealRequest, seal};
@@ -101,6 +101,17 @@ fn ours(c: &mut Criterion) {
         });
         group.bench_function("signature verdict", |b| {
             b.iter(|| checked.signature_verdict(black_box(&key)))
+        });
+        let (base, written) =
+            (BaseTable::default(), Written::recognise(sealed.text.as_str()).unwrap());
+        group.bench_function("precompute a key", |b| {
+            b.iter(|| PrecomputedKey::new(black_box(&key), &base))
+        });
+        group.bench_function("signature verdict, precomputed", |b| {
+            let key = PrecomputedKey::new(&key, &base);
+            b.iter(|| {
+                assert!(black_box(&key).verify_pieces(&written.signed_pieces(), written.sig()))
+            });
         });
         group.bench_function("verify, verdict given", |b| {
             b.iter(|| verify(black_box(&checked), &view, NOW, Some(own), Some(true)).is_ok());

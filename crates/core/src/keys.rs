@@ -1,6 +1,9 @@
 //! Keys: signatures that a purpose bounds, key agreement, and a machine's identity.
 //! Spec: §2 "Signatures", §3, W4.2
 
+mod multiples;
+mod precomputed;
+
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,6 +18,8 @@ use crate::code::Failure;
 use crate::domain::Domain;
 use crate::ids::{EncKey, MachineId, Sig};
 use crate::jcs::{self, Canonical};
+
+pub use precomputed::{BaseTable, PrecomputedKey};
 
 /// A private signing key. Its `Debug` shows the public half only.
 #[derive(Clone)]

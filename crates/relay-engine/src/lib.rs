@@ -36,6 +36,7 @@ mod realms;
 mod reply;
 mod route;
 mod settle;
+mod signer;
 mod staged;
 mod store;
 mod teams;

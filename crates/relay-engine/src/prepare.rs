@@ -22,6 +22,7 @@ use messaging_wire::{ClientFrame, FrameError, Join, RecvAck, RosterAppend, text}
 use serde_json::{Value, json};
 
 use crate::directory::AskedOf;
+use crate::signer::Signer;
 
 /// A frame, ready for the brain. Its parts are private: only a [`Preparer`] makes one.
 #[derive(Debug)]
@@ -250,15 +251,22 @@ impl Prepared {
 #[derive(Clone, Debug)]
 pub struct Preparer {
     challenge: Challenge,
-    /// The machine that signed a `hello` here, and its key, decoded once.
-    key: Option<(MachineId, PublicKey)>,
+    /// The machine that signed a `hello` here.
+    signer: Option<Signer>,
 }
 
 impl Preparer {
     /// For a connection that was challenged with the relay's origin and this nonce.
     #[must_use]
     pub fn new(relay: impl Into<String>, nonce: Nonce32) -> Self {
-        Self { challenge: Challenge { relay: relay.into(), nonce }, key: None }
+        Self { challenge: Challenge { relay: relay.into(), nonce }, signer: None }
+    }
+
+    /// Gives back the memory that made a busy machine's checks cheap. Call it now and then: one that is still busy soon has it again.
+    pub fn rest(&mut self) {
+        if let Some(signer) = &mut self.signer {
+            signer.rest();
+        }
     }
 
     /// Prepares one text message. Its size was bounded by the socket.
@@ -300,12 +308,14 @@ impl Preparer {
     }
 
     /// A `send` as this stack writes it, of an envelope as its sender signed it: nearly every frame that costs anything.
-    fn written(&self, text: &[u8]) -> Option<Box<Ready>> {
+    fn written(&mut self, text: &[u8]) -> Option<Box<Ready>> {
         let text = str::from_utf8(text).ok().filter(|text| text.len() <= FRAME_BYTES)?;
         let env = text.strip_prefix(r#"{"t":"send","env":"#)?.strip_suffix('}')?;
         let written = Written::recognise(env)?;
-        let signed =
-            self.key_of(written.envelope()).is_some_and(|key| written.signature_verdict(key));
+        let signed = self.signer.as_mut().is_some_and(|signer| {
+            signer.machine == written.envelope().from.device
+                && signer.signed(&written.signed_pieces(), written.sig())
+        });
         let sizes = (written.header_bytes(), written.body_len());
         Some(Box::new(Ready::new(written.envelope(), sizes, env, written.digest(), signed)))
     }
@@ -315,7 +325,7 @@ impl Preparer {
         let signed = hello.check_signature(&self.challenge).is_ok();
         // A later envelope of this connection names this machine or is refused. Should the brain refuse the `hello`, it
         // refuses whatever comes after it too.
-        self.key = if signed { PublicKey::of(&machine).map(|key| (machine, key)) } else { None };
+        self.signer = if signed { Signer::of(machine) } else { None };
         Kind::Hello { hello, signed }
     }
 
@@ -350,7 +360,7 @@ impl Preparer {
 
     /// The key of this connection's machine, if it is the sender.
     fn key_of(&self, envelope: &Envelope) -> Option<&PublicKey> {
-        let (machine, key) = self.key.as_ref()?;
+        let Signer { machine, key, .. } = self.signer.as_ref()?;
         (envelope.from.device == *machine).then_some(key)
     }
 }

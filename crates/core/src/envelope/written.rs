@@ -1,7 +1,6 @@
 //! A sealed envelope that came as the canonical text its sender signed.
 //! Spec: §5 step 1, W4.24 `send`
 
-use alloc::vec::Vec;
 use core::ops::Range;
 
 use sha2::{Digest as _, Sha256};
@@ -10,7 +9,6 @@ use super::{Envelope, Shape};
 use crate::domain::Domain;
 use crate::ids::Sig;
 use crate::jcs;
-use crate::keys::PublicKey;
 
 /// What [`Checked`](super::Checked) is, for a relay: it judges a header, and hands the text on as it is. No value is built of it
 /// and no text written, which would cost a quarter of the signature's check.
@@ -66,15 +64,20 @@ impl<'a> Written<'a> {
         self.body.len().saturating_sub(r#""body":"""#.len())
     }
 
-    /// Whether the signature verifies under `key`. Cost: one strict Ed25519 verification.
+    /// The signature, not checked yet.
     #[must_use]
-    pub fn signature_verdict(&self, key: &PublicKey) -> bool {
+    pub fn sig(&self) -> &Sig {
+        &self.sig
+    }
+
+    /// What the signature has to cover, one piece behind the other.
+    #[must_use]
+    pub fn signed_pieces(&self) -> [&'a [u8]; 3] {
         let text = self.text.as_bytes();
         let before = text.get(..self.sig_span.start).unwrap_or_default();
         // The comma behind it goes with the signature: "v" comes after "sig".
         let after = text.get(self.sig_span.end.saturating_add(1)..).unwrap_or_default();
-        let signed: Vec<u8> = [Domain::Envelope.prefix().as_bytes(), before, after].concat();
-        key.verify_bytes(&signed, &self.sig)
+        [Domain::Envelope.prefix().as_bytes(), before, after]
     }
 }
 
@@ -83,6 +86,7 @@ mod tests {
     use super::*;
     use crate::envelope::Checked;
     use crate::envelope::fixture::{bob, presence_of, sealed_line};
+    use crate::keys::PublicKey;
     use crate::{jcs::canonical, json};
     use alloc::string::{String, ToString as _};
     use proptest::prelude::*;
@@ -93,6 +97,10 @@ mod tests {
         Checked::read(json::parse(text.as_bytes(), 1 << 20).ok()?).ok()
     }
 
+    fn is_signed(written: &Written<'_>, key: &PublicKey) -> bool {
+        key.verify_bytes(&written.signed_pieces().concat(), written.sig())
+    }
+
     #[track_caller]
     fn same(written: &Written<'_>, checked: &Checked) {
         assert_eq!(written.envelope(), checked.envelope());
@@ -101,7 +109,7 @@ mod tests {
         assert_eq!(written.header_bytes(), checked.header_bytes());
         assert_eq!(written.body_len(), checked.body_len());
         let key = PublicKey::of(bob().identity.machine()).unwrap();
-        assert_eq!(written.signature_verdict(&key), checked.signature_verdict(&key));
+        assert_eq!(is_signed(written, &key), checked.signature_verdict(&key));
     }
 
     #[test]
@@ -109,7 +117,7 @@ mod tests {
         let text = sealed_line("hello").text;
         let written = Written::recognise(text.as_str()).unwrap();
         let key = PublicKey::of(bob().identity.machine()).unwrap();
-        assert!(written.signature_verdict(&key));
+        assert!(is_signed(&written, &key));
         same(&written, &checked(text.as_str()).unwrap());
     }
 
@@ -120,7 +128,7 @@ mod tests {
         let text = canonical(&value).unwrap();
         let written = Written::recognise(text.as_str()).unwrap();
         let key = PublicKey::of(bob().identity.machine()).unwrap();
-        assert!(!written.signature_verdict(&key));
+        assert!(!is_signed(&written, &key));
         same(&written, &checked(text.as_str()).unwrap());
     }
 

@@ -52,6 +52,34 @@ fn a_good_envelope_is_acked_and_stored_as_it_was_signed() {
     assert_eq!(s.rig.frames(bob), [delivered(&env)]);
 }
 
+/// Frames as a daemon writes them are read another way than any others, and checked another way once it is busy.
+#[test]
+fn a_busy_machine_gets_no_forgery_through() {
+    let Sender { mut rig, team, conn } = Sender::new();
+    let ask = |rig: &mut Rig, env: &Value| {
+        let text = messaging_core::jcs::canonical(env).unwrap();
+        assert!(messaging_core::envelope::Written::recognise(text.as_str()).is_some());
+        rig.look(conn);
+        let input = rig.input(conn, &messaging_wire::text::send(text.as_str()));
+        rig.turn(vec![input]);
+        rig.frames(conn)
+    };
+    for _ in 0..12 {
+        let good = rig.mail(&team, &team.alice, &team.bob);
+        let carols = rig.mail(&team, &team.carol, &team.bob);
+        // Before the signature in the text, the signature, and behind it.
+        for (member, value) in
+            [("body", json!("AAAB")), ("sig", carols["sig"].clone()), ("zz", json!(1))]
+        {
+            let mut forged = good.clone();
+            forged[member] = value;
+            nacked(&ask(&mut rig, &forged), &good["id"], "bad_signature");
+        }
+        nacked(&ask(&mut rig, &carols), &carols["id"], "forbidden");
+        assert_eq!(ask(&mut rig, &good), [acked(&good)]);
+    }
+}
+
 #[test]
 fn the_checks_and_their_codes() {
     let mut s = Sender::new();

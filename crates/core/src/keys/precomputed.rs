@@ -1,0 +1,155 @@
+//! A key that many signatures are checked under: the verdict of [`PublicKey`], in half its time.
+//! Spec: §3, W4.2
+//!
+//! Each signature is judged alone, by the equation without the cofactor. This is no batch verification, whose verdict differs.
+
+use core::fmt;
+
+use curve25519_dalek::Scalar;
+use curve25519_dalek::constants::ED25519_BASEPOINT_POINT;
+use sha2::{Digest as _, Sha512};
+
+use super::PublicKey;
+use super::multiples::{Multiples, sum};
+use crate::ids::Sig;
+
+/// Multiples of the curve's base point, which all [`PrecomputedKey`]s share: 160 KiB, made in the time of five checks.
+pub struct BaseTable(Multiples<8>);
+
+impl Default for BaseTable {
+    fn default() -> Self {
+        Self(Multiples::of(ED25519_BASEPOINT_POINT))
+    }
+}
+
+/// A usable key with its multiples: 20 KiB, made in the time of one and a half checks.
+#[derive(Clone)]
+pub struct PrecomputedKey<'a> {
+    bytes: [u8; 32],
+    negated: Multiples<5>,
+    base: &'a BaseTable,
+}
+
+impl<'a> PrecomputedKey<'a> {
+    /// Works out the multiples of `key`.
+    #[must_use]
+    pub fn new(key: &PublicKey, base: &'a BaseTable) -> Self {
+        Self { bytes: key.0.to_bytes(), negated: Multiples::of(-key.0.to_edwards()), base }
+    }
+
+    /// What [`PublicKey::verify_bytes`] says of `pieces`, one behind the other.
+    #[must_use]
+    pub fn verify_pieces(&self, pieces: &[&[u8]], sig: &Sig) -> bool {
+        let sig = ed25519_dalek::Signature::from_bytes(&sig.to_bytes());
+        let Some(s) = Scalar::from_canonical_bytes(*sig.s_bytes()).into_option() else {
+            return false;
+        };
+        let mut hash = Sha512::new().chain_update(sig.r_bytes()).chain_update(self.bytes);
+        pieces.iter().for_each(|piece| hash.update(piece));
+        let k = Scalar::from_bytes_mod_order_wide(&hash.finalize().into());
+        let r = sum(&[self.base.0.times(&s), self.negated.times(&k)]);
+        // Bytes that are this point's encoding decode to it: the signature's R need not be decoded to know its order.
+        r.compress().as_bytes() == sig.r_bytes() && !r.is_small_order()
+    }
+}
+
+impl fmt::Debug for PrecomputedKey<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "PrecomputedKey({})", crate::ids::MachineId::from_bytes(&self.bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+    use std::sync::LazyLock;
+
+    use curve25519_dalek::EdwardsPoint;
+    use curve25519_dalek::constants::EIGHT_TORSION;
+    use ed25519_dalek::Verifier as _;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::ids::MachineId;
+    use crate::keys::SigningKey;
+
+    static BASE: LazyLock<BaseTable> = LazyLock::new(BaseTable::default);
+
+    /// The verdict, which has to be the library's strict one.
+    #[track_caller]
+    fn verdict(key: &PublicKey, text: &[u8], sig: &[u8; 64]) -> bool {
+        let (sig, (head, tail)) = (Sig::from_bytes(sig), text.split_at(text.len() / 3));
+        let ours = PrecomputedKey::new(key, &BASE).verify_pieces(&[head, &[], tail], &sig);
+        assert_eq!(ours, key.verify_bytes(text, &sig));
+        ours
+    }
+
+    /// What the owner of a key can make of it: any torsion in the key, and any bytes for the R of a nonce.
+    fn crafted(torsion: EdwardsPoint, nonce: u8, r: [u8; 32], text: u8) -> (PublicKey, [u8; 64]) {
+        let secret = Scalar::from_bytes_mod_order([0x5a; 32]);
+        let key = (EdwardsPoint::mul_base(&secret) + torsion).compress().0;
+        let hash = Sha512::digest([&r[..], &key, &[text]].concat());
+        let s = Scalar::from(nonce) + Scalar::from_bytes_mod_order_wide(&hash.into()) * secret;
+        let key = PublicKey::of(&MachineId::from_bytes(&key)).unwrap();
+        (key, [r, s.to_bytes()].concat().try_into().unwrap())
+    }
+
+    #[test]
+    fn of_eight_torsions_in_r_the_cofactor_forgives_none() {
+        let mut taken = 0;
+        for (in_key, text) in EIGHT_TORSION.into_iter().cycle().zip(0..64) {
+            for in_r in EIGHT_TORSION {
+                let r = EdwardsPoint::mul_base(&Scalar::from(9_u8)) + in_r;
+                let (key, sig) = crafted(in_key, 9, r.compress().0, text);
+                taken += usize::from(verdict(&key, &[text], &sig));
+            }
+        }
+        assert!((32..128).contains(&taken), "{taken} of 512: those whose torsions cancel");
+    }
+
+    #[test]
+    fn an_r_of_small_order_is_refused_though_the_equation_holds() {
+        for r in EIGHT_TORSION {
+            let mut holds = false;
+            for text in 0..64 {
+                let (key, sig) = crafted(EIGHT_TORSION[1], 0, r.compress().0, text);
+                assert!(!verdict(&key, &[text], &sig));
+                holds |= key.0.verify(&[text], &sig.into()).is_ok();
+            }
+            assert!(holds);
+        }
+    }
+
+    #[test]
+    fn an_r_in_another_encoding_is_refused() {
+        let (mut past_p, mut negative_zero) = ([0xff; 32], [0; 32]);
+        (past_p[0], past_p[31]) = (0xee, 0x7f);
+        (negative_zero[0], negative_zero[31]) = (1, 0x80);
+        for r in [past_p, negative_zero] {
+            let (key, sig) = crafted(EIGHT_TORSION[0], 0, r, 0);
+            assert!(!verdict(&key, &[0], &sig));
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_signature_holds_and_nothing_near_it(seed: [u8; 32], text: Vec<u8>, bit in 0_usize..512) {
+            let signer = SigningKey::from_seed(&seed);
+            let key = PublicKey::of(signer.machine()).unwrap();
+            let sig = signer.sign_bytes(&text).to_bytes();
+            prop_assert!(verdict(&key, &text, &sig));
+            prop_assert!(!verdict(&key, &[&text[..], &[0]].concat(), &sig));
+
+            let mut flipped = sig;
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            prop_assert!(!verdict(&key, &text, &flipped));
+
+            // S + L, as S + (L − 1) + 1: the same scalar, written otherwise.
+            let (mut unreduced, mut carry) = (sig, 1);
+            for (byte, more) in unreduced[32..].iter_mut().zip((-Scalar::ONE).to_bytes()) {
+                [*byte, carry] = (u16::from(*byte) + u16::from(more) + u16::from(carry)).to_le_bytes();
+            }
+            prop_assert!(!verdict(&key, &text, &unreduced));
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! The key of a connection's machine, held in the form that its traffic is worth.
+//! Spec: §3, W4.24
+
+use std::sync::LazyLock;
+
+use messaging_core::ids::{MachineId, Sig};
+use messaging_core::keys::{BaseTable, PrecomputedKey, PublicKey};
+
+/// Good signatures between two rests that make a machine busy. By then its multiples would have paid for themselves.
+const BUSY: u32 = 4;
+
+static BASE: LazyLock<BaseTable> = LazyLock::new(BaseTable::default);
+
+/// The machine that signed a `hello`.
+#[derive(Clone, Debug)]
+pub(crate) struct Signer {
+    pub(crate) machine: MachineId,
+    pub(crate) key: PublicKey,
+    /// While it is busy: 20 KiB, five times what an idle connection takes.
+    precomputed: Option<PrecomputedKey<'static>>,
+    good: u32,
+}
+
+impl Signer {
+    /// None for a key that is not usable.
+    pub(crate) fn of(machine: MachineId) -> Option<Self> {
+        Some(Self { machine, key: PublicKey::of(&machine)?, precomputed: None, good: 0 })
+    }
+
+    /// Whether it signed `pieces`, one behind the other. The verdict does not depend on what was asked before; the cost does.
+    pub(crate) fn signed(&mut self, pieces: &[&[u8]], sig: &Sig) -> bool {
+        if self.good >= BUSY {
+            self.precomputed.get_or_insert_with(|| PrecomputedKey::new(&self.key, &BASE));
+        }
+        let signed = match &self.precomputed {
+            Some(key) => key.verify_pieces(pieces, sig),
+            None => self.key.verify_bytes(&pieces.concat(), sig),
+        };
+        self.good = self.good.saturating_add(signed.into());
+        signed
+    }
+
+    /// Gives the memory back, until the machine is busy again.
+    pub(crate) fn rest(&mut self) {
+        (self.precomputed, self.good) = (None, 0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::domain::Domain;
+    use messaging_core::jcs;
+    use messaging_core::keys::SigningKey;
+
+    use super::*;
+
+    #[test]
+    fn only_a_busy_machine_holds_multiples_and_its_verdicts_stay_the_same() {
+        let [own, other] = [1, 2].map(|seed| SigningKey::from_seed(&[seed; 32]));
+        let text = jcs::canonical(&serde_json::json!("hello")).unwrap();
+        let pieces = [Domain::Envelope.prefix().as_bytes(), text.as_bytes()];
+        let mut signer = Signer::of(*own.machine()).unwrap();
+        for _ in 0..2 {
+            for good in 0..2 * BUSY {
+                assert!(!signer.signed(&pieces, &other.sign(Domain::Envelope, &text)));
+                assert!(signer.signed(&pieces, &own.sign(Domain::Envelope, &text)));
+                assert_eq!(signer.precomputed.is_some(), good >= BUSY);
+            }
+            signer.rest();
+        }
+    }
+}

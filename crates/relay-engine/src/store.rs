@@ -110,7 +110,8 @@ const RELAY: Layout = Layout {
     growth: &[],
     ignored: &["_litestream_"],
     // A sealed text of 1 KiB makes a row of 2.4 KiB: three to a page instead of one to a page of half the size.
-    pages: Pages { bytes: 8_192, kept: 512 },
+    // A busy relay writes half a MiB a commit, and should not checkpoint every few of them.
+    pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
 };
 
 /// The records of a new store beside the layout's own.

@@ -52,11 +52,14 @@ pub struct Pages {
     pub bytes: u32,
     /// Pages in memory at most.
     pub kept: u32,
+    /// Bytes of write-ahead log between two checkpoints, each of which costs two syncs. A log that a reader made larger than twice
+    /// this is cut when it begins anew.
+    pub log_bytes: u32,
 }
 
 impl Pages {
-    /// Pages of 4 KiB, 2 MiB of them in memory: for rows of any kind.
-    pub const SMALL: Self = Self { bytes: 4_096, kept: 512 };
+    /// Pages of 4 KiB, 2 MiB of them in memory and 4 MiB in the log: for rows of any kind.
+    pub const SMALL: Self = Self { bytes: 4_096, kept: 512, log_bytes: 4 << 20 };
 }
 
 /// Where the schema number stands.

@@ -24,6 +24,7 @@ mod place;
 mod room;
 mod salvage;
 mod size;
+mod stat;
 mod turn;
 mod tx;
 

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use crate::error::StoreError;
 use crate::open::{BUSY_TIMEOUT, beside};
+use crate::stat::stat;
 use crate::tx::View;
 
 impl View<'_> {
@@ -17,8 +18,8 @@ impl View<'_> {
     #[must_use]
     pub fn log_bytes(&self) -> u64 {
         let path = self.conn().path().filter(|path| !path.is_empty());
-        let log = path.and_then(|path| std::fs::metadata(beside(Path::new(path), "-wal")).ok());
-        log.map_or(0, |found| found.len())
+        let log = path.and_then(|path| stat(&beside(Path::new(path), "-wal")));
+        log.map_or(0, |found| found.bytes)
     }
 
     /// Moves the log into the file and empties it, without waiting. `false`: somebody reads from it.

@@ -162,8 +162,9 @@ impl Store {
         }
         let page: i64 = conn.pragma_query_value(None, "page_size", |row| row.get(0))?;
         conn.pragma_update(None, "cache_size", layout.pages.kept)?;
-        conn.pragma_update(None, "wal_autocheckpoint", LOG_BYTES / page.max(1))?;
-        conn.pragma_update(None, "journal_size_limit", 2 * LOG_BYTES)?;
+        let log_bytes = i64::from(layout.pages.log_bytes);
+        conn.pragma_update(None, "wal_autocheckpoint", log_bytes / page.max(1))?;
+        conn.pragma_update(None, "journal_size_limit", 2 * log_bytes)?;
         // A double-quoted unknown column is then an error, not a string.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DML, false)?;
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_DQS_DDL, false)?;
@@ -411,9 +412,6 @@ pub(crate) const READ_ONLY: OpenFlags =
 pub(crate) const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 /// SQLite's own 16 are fewer than an engine has statements, and a cache that turns over is slower than none.
 const CACHED_STATEMENTS: usize = 128;
-/// So much log between checkpoints: each costs two syncs, which a busy server should not pay every few commits. A log that a
-/// reader made larger than twice this is cut when it begins anew.
-pub(crate) const LOG_BYTES: i64 = 16 << 20;
 const COPY_PAGES: std::ffi::c_int = 1_024;
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use rusqlite::config::DbConfig;
 use crate::error::{OpenError, StoreError};
 use crate::layout::Layout;
 use crate::open::{Store, beside};
+use crate::stat::{Identity, stat};
 
 /// Where a store stood when it was opened, and which files stood there.
 #[derive(Debug)]
@@ -20,10 +21,6 @@ pub(crate) struct Place {
     file: Identity,
     log: Identity,
 }
-
-/// What tells a file from another one of the same name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Identity(u64, u64);
 
 impl Store {
     /// Holds the store to its place: from now on a [`Loop`](crate::Loop) commits nothing while the file or its log is gone from
@@ -101,16 +98,8 @@ impl Place {
     }
 }
 
-#[cfg(unix)]
 fn identity(path: &Path) -> Option<Identity> {
-    use std::os::unix::fs::MetadataExt as _;
-    fs::metadata(path).ok().map(|found| Identity(found.dev(), found.ino()))
-}
-
-/// Elsewhere a file that is open cannot be deleted.
-#[cfg(not(unix))]
-fn identity(path: &Path) -> Option<Identity> {
-    path.exists().then_some(Identity(0, 0))
+    stat(path).map(|found| found.identity)
 }
 
 fn remove(path: &Path) -> Result<(), StoreError> {

@@ -2,46 +2,64 @@
 //! Spec: §7 "Group commit"
 //!
 //! A commit that makes the log's file longer also syncs where the file ends, which takes longer than its rows do. A new store
-//! would pay that for its first thousands of pages, which is a small team's day. So whenever the log has grown, a piece of
-//! zeros is put behind it: SQLite writes over them, and ends its reading where no frame follows.
+//! would pay that for its first thousands of pages, which is a small team's day. So a log that has begun is filled up with zeros
+//! to the length at which it begins anew: SQLite writes over them, and ends its reading where no frame follows.
 
-use std::fs::{self, OpenOptions};
+use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-use crate::open::{LOG_BYTES, beside};
+use rusqlite::Connection;
 
-/// How much longer the log's file is made at once: dozens of small commits.
-const PIECE: usize = 1 << 20;
+use crate::open::beside;
+use crate::stat::{free_bytes, stat};
+
+/// How much is written at once. The system caches a file in parts as large as it was written in, and walks a whole part
+/// for each later write into it.
+const WRITE: usize = 1 << 16;
+/// Bytes in front of each page in the log.
+const FRAME_HEADER: u64 = 24;
+/// So many whole logs have to fit the disk. Zeros must not take its last bytes from a checkpoint, a key file or a replica.
+const AMPLE: u64 = 8;
 
 /// The log's file, and how long it is known to be.
 #[derive(Debug)]
 pub(crate) struct Room {
     log: Option<PathBuf>,
     length: u64,
+    /// The length at which it begins anew.
+    most: u64,
 }
 
 impl Room {
-    /// Of the store at `path`; none for one in memory.
-    pub(crate) fn of(path: Option<&str>) -> Self {
-        let path = path.filter(|path| !path.is_empty());
-        Self { log: path.map(|path| beside(Path::new(path), "-wal")), length: 0 }
+    /// Of an open store; none for one in memory.
+    pub(crate) fn of(conn: &Connection) -> Self {
+        let path = conn.path().filter(|path| !path.is_empty());
+        let setting = |name| {
+            conn.pragma_query_value(None, name, |row| row.get::<_, u32>(0)).map_or(0, u64::from)
+        };
+        let most = setting("wal_autocheckpoint") * (FRAME_HEADER + setting("page_size"));
+        Self { log: path.map(|path| beside(Path::new(path), "-wal")), length: 0, most }
     }
 
-    /// Makes room, if a commit has used up what there was. Where the disk has none, the next commit says so.
+    /// Makes room, if a commit has used up what there was. On a disk that is nearly full the log grows commit by commit.
     pub(crate) fn make(&mut self) {
+        self.make_within(free_bytes);
+    }
+
+    fn make_within(&mut self, free: impl FnOnce(&Path) -> Option<u64>) {
         let Some(log) = &self.log else { return };
-        let length = fs::metadata(log).map_or(0, |found| found.len());
-        if length > self.length && length < LOG_BYTES.unsigned_abs() {
+        let measure = || stat(log).map_or(0, |found| found.bytes);
+        let before = std::mem::replace(&mut self.length, measure());
+        if self.length > before && self.length < self.most && free(log) >= Some(AMPLE * self.most) {
             // Behind everything, whoever else writes to it.
-            let made = OpenOptions::new().append(true).open(log).and_then(|mut file| {
-                file.write_all(&vec![0; PIECE])?;
+            let _ = OpenOptions::new().append(true).open(log).and_then(|mut file| {
+                let zeros = vec![0; WRITE];
+                (self.length..self.most).step_by(WRITE).try_for_each(|_| file.write_all(&zeros))?;
                 // Now, so that no commit waits for it.
                 file.sync_data()
             });
-            self.length = length + if made.is_ok() { PIECE as u64 } else { 0 };
-        } else {
-            self.length = length;
+            self.length = measure();
         }
     }
 }
@@ -70,14 +88,28 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
-        let mut room = Room::of(store.conn().path());
+        let mut room = Room::of(store.conn());
         let (grew, _) = add(&store, &mut room, 500);
-        assert!((2..20).contains(&grew), "{grew} of 500");
+        assert!((1..4).contains(&grew), "{grew} of 500");
         // It is emptied and grows anew.
         assert!(store.view().fold_log().unwrap());
         let (grew, longest) = add(&store, &mut room, 5_000);
-        assert!((2..100).contains(&grew), "{grew} of 5,000");
-        assert!(longest < LOG_BYTES.unsigned_abs() + (2 << 20), "{longest}");
+        assert!((1..6).contains(&grew), "{grew} of 5,000");
+        assert!(longest < u64::from(Layout::PLAIN.pages.log_bytes) + (1 << 20), "{longest}");
+    }
+
+    #[test]
+    fn the_last_bytes_of_a_disk_are_left_to_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::open(&folder.path().join("x.db"), &Layout::PLAIN, &[]).unwrap();
+        let mut room = Room::of(store.conn());
+        let ample = AMPLE * room.most;
+        for free in [None, Some(0), Some(ample - 1), Some(ample)] {
+            store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ())).unwrap();
+            let before = store.view().log_bytes();
+            room.make_within(|_| free);
+            assert_eq!(store.view().log_bytes() > before, free == Some(ample), "{free:?}");
+        }
     }
 
     #[test]
@@ -85,23 +117,23 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
-        add(&store, &mut Room::of(store.conn().path()), 70);
+        add(&store, &mut Room::of(store.conn()), 70);
         let copy = folder.path().join("copy.db");
         for suffix in ["", "-wal"] {
-            fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
+            std::fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
         }
         let back = Store::open(&copy, &Layout::PLAIN, &[]).unwrap();
         let count = |store: &Store| {
             store.view().row("SELECT count(*) FROM t", (), |row| row.get::<_, i64>(0)).unwrap()
         };
         assert_eq!(count(&back), Some(70));
-        add(&back, &mut Room::of(back.conn().path()), 70);
+        add(&back, &mut Room::of(back.conn()), 70);
         assert_eq!(count(&back), Some(140));
     }
 
     #[test]
     fn a_store_in_memory_needs_none() {
         let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
-        Room::of(store.conn().path()).make();
+        Room::of(store.conn()).make();
     }
 }

@@ -45,7 +45,8 @@ pub trait Machine {
 
     /// Whether the input's writes are undone together when one of them fails, by a savepoint around them.
     ///
-    /// A savepoint copies every page that the input touches. Without one, an input whose first write fails is still refused
+    /// A savepoint copies every page that the input touches; the first of a batch that writes needs none.
+    /// Without one, an input whose first write fails is still refused
     /// alone, since a statement undoes itself; one that fails after a write of its own takes the batch with it, unless it
     /// took the write back ([`Tx::undone`]). A full disk or an I/O error ends the whole transaction either way.
     fn guarded(_input: &Self::In) -> bool {
@@ -141,7 +142,7 @@ pub struct Loop<M> {
 impl<M: Machine> Loop<M> {
     /// A loop over an open store, and a machine that was loaded from it.
     pub fn new(store: Store, machine: M, rng: impl Random + Send + 'static) -> Self {
-        let room = Room::of(store.conn().path());
+        let room = Room::of(store.conn());
         let (rng, ledger) = (Box::new(rng), Ledger::default());
         Self { machine, store, rng, ledger, room, stopwatch: None }
     }
@@ -171,8 +172,8 @@ impl<M: Machine> Loop<M> {
         out.release()
     }
 
-    /// Makes room for the commits to come. For when everything that the last turn released is on its way: it takes as long as a
-    /// few commits, once in dozens of them.
+    /// Makes room for the commits to come. For when everything that the last turn released is on its way: it takes some ms, once
+    /// after the log was emptied.
     pub fn make_room(&mut self) {
         self.room.make();
     }

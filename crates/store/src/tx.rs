@@ -73,7 +73,7 @@ impl<'a> View<'a> {
 
 /// The open transaction of a batch, as one input sees it: what it reads holds the writes of the inputs before it.
 ///
-/// The transaction begins with the batch's first write; each guarded input that writes has a savepoint of its own.
+/// The transaction begins with the batch's first write; each guarded input that writes after that has a savepoint of its own.
 pub struct Tx<'a> {
     view: View<'a>,
     ledger: &'a mut Ledger,
@@ -99,9 +99,9 @@ impl<'a> Tx<'a> {
             return Err(error);
         }
         if let Some((How::AppliedButReportedLost, error)) = fault
-            && !self.ledger.savepoint
+            && self.ledger.undo == Undo::Nothing
         {
-            // Without a savepoint nothing undoes it: a statement that fails in earnest has undone itself.
+            // Unguarded, nothing undoes it: a statement that fails in earnest has undone itself.
             return Err(error);
         }
         let changed = self.view.conn.prepare_cached(sql)?.execute(params)?;
@@ -148,15 +148,26 @@ pub(crate) struct Ledger {
     pub(crate) writes: u64,
     pub(crate) changed: u64,
     open: bool,
-    savepoint: bool,
+    undo: Undo,
     may_write: bool,
     guarded: bool,
     /// The batch's counters when the present input began.
     mark: (u64, u64),
 }
 
+/// What undoes the writes of the present input.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Undo {
+    /// It has not written, or is not guarded.
+    #[default]
+    Nothing,
+    /// The transaction holds nothing else. A savepoint would copy every page that is touched, for no use.
+    Transaction,
+    Savepoint,
+}
+
 impl Ledger {
-    /// An input begins. One that is free may not write; a guarded one gets a savepoint with its first write.
+    /// An input begins. One that is free may not write; what a guarded one writes can be undone.
     pub(crate) fn begin_input(&mut self, may_write: bool, guarded: bool) {
         self.may_write = may_write;
         self.guarded = guarded;
@@ -165,10 +176,10 @@ impl Ledger {
 
     /// An input is through: its writes join the batch.
     pub(crate) fn end_input(&mut self, conn: &Connection) -> Result<(), StoreError> {
-        if self.savepoint {
+        if self.undo == Undo::Savepoint {
             run(conn, "RELEASE input")?;
-            self.savepoint = false;
         }
+        self.undo = Undo::Nothing;
         Ok(())
     }
 
@@ -179,16 +190,19 @@ impl Ledger {
         if !self.open {
             return true;
         }
-        if conn.is_autocommit() || (wrote && !self.savepoint) {
+        if conn.is_autocommit() {
             return false;
         }
-        if self.savepoint {
-            if run(conn, "ROLLBACK TO input").and_then(|()| run(conn, "RELEASE input")).is_err() {
-                return false;
+        match std::mem::take(&mut self.undo) {
+            Undo::Nothing => !wrote,
+            Undo::Transaction => {
+                self.open = false;
+                run(conn, "ROLLBACK").is_ok()
             }
-            self.savepoint = false;
+            Undo::Savepoint => {
+                run(conn, "ROLLBACK TO input").and_then(|()| run(conn, "RELEASE input")).is_ok()
+            }
         }
-        true
     }
 
     /// Nothing is left of what the present input wrote.
@@ -220,7 +234,7 @@ impl Ledger {
             let _ = run(conn, "ROLLBACK");
         }
         self.open = false;
-        self.savepoint = false;
+        self.undo = Undo::Nothing;
     }
 
     /// Begins the next batch.
@@ -228,7 +242,7 @@ impl Ledger {
         self.writes = 0;
         self.changed = 0;
         self.open = false;
-        self.savepoint = false;
+        self.undo = Undo::Nothing;
     }
 
     fn before_write(&mut self, conn: &Connection) -> Result<(), StoreError> {
@@ -238,10 +252,12 @@ impl Ledger {
         if !self.open {
             run(conn, "BEGIN IMMEDIATE")?;
             self.open = true;
-        }
-        if self.guarded && !self.savepoint {
+            if self.guarded {
+                self.undo = Undo::Transaction;
+            }
+        } else if self.guarded && self.undo == Undo::Nothing {
             run(conn, "SAVEPOINT input")?;
-            self.savepoint = true;
+            self.undo = Undo::Savepoint;
         }
         Ok(())
     }
@@ -261,4 +277,39 @@ impl Ledger {
 fn run(conn: &Connection, sql: &str) -> Result<(), StoreError> {
     conn.prepare_cached(sql)?.execute(())?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::layout::Layout;
+    use crate::open::Store;
+
+    proptest! {
+        /// An input is how often it writes, and whether it fails after that.
+        #[test]
+        fn a_guarded_input_is_undone_alone_wherever_it_stands_in_its_batch(
+            inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),
+        ) {
+            let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
+            let (conn, mut ledger, mut kept) = (store.conn(), Ledger::default(), Vec::new());
+            for (n, (writes, fails)) in (0_i64..).zip(inputs) {
+                ledger.begin_input(true, true);
+                for _ in 0..writes {
+                    Tx::new(conn, &mut ledger).execute("INSERT INTO t VALUES (?1)", [n]).unwrap();
+                }
+                if fails {
+                    prop_assert!(ledger.undo_input(conn));
+                } else {
+                    ledger.end_input(conn).unwrap();
+                    kept.extend(vec![n; writes]);
+                }
+            }
+            ledger.commit(conn).unwrap();
+            prop_assert!(conn.is_autocommit());
+            prop_assert_eq!(store.view().rows("SELECT x FROM t", (), |row| row.get(0)), Ok(kept));
+        }
+    }
 }

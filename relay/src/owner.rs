@@ -187,6 +187,8 @@ fn with_records(
 
 /// Frames that make a commit worth its price: twice as many save little more.
 const ENOUGH: usize = 128;
+/// Fewer frames than this at once are chance, and say nothing of how many follow.
+const STREAM: usize = 4;
 /// How long frames that are about to come are waited for, at most: a few commits of a fast disk.
 const MOST: Duration = Duration::from_millis(2);
 const PAUSE: Duration = Duration::from_micros(200);
@@ -278,10 +280,15 @@ impl Owner {
                 next = self.jobs.waiting.try_recv().ok();
             }
             next = if self.is_worth_a_pause(waited, rooms.len()) {
-                // Asleep for a fixed time, not until the next job: being woken for each would cost more than it saves.
-                std::thread::sleep(PAUSE);
                 waited += PAUSE;
-                self.jobs.waiting.try_recv().ok()
+                if rooms.len() < STREAM {
+                    // The one that is in the making may be the last, and its sender waits.
+                    self.jobs.waiting.recv_timeout(PAUSE).ok()
+                } else {
+                    // Asleep for a fixed time, not until the next job: being woken for each would cost more than it saves.
+                    std::thread::sleep(PAUSE);
+                    self.jobs.waiting.try_recv().ok()
+                }
             } else if self.can_wait(inputs) {
                 let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
                 let left = until.saturating_duration_since(Instant::now());

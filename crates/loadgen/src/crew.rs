@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::{StreamExt as _, stream};
 use messaging_core::ids::{Hash, Ulid};
 use messaging_core::roster::{Member, Roster};
 use messaging_runtime::entropy::SystemRandom;
@@ -151,30 +152,37 @@ impl Crew {
         Ok(start.elapsed())
     }
 
-    /// Signs a load, on all cores.
+    /// Signs a load, on all cores, in the order in which it will be sent: each sender what it may have on the way, in turn.
+    ///
+    /// Ids and expiries begin with the time of signing, and a relay files by them. Signed sender by sender, what arrives together
+    /// would be seconds apart, which it is not when machines sign as they send.
     ///
     /// Errors: a text is longer than a message may be.
     pub(crate) async fn sign(&self, load: Load) -> Result<Signed, Problem> {
         let text: Arc<str> = "x".repeat(load.body).into();
         let count = self.senders.len();
-        let tasks: Vec<JoinHandle<_>> = self
-            .senders
-            .iter()
-            .enumerate()
-            .map(|(n, sender)| {
-                let (writer, text) = (Arc::clone(&sender.writer), Arc::clone(&text));
+        let at_once = match load.pace {
+            Pace::InFlight(most) => most.max(1),
+            Pace::Every(_) => 1,
+        };
+        let turns = (0..load.messages.div_ceil(count.max(1))).step_by(at_once).flat_map(|done| {
+            self.senders.iter().enumerate().map(move |(n, sender)| {
                 let share = load.messages / count + usize::from(n < load.messages % count);
-                tokio::task::spawn_blocking(move || writer.write(share, &text))
+                (n, Arc::clone(&sender.writer), share.saturating_sub(done).min(at_once))
             })
-            .collect();
-        let (mut ids, mut bags) = (Vec::with_capacity(load.messages), Vec::with_capacity(count));
-        for task in tasks {
-            let mut bag = Vec::new();
-            for (id, frame) in task.await?? {
-                bag.push(Outgoing { number: ids.len(), frame });
+        });
+        let tasks = turns.map(|(n, writer, messages)| {
+            let text = Arc::clone(&text);
+            tokio::task::spawn_blocking(move || (n, writer.write(messages, &text)))
+        });
+        let mut signed = stream::iter(tasks).buffered(std::thread::available_parallelism()?.get());
+        let mut ids = Vec::with_capacity(load.messages);
+        let mut bags: Vec<Vec<Outgoing>> = self.senders.iter().map(|_| Vec::new()).collect();
+        while let Some((n, written)) = signed.next().await.transpose()? {
+            for (id, frame) in written? {
+                bags[n].push(Outgoing { number: ids.len(), frame });
                 ids.push(id);
             }
-            bags.push(bag);
         }
         Ok(Signed { sheet: Arc::new(Sheet::new(ids)), bags })
     }

@@ -165,7 +165,12 @@ fn alone_goals(alone: &Figures, goals: &mut Vec<Goal>) {
             what,
             value: time.as_secs_f64() / probe.as_secs_f64().max(1e-9),
             bound: Bound::AtMost(most),
-            beside: format!("{:.2} ms; a sync {:.2} ms", ms(time), ms(probe)),
+            beside: format!(
+                "{:.2} ms; a sync {:.2} ms; one check and the commit of one bare row {:.2} ms",
+                ms(time),
+                ms(probe),
+                1e3 / alone.yardsticks.verify + 1e3 / alone.yardsticks.commit,
+            ),
         });
     }
 }

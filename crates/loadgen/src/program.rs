@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use messaging_wire::CONNECT_PATH;
 
 use crate::crew::Size;
 use crate::goals::{self, Effort};
@@ -183,11 +184,15 @@ fn run<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> 
     tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(work)
 }
 
+/// Where a relay is dialled, of its origin or of the whole URL as tickets have it.
+fn connect_url(url: &str) -> String {
+    format!("{}{CONNECT_PATH}", url.trim_end_matches('/').trim_end_matches(CONNECT_PATH))
+}
+
 async fn one_load(flags: &LoadFlags) -> Result<String, Problem> {
     let plan = flags.plan()?;
     let own = if flags.relay.is_none() { Some(OwnRelay::start(&flags.folder)?) } else { None };
-    let given =
-        flags.relay.as_deref().map(|url| format!("{}/v1/connect", url.trim_end_matches('/')));
+    let given = flags.relay.as_deref().map(connect_url);
     let target = match (&own, &given) {
         (Some(own), _) => Target { url: own.url(), process: Some(own.process()) },
         (None, url) => {
@@ -249,6 +254,15 @@ mod tests {
         let words = std::iter::once("messaging-loadgen").chain(words.split_whitespace());
         let flags = Flags::try_parse_from(words).map_err(|error| error.to_string())?;
         flags.load.plan().map_err(|problem| problem.to_string())
+    }
+
+    #[test]
+    fn a_relay_is_named_with_its_path_or_without() {
+        for place in ["ws://127.0.0.1:8080", "wss://relay.example/s/17"] {
+            for end in ["", "/", "/v1/connect", "/v1/connect/"] {
+                assert_eq!(connect_url(&format!("{place}{end}")), format!("{place}/v1/connect"));
+            }
+        }
     }
 
     #[test]

@@ -255,6 +255,6 @@ const QUEUE: Layout = Layout {
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
         CREATE TABLE rows(pos INTEGER PRIMARY KEY, text TEXT NOT NULL);
         CREATE TABLE seen(id INTEGER PRIMARY KEY, until INTEGER NOT NULL);",
-    pages: Pages { bytes: 8_192, kept: 512 },
+    pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
     ..BARE
 };

@@ -18,7 +18,12 @@ pub use opencode::{Answer, OpenCode, WakeCall};
 pub use process::Process;
 pub use relay::Relay;
 
+use std::ffi::OsString;
+use std::path::Path;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
+
+use messaging_programs::Program;
 
 /// Why a run could not go on.
 pub type Problem = Box<dyn std::error::Error + Send + Sync>;
@@ -28,6 +33,15 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// How often something is looked at that does not tell by itself.
 const POLL: Duration = Duration::from_millis(5);
+
+/// Runs the real program whose name this executable was called by; none under any other name. So a tool starts itself as the
+/// programs that it tries, and needs nothing else built.
+#[must_use]
+pub fn stand_in(arguments: &[OsString]) -> Option<ExitCode> {
+    let name = Path::new(arguments.first()?).file_name()?.to_string_lossy();
+    name.starts_with("messaging")
+        .then(|| messaging_programs::main(Program::CommandLine, arguments.to_vec()))
+}
 
 /// Looks until there is something to see.
 ///

@@ -16,16 +16,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use messaging_programs::Program;
-use messaging_testkit::programs::{Daemon, Problem, Process};
+use messaging_testkit::programs::{self, Daemon, Problem, Process};
 
 const USAGE: &str = "usage: calls [--calls N] [--folder PATH]";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = programs::stand_in(&arguments) {
+        return status;
     }
     match run(&arguments) {
         Ok(()) => ExitCode::SUCCESS,

@@ -11,11 +11,10 @@
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use messaging_programs::Program;
 use messaging_testkit::chaos::life::{self, Act};
 use messaging_testkit::chaos::{self, Plan};
 
@@ -23,9 +22,8 @@ const USAGE: &str = "usage: chaos [--rounds N] [--seed N] [--program PATH] [--li
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = messaging_testkit::programs::stand_in(&arguments) {
+        return status;
     }
     match rounds(&arguments) {
         Ok(code) => code,

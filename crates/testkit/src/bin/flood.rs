@@ -15,18 +15,15 @@
 mod run;
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
-
-use messaging_programs::Program;
 
 const USAGE: &str = "usage: flood [--messages N] [--store DIR]";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = messaging_testkit::programs::stand_in(&arguments) {
+        return status;
     }
     let mut messages = 10_000;
     let mut store = PathBuf::from("/tmp");

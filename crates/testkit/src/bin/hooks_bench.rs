@@ -17,8 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
-use messaging_programs::Program;
-use messaging_testkit::programs::{Daemon, PATIENCE, Problem, Process, Relay, until};
+use messaging_testkit::programs::{self, Daemon, PATIENCE, Problem, Process, Relay, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -28,9 +27,8 @@ const NOISE: u64 = 1_024;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = programs::stand_in(&arguments) {
+        return status;
     }
     match run(&arguments) {
         Ok(()) => ExitCode::SUCCESS,

@@ -1,7 +1,7 @@
 //! Measures how long mail takes between two real daemons and a relay on this machine, beside what its disk can do at all.
 //!
 //! ```text
-//! cargo run --release --bin latency [-- --messages N] [--folder PATH] [--json]
+//! cargo run --release --bin latency [-- --messages N] [--rested] [--folder PATH] [--json]
 //! ```
 //!
 //! One message at a time: sent, shown to the recipient's agent, read by it at once. Told are the times from the call to the
@@ -11,29 +11,32 @@
 //! sender's record), a reading for the same five of the mail and three more of its receipt. What one commit and one bare
 //! write with a sync cost is taken before and after, on the same disk.
 //!
-//! A member's budget is a number of messages a minute; past it, the next one is sent when there is room.
+//! A member's budget is a number of messages a minute, so they go back to back in rounds, each with programs of its own. With
+//! `--rested` each follows a second of silence instead, as an agent's do: caches and the disk are cold then, and the yardsticks not.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
+use messaging_core::domain::Domain;
+use messaging_core::jcs;
+use messaging_core::keys::{EncSecret, Identity};
 use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
 use messaging_loadgen::yardsticks::{self, Yardsticks};
-use messaging_programs::Program;
-use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Relay, until};
+use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Relay, until};
 use serde_json::{Value, json};
 use std::ffi::OsString;
+use std::hint::black_box;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-const USAGE: &str = "usage: latency [--messages N] [--folder PATH] [--json]";
+const USAGE: &str = "usage: latency [--messages N] [--rested] [--folder PATH] [--json]";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = programs::stand_in(&arguments) {
+        return status;
     }
     match run(&arguments) {
         Ok(report) => {
@@ -48,7 +51,8 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: &[OsString]) -> Result<String, Problem> {
-    let (mut messages, mut place, mut as_json) = (100_usize, std::env::temp_dir(), false);
+    let (mut messages, mut place, mut as_json) = (200_usize, std::env::temp_dir(), false);
+    let mut pause = Duration::ZERO;
     let mut words = arguments.iter().skip(1);
     while let Some(word) = words.next() {
         let mut value = || words.next().ok_or("a value is missing");
@@ -57,14 +61,21 @@ fn run(arguments: &[OsString]) -> Result<String, Problem> {
                 messages = value()?.to_str().ok_or("no number")?.parse()?;
             }
             Some("--folder") => place = PathBuf::from(value()?),
+            Some("--rested") => pause = Duration::from_secs(1),
             Some("--json") => as_json = true,
             _ => return Err("an unknown word".into()),
         }
     }
     let before = yardsticks::measure(&place)?;
-    let times = measure(messages.max(1), &place)?;
+    let (messages, mut times) = (messages.max(1), Times::default());
+    let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
+    for done in (0..messages).step_by(round) {
+        measure(round.min(messages - done), pause, &place, &mut times)?;
+    }
     let after = yardsticks::measure(&place)?;
-    let report = Report { messages: messages.max(1), times, yardsticks: before.between(&after) };
+    let yardsticks = before.between(&after);
+    let floors = floors(&yardsticks, percentile(&times.call, 50))?;
+    let report = Report { messages, times, yardsticks, floors };
     Ok(if as_json { report.json() } else { report.text() })
 }
 
@@ -76,9 +87,38 @@ struct Times {
     shown: Vec<Duration>,
     delivered: Vec<Duration>,
     read: Vec<Duration>,
+    /// Of a call that does nothing.
+    call: Vec<Duration>,
 }
 
-fn measure(messages: usize, place: &Path) -> Result<Times, Problem> {
+/// What `relayed` and `shown` would take if there were nothing but bare commits, cryptography and one call. The goal is twice that.
+fn floors(yardsticks: &Yardsticks, call: Duration) -> Result<[Duration; 2], Problem> {
+    let keys = Identity::from_secrets([1; 32], [2; 32]);
+    let text = jcs::canonical(&json!("x".repeat(1_100)))?;
+    let seal = median(|| black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public()));
+    let sign = median(|| keys.signing.sign(Domain::Envelope, black_box(&text)));
+    let open = median(|| black_box(&keys.enc).agree(keys.enc.public()));
+    let commit = Duration::try_from_secs_f64(1.0 / yardsticks.commit)?;
+    let verify = Duration::try_from_secs_f64(1.0 / yardsticks.verify)?;
+    let relayed = 2 * commit + seal + sign + verify + call;
+    Ok([relayed, relayed + commit + verify + open])
+}
+
+fn median<T>(act: impl Fn() -> T) -> Duration {
+    let time = |_| {
+        let start = Instant::now();
+        black_box(act());
+        start.elapsed()
+    };
+    percentile(&(0..500).map(time).collect::<Vec<_>>(), 50)
+}
+
+fn measure(
+    messages: usize,
+    pause: Duration,
+    place: &Path,
+    times: &mut Times,
+) -> Result<(), Problem> {
     let executable = std::env::current_exe()?;
     let folder = tempfile::Builder::new().prefix("latency-").tempdir_in(place)?;
     let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;
@@ -110,24 +150,25 @@ fn measure(messages: usize, place: &Path) -> Result<Times, Problem> {
     let (tell, shown) = mpsc::channel();
     std::thread::scope(|scope| {
         let reading = scope.spawn(|| read_everything(&mut reader, &end, &tell));
-        let times = send_everything(&mut sender, messages, &shown);
+        let sent = send_everything(&mut sender, messages, pause, &shown, times);
         end.store(true, Ordering::Relaxed);
         reading.join().map_err(|_| "the reader panicked")??;
-        times
+        sent
     })
 }
 
 fn send_everything(
     ipc: &mut Ipc,
     messages: usize,
+    pause: Duration,
     shown: &mpsc::Receiver<Instant>,
-) -> Result<Times, Problem> {
-    let mut times = Times::default();
-    let burst = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
+    times: &mut Times,
+) -> Result<(), Problem> {
     for number in 0..messages {
-        if number >= burst {
-            std::thread::sleep(Duration::from_millis(60_000 / INBOUND_PER_MACHINE_PER_MINUTE + 20));
-        }
+        let start = Instant::now();
+        ipc.call("daemon.health", &json!({}))??;
+        times.call.push(start.elapsed());
+        std::thread::sleep(pause);
         let parts = json!([{"text": format!("message {number} {}", "x".repeat(200))}]);
         let start = Instant::now();
         let send = json!({"key": SENDER, "to": RECIPIENT, "parts": parts});
@@ -138,7 +179,7 @@ fn send_everything(
         times.read.push(reaches(ipc, id, "read", start)?);
         times.shown.push(shown.recv_timeout(PATIENCE)?.duration_since(start));
     }
-    Ok(times)
+    Ok(())
 }
 
 /// Waits for a stage of an envelope.
@@ -186,6 +227,7 @@ struct Report {
     messages: usize,
     times: Times,
     yardsticks: Yardsticks,
+    floors: [Duration; 2],
 }
 
 impl Report {
@@ -205,6 +247,13 @@ impl Report {
                 p50.as_secs_f64() / commit.as_secs_f64()
             );
         }
+        for ((name, times), floor) in self.times.named().into_iter().zip(self.floors) {
+            let ratio = percentile(times, 50).div_duration_f64(floor);
+            text += &format!(
+                "P8 {name}: {ratio:.2} times its floor of {:.2} ms; the goal is 2\n",
+                ms(floor)
+            );
+        }
         text + &format!(
             "one commit {:.2} ms, one bare write with its sync {:.2} ms",
             ms(commit),
@@ -221,6 +270,9 @@ impl Report {
         for (name, times) in self.times.named() {
             report[name] =
                 json!({"p50Ms": ms(percentile(times, 50)), "p99Ms": ms(percentile(times, 99))});
+        }
+        for ((name, _), floor) in self.times.named().into_iter().zip(self.floors) {
+            report[name]["floorMs"] = json!(ms(floor));
         }
         report.to_string()
     }

@@ -10,11 +10,9 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use messaging_programs::Program;
 use messaging_runtime::fatal;
 use messaging_runtime::log::{Level, Logger};
 use messaging_testkit::chaos;
@@ -25,9 +23,8 @@ const USAGE: &str = "usage: siege kills [--rounds N] | herd [--clients N] [--mai
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    let name = arguments.first().and_then(|name| Path::new(name).file_name()).unwrap_or_default();
-    if name.to_string_lossy().starts_with("messaging") {
-        return messaging_programs::main(Program::CommandLine, arguments);
+    if let Some(status) = messaging_testkit::programs::stand_in(&arguments) {
+        return status;
     }
     match besiege(&arguments) {
         Ok(violations) if violations.is_empty() => ExitCode::SUCCESS,

@@ -47,7 +47,8 @@ services:
     depends_on: [relay]
 
   litestream:
-    image: docker.io/litestream/litestream:0.5
+    # Not before 0.5.15: earlier ones can miss a commit that meets their checkpoint, and say nothing.
+    image: docker.io/litestream/litestream:0.5.17
     restart: unless-stopped
     # The relay's own user: the database is readable to nobody else.
     user: "65532:65532"

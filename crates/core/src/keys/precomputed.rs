@@ -1,4 +1,4 @@
-//! A key that many signatures are checked under: the verdict of [`PublicKey`], in half its time.
+//! A key that many signatures are checked under: the verdict of [`PublicKey`], in under two thirds of its time.
 //! Spec: §3, W4.2
 //!
 //! Each signature is judged alone, by the equation without the cofactor. This is no batch verification, whose verdict differs.
@@ -13,7 +13,7 @@ use super::PublicKey;
 use super::multiples::{Multiples, sum};
 use crate::ids::Sig;
 
-/// Multiples of the curve's base point, which all [`PrecomputedKey`]s share: 160 KiB, made in the time of five checks.
+/// Multiples of the curve's base point, which all [`PrecomputedKey`]s share: 160 KiB.
 pub struct BaseTable(Multiples<8>);
 
 impl Default for BaseTable {

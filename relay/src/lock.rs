@@ -8,12 +8,14 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use messaging_runtime::lock::Locked;
+
 use crate::start::StartError;
 
 /// The right to serve a database, held until it is dropped or the process ends, however it ends.
 #[derive(Debug)]
 pub(crate) struct Lock {
-    _file: Option<File>,
+    _file: Option<Locked>,
     /// Why there is none, where one is wanted: a disk without room for the file, or a file system without locks. That stops no
     /// start.
     pub(crate) missing: Option<ErrorKind>,
@@ -31,8 +33,8 @@ impl Lock {
             Ok(file) => file,
             Err(error) => return Ok(Self::missing(&error)),
         };
-        match file.try_lock() {
-            Ok(()) => Ok(Self { _file: Some(file), missing: None }),
+        match Locked::take(file) {
+            Ok(file) => Ok(Self { _file: Some(file), missing: None }),
             Err(TryLockError::WouldBlock) => Err(StartError::InUse),
             Err(TryLockError::Error(error)) => Ok(Self::missing(&error)),
         }

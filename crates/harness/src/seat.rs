@@ -5,7 +5,6 @@
 //! alone writes it. A server that replaces itself finds its own seat; one that follows a server that is gone takes its seat
 //! with its key; one that stands beside another has a seat of its own. See `docs/decisions/0027-a-seat-for-each-session.md`.
 
-use std::fs::File;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,7 +18,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::family::{self, Family, Process};
-use rustix::fs::{FlockOperation, flock};
+use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -213,7 +212,7 @@ fn around_in(folder: &Path, place: &Place, family: &Family) -> Vec<Found> {
 
 /// The seats of the first of these hosts that has any, of those whose servers live.
 fn nearest(folder: &Path, place: &Place, hosts: impl IntoIterator<Item = Process>) -> Vec<Found> {
-    let Some(scope) = scope(place).filter(|_| folder::is_usable(folder)) else {
+    let Some(scope) = Some(place).filter(|_| folder::is_usable(folder)).and_then(scope) else {
         return Vec::new();
     };
     let names = names(folder, &scope);
@@ -301,11 +300,10 @@ fn begin_anew(shown: &Path, results: Option<Ms>) {
 }
 
 /// The lock under which seats are taken. It is held for a moment only.
-fn lock(folder: &Path) -> Option<File> {
-    let file = folder::open(&folder.join("lock"), true)?;
+fn lock(folder: &Path) -> Option<Locked> {
     for _ in 0..TRIES {
-        if flock(&file, FlockOperation::NonBlockingLockExclusive).is_ok() {
-            return Some(file);
+        if let Ok(locked) = Locked::take(folder::open(&folder.join("lock"), true)?) {
+            return Some(locked);
         }
         std::thread::sleep(BETWEEN);
     }

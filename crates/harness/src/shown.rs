@@ -2,13 +2,12 @@
 //! proves that the harness went on.
 //! Spec: §11 "After-tool delivery"
 
-use std::fs::File;
 use std::io::{Seek as _, Write as _};
 use std::path::Path;
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use rustix::fs::{FlockOperation, flock};
+use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
 use crate::folder;
@@ -59,7 +58,7 @@ impl Shown {
 /// The file of a session's [`Shown`], locked for this process.
 #[derive(Debug)]
 pub struct Held {
-    file: File,
+    locked: Locked,
     /// What it says.
     pub shown: Shown,
 }
@@ -68,18 +67,18 @@ impl Held {
     /// Opens and locks the file, which is made if need be; `None` when another hook of the session has it.
     #[must_use]
     pub fn open(path: &Path) -> Option<Self> {
-        let mut file = folder::open(path, true)?;
-        flock(&file, FlockOperation::NonBlockingLockExclusive).ok()?;
-        let shown = parse(folder::read_open(&mut file));
-        Some(Self { file, shown })
+        let mut locked = Locked::take(folder::open(path, true)?).ok()?;
+        let shown = parse(folder::read_open(locked.file()));
+        Some(Self { locked, shown })
     }
 
     /// Writes it down.
     pub fn save(&mut self) -> std::io::Result<()> {
         let text = serde_json::to_vec(&self.shown)?;
-        self.file.rewind()?;
-        self.file.set_len(0)?;
-        self.file.write_all(&text)
+        let file = self.locked.file();
+        file.rewind()?;
+        file.set_len(0)?;
+        file.write_all(&text)
     }
 }
 

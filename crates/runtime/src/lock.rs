@@ -1,0 +1,49 @@
+//! A lock on a file that is free the moment it is dropped.
+//! Spec: W5.1 "Start order", D3.1
+//!
+//! Closing the file is not enough. A child that another thread is just starting holds a copy of every descriptor until it runs its
+//! program, and the lock lasts as long as any copy does.
+
+use std::fs::{File, TryLockError};
+
+/// A file that nobody else can lock, until this is dropped or the process ends.
+#[derive(Debug)]
+pub struct Locked(File);
+
+impl Locked {
+    /// Locks a file without waiting.
+    ///
+    /// Errors: [`TryLockError::WouldBlock`] while somebody else has it; the system's where it has no locks.
+    pub fn take(file: File) -> Result<Self, TryLockError> {
+        file.try_lock()?;
+        Ok(Self(file))
+    }
+
+    /// The file, to read and to write.
+    pub fn file(&mut self) -> &mut File {
+        &mut self.0
+    }
+}
+
+impl Drop for Locked {
+    fn drop(&mut self) {
+        // Failing that, it ends with the last copy.
+        let _ = self.0.unlock();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_is_free_when_dropped_whoever_holds_a_copy_of_the_descriptor() {
+        let named = tempfile::NamedTempFile::new().unwrap();
+        let take = || Locked::take(named.reopen().unwrap());
+        let mut first = take().unwrap();
+        let _inherited = first.file().try_clone().unwrap();
+        assert!(matches!(take(), Err(TryLockError::WouldBlock)));
+        drop(first);
+        take().unwrap();
+    }
+}

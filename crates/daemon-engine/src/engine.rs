@@ -407,6 +407,7 @@ impl Machine for DaemonEngine {
             out.push(Out::LinkClose { link });
         }
         link::forget_link(self);
+        self.busy.doubt();
         flows::store_failed(self);
         self.rotation.store_failed();
         self.key_directory.store_failed();

@@ -31,18 +31,28 @@ use crate::work::Work;
 pub(crate) struct Busy {
     outbox: bool,
     inbox: bool,
+    /// The store's count of changes when those two were read.
+    read_at: Option<u64>,
     /// The key directory could not be asked about this device for two hours.
     unchecked: bool,
 }
 
+impl Busy {
+    /// Writes were undone, which the count of changes does not show.
+    pub(crate) fn doubt(&mut self) {
+        self.read_at = None;
+    }
+}
+
 /// Looks whether anything waits, once an input is through.
 pub(crate) fn refresh(engine: &mut DaemonEngine, work: &Work<'_, '_>) -> Result<(), StoreError> {
-    let directory = engine.realm.directory();
-    engine.busy = Busy {
-        outbox: outbox::any(work.tx)?,
-        inbox: inbox::any_waiting(work.tx)?,
-        unchecked: directory.is_some_and(|it| !it.client.is_reachable(work.now)),
-    };
+    let (busy, directory) = (&mut engine.busy, engine.realm.directory());
+    busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(work.now));
+    let changes = Some(work.tx.changes());
+    if busy.read_at != changes {
+        (busy.outbox, busy.inbox) = (outbox::any(work.tx)?, inbox::any_waiting(work.tx)?);
+        busy.read_at = changes;
+    }
     Ok(())
 }
 

@@ -23,6 +23,12 @@ impl<'a> View<'a> {
         self.conn
     }
 
+    /// How many rows were changed since the store was opened, those of undone writes too.
+    #[must_use]
+    pub fn changes(&self) -> u64 {
+        self.conn.total_changes()
+    }
+
     /// The first row that `sql` gives, or none.
     pub fn row<T>(
         &self,

@@ -215,3 +215,17 @@ fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
     bench.advance(60_000);
     assert_eq!(bench.engine(0).realm.head(), bench.relay.roster.head());
 }
+
+#[test]
+fn health_says_of_the_inbox_what_the_store_holds_whichever_write_failed() {
+    for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
+        for step in 0..12 {
+            let Scene { mut bench, alice, bob } = scene();
+            bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));
+            bench.send(&alice, "bob/web", "ping");
+            bench.call(1, bob.conn, "daemon.status", json!({})).unwrap();
+            let waits = bench.count(1, "SELECT count(*) FROM inbox") > 0;
+            assert_eq!(bench.engine(1).health().busy, waits, "{how:?} at {step}");
+        }
+    }
+}

@@ -30,6 +30,7 @@ use crate::host::{self, Supervision};
 use crate::ipc::{self, Door, Shared};
 use crate::lock::HomeLock;
 use crate::owner::{Inbox, Owner};
+use crate::reactor::Reactor;
 use crate::snapshot::{self, Snapshots};
 use crate::wake::Waker;
 use crate::ways::Ways;
@@ -54,6 +55,7 @@ pub struct Daemon {
     lock: HomeLock,
     log: Logger,
     owner: Owner,
+    reactor: Reactor,
     inbox: Inbox,
     doors: [Door; 2],
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
@@ -116,6 +118,8 @@ impl Daemon {
         let store = Store::open(&home.store(), &LAYOUT, &[]).map_err(store_error)?;
         let (engine, first) =
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
+        let reactor =
+            Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
         let doors = [
             bind(&home.agent_socket(), Tier::Agent, agents)?,
             bind(&home.admin_socket(), Tier::Admin, admins)?,
@@ -142,13 +146,13 @@ impl Daemon {
             clock,
             home,
             log: log.clone(),
-            runtime: Handle::current(),
             health,
         };
         Ok(Daemon {
             lock,
             log,
             owner,
+            reactor,
             inbox,
             doors,
             link_commands,
@@ -175,6 +179,7 @@ impl Daemon {
             lock,
             log,
             owner,
+            reactor,
             inbox,
             doors,
             link_commands,
@@ -193,11 +198,11 @@ impl Daemon {
             health,
         };
         let doors = doors.map(|door| tokio::spawn(door.serve(shared.clone())));
-        let link = tokio::spawn(link::serve(link_commands, inbox.clone(), ways));
+        let link = link::serve(link_commands, inbox.clone(), ways);
         let watch = tokio::spawn(awake::watch(clock, inbox.clone()));
         let (ended, mut engine_ended) = watch::channel(false);
         let thread = std::thread::Builder::new().name("owner".into()).spawn(move || {
-            owner.run();
+            reactor.run(async { owner.run(tokio::spawn(link)).await });
             ended.send_replace(true);
         });
         tokio::select! {
@@ -215,7 +220,6 @@ impl Daemon {
             // They saw the stop too; what is left to do is to remove their sockets.
             let _ = timeout(DOOR_GRACE, door).await;
         }
-        link.abort();
         watch.abort();
         if finished {
             lock.release();

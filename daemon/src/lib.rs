@@ -6,9 +6,10 @@
 //! [`home`] and [`lock`] prove that the home is ours, [`exit`] says why a start ended. A
 //! supervising `host` starts it its own way.
 //! # Running
-//! `owner` runs the engine on one thread; `ipc` serves the sockets, `link` the relay, `web` asks the account service; all
-//! three only translate. `ways` lead out, past a `proxy` and by `tls`. `wake` calls clients that are away, `awake` notices
-//! that the machine slept. `environment`, `config`, `keys` and `log` are what it reads, `os` the door to the system.
+//! `owner` runs the engine on one thread, in its `reactor`; `ipc` serves the sockets, `link` the relay, `web` asks the
+//! account service; all three only translate. `ways` lead out, past a `proxy` and by `tls`. `wake` calls clients that are
+//! away, `awake` notices that the machine slept. `environment`, `config`, `keys` and `log` are what it reads,
+//! `os` the door to the system.
 #![forbid(unsafe_code)]
 
 mod args;
@@ -28,6 +29,7 @@ mod os;
 mod owner;
 mod program;
 mod proxy;
+mod reactor;
 mod repair;
 mod snapshot;
 mod tls;

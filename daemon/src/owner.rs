@@ -3,7 +3,8 @@
 //! Spec: D3.2
 //!
 //! Connection tasks and the link put inputs at its door and wait for room; it takes what is
-//! waiting, runs one turn, and hands out what the turn released. It never waits for a socket.
+//! waiting, runs one turn, and hands out what the turn released. It never waits for a socket. The link is a task of this thread,
+//! and runs between the turns; connections are read on another, which answers `daemon.health` while a turn waits for its disk.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,8 +16,9 @@ use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::log::Logger;
 use messaging_store::{Loop, MAX_BATCH, Released};
-use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
+use tokio::task::{JoinHandle, yield_now};
+use tokio::time::timeout;
 
 use crate::config;
 use crate::home::Home;
@@ -114,7 +116,6 @@ pub(crate) struct Owner {
     pub(crate) log: Logger,
     pub(crate) waker: Waker,
     pub(crate) web: Web,
-    pub(crate) runtime: Handle,
     pub(crate) snapshots: Snapshots,
     /// How the engine is, for whoever must not wait for a turn.
     pub(crate) health: watch::Sender<DaemonHealth>,
@@ -122,7 +123,9 @@ pub(crate) struct Owner {
 
 impl Owner {
     /// Runs turns until the engine has stopped. The store is closed when this returns.
-    pub(crate) fn run(mut self) {
+    ///
+    /// A turn blocks its thread: `link` must be the only other task there.
+    pub(crate) async fn run(mut self, link: JoinHandle<Result<(), Gone>>) {
         let mut connections = BTreeMap::new();
         // Answers to this thread's own file writes come before anything that waits outside.
         let mut own = VecDeque::new();
@@ -134,7 +137,7 @@ impl Owner {
         loop {
             let mut inputs: Vec<In> = own.drain(..).collect();
             if inputs.is_empty() {
-                match self.wait(&mut arrived) {
+                match self.wait(&mut arrived).await {
                     Waited::Arrived => {}
                     Waited::Deadline => inputs.push(In::Tick),
                     Waited::Gone => {
@@ -162,12 +165,14 @@ impl Owner {
             self.tell_health();
             for out in released {
                 if let Out::Exit = out {
-                    self.finish(connections);
+                    self.finish(connections, link).await;
                     return;
                 }
                 self.carry_out(out, &mut connections, &mut own);
             }
             rooms.clear();
+            // The link writes what it was given, and reads, however much waits at the door.
+            yield_now().await;
             self.engine.make_room();
         }
     }
@@ -183,16 +188,11 @@ impl Owner {
     }
 
     /// Waits for arrivals until the engine's deadline, and takes all that fit one batch.
-    fn wait(&mut self, arrived: &mut Vec<Arrival>) -> Waited {
-        let arrivals = &mut self.arrivals;
-        let receive = arrivals.recv_many(arrived, MAX_BATCH);
+    async fn wait(&mut self, arrived: &mut Vec<Arrival>) -> Waited {
+        let receive = self.arrivals.recv_many(arrived, MAX_BATCH);
         let taken = match self.engine.deadline() {
-            None => Some(self.runtime.block_on(receive)),
-            Some(deadline) => {
-                let left = self.clock.until(deadline);
-                // The timer must be made inside the runtime.
-                self.runtime.block_on(async { tokio::time::timeout(left, receive).await.ok() })
-            }
+            None => Some(receive.await),
+            Some(deadline) => timeout(self.clock.until(deadline), receive).await.ok(),
         };
         match taken {
             None => Waited::Deadline,
@@ -265,11 +265,18 @@ impl Owner {
     }
 
     /// The last act: what was answered leaves, and the store is closed whole.
-    fn finish(mut self, connections: BTreeMap<ConnId, LineQueue>) {
+    async fn finish(
+        mut self,
+        connections: BTreeMap<ConnId, LineQueue>,
+        link: JoinHandle<Result<(), Gone>>,
+    ) {
         self.stopping.send_replace(true);
         for lines in connections.values() {
             lines.end();
         }
+        // Before the door closes: a frame that finds it closed ends the link, with whatever was still to be written.
+        drop(self.link);
+        let _ = timeout(FAREWELL, link).await;
         // A copy under way ends with the process, and is deleted; its thread must not wait for this one.
         self.arrivals.close();
         self.snapshots.end();
@@ -277,15 +284,13 @@ impl Owner {
         // A log that is not folded in is folded in at the next start.
         let _ = store.checkpoint();
         drop(store);
-        self.runtime.block_on(async {
-            let written = async {
-                for lines in connections.into_values() {
-                    lines.written().await;
-                }
-            };
-            // A client that does not read its last answer does not hold the stop up.
-            let _ = tokio::time::timeout(FAREWELL, written).await;
-        });
+        let written = async {
+            for lines in connections.into_values() {
+                lines.written().await;
+            }
+        };
+        // A client that does not read its last answer does not hold the stop up.
+        let _ = timeout(FAREWELL, written).await;
     }
 }
 
@@ -300,7 +305,7 @@ const WAITING: usize = 1024;
 /// The room at the door: 64 MiB.
 const UNITS: u32 = 65_536;
 const UNIT: usize = 1_024;
-/// What clients get to read their last answers.
+/// What the relay gets to read its last frames, and clients their last answers.
 const FAREWELL: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

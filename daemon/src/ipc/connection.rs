@@ -3,11 +3,12 @@
 //! Spec: §8.2 "Hello", D1.1, D1.2
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_daemon_engine::{ConnId, In, Lineage, ProcessId, Tier};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines as LineReader};
+use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::methods::Method;
 use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::Request;
@@ -16,11 +17,11 @@ use messaging_runtime::family::{Family, Process};
 use serde_json::{Map, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::{Semaphore, watch};
+use tokio::net::unix::OwnedReadHalf;
+use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::queue::{Echo, Lines, Outgoing, queue};
+use super::queue::{Outlet, Writer, queue};
 use crate::owner::{Gone, Inbox};
 
 /// The engine as a connection sees it.
@@ -47,38 +48,31 @@ pub(super) async fn serve(
         Ok(Ok(())) => {}
         Ok(Err(_)) | Err(_) => return,
     }
-    let (queue, lines, echo, cut) = queue();
+    let (queue, writer, cut) = queue(write);
     if engine.inbox.open(In::IpcOpened { conn, tier, lineage }, conn, queue).await.is_err() {
         return;
     }
     tokio::select! {
         biased;
         _ = cut => {}
-        () = talk(read, write, lines, &echo, conn, engine) => {}
+        () = talk(read, writer, conn, engine) => {}
     }
     // An owner that is gone has no use for goodbyes.
     let _ = engine.inbox.put(In::IpcClosed { conn }).await;
 }
 
-async fn talk(
-    mut read: OwnedReadHalf,
-    write: OwnedWriteHalf,
-    lines: Lines,
-    echo: &Echo,
-    conn: ConnId,
-    engine: &Engine,
-) {
-    let slots = Semaphore::new(IN_FLIGHT);
-    let mut speak = pin!(speak(write, lines, &slots));
+async fn talk(mut read: OwnedReadHalf, writer: Writer, conn: ConnId, engine: &Engine) {
+    let outlet = Arc::clone(&writer.outlet);
+    let mut speak = pin!(writer.run());
     let ended = tokio::select! {
         () = &mut speak => return,
-        ended = listen(&mut read, &slots, echo, conn, engine) => ended,
+        ended = listen(&mut read, &outlet, conn, engine) => ended,
     };
     match ended {
         Ok(Ended::Closed) => {
             // The client said all it had to say; what is under way is still answered.
             let answered = async {
-                let _ = slots.acquire_many(ALL_SLOTS).await;
+                let _ = outlet.slots.acquire_many(ALL_SLOTS).await;
             };
             let _ = timeout(LAST_ANSWERS, async {
                 tokio::select! {
@@ -89,8 +83,8 @@ async fn talk(
             .await;
         }
         Ok(Ended::TooLong) => {
-            echo.answer(error_line(None, Refusal::LineTooLong.into()));
-            echo.end();
+            outlet.answer(error_line(None, Refusal::LineTooLong.into()));
+            outlet.end();
             // Reading on lets the client come to the answer: it is still busy writing.
             let _ = timeout(LINGER, async {
                 speak.await;
@@ -125,16 +119,14 @@ fn lineage(stream: &UnixStream) -> Lineage {
 /// is answered here, and so is who asks for the health alone.
 async fn listen(
     read: &mut OwnedReadHalf,
-    slots: &Semaphore,
-    echo: &Echo,
+    outlet: &Outlet,
     conn: ConnId,
     engine: &Engine,
 ) -> Result<Ended, Gone> {
-    let mut lines = LineReader::new(LINE_BYTES);
+    let mut lines = Lines::new(LINE_BYTES);
     let mut chunk = vec![0; CHUNK];
     loop {
-        // A slot is given back when the answer has been written.
-        let Ok(slot) = slots.acquire().await else { return Ok(Ended::Closed) };
+        let Ok(slot) = outlet.slots.acquire().await else { return Ok(Ended::Closed) };
         let line = loop {
             match lines.next_line() {
                 Ok(Some(line)) => break line,
@@ -150,10 +142,10 @@ async fn listen(
         match Request::parse(&line) {
             Ok(request) if asks_for_health(&request) => {
                 let health = engine.health.borrow().clone();
-                echo.answer(result_line(&request.id, &health));
+                outlet.answer(result_line(&request.id, &health));
             }
             Ok(request) => engine.inbox.put(In::IpcRequest { conn, request }).await?,
-            Err(bad) => echo.answer(error_line(bad.id(), bad.error())),
+            Err(bad) => outlet.answer(error_line(bad.id(), bad.error())),
         }
     }
 }
@@ -164,20 +156,6 @@ fn asks_for_health(request: &Request) -> bool {
     request.method == Method::DaemonHealth.name()
         && request.grant.is_none()
         && request.params.as_ref().is_none_or(has_nothing)
-}
-
-/// Writes lines until the end is queued or the client is gone.
-async fn speak(mut write: OwnedWriteHalf, mut lines: Lines, slots: &Semaphore) {
-    while let Some(Outgoing::Line { line, answers }) = lines.next().await {
-        if write.write_all(&line).await.is_err() {
-            return;
-        }
-        lines.left(line.len());
-        if answers {
-            slots.add_permits(1);
-        }
-    }
-    let _ = write.shutdown().await;
 }
 
 async fn discard(read: &mut OwnedReadHalf) {

@@ -1,118 +1,222 @@
-//! The queue between the owner and one connection: bounded in bytes, and cut when a client stops
-//! reading.
+//! The way out to one client: a line is written at once by whoever has it, and queued only behind a full socket. The queue is
+//! bounded in bytes, and cut when a client stops reading.
 //!
 //! Spec: D1.1 "Backlog"
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-use messaging_ipc::line::BACKLOG_BYTES;
-use tokio::sync::{mpsc, oneshot};
+use messaging_ipc::line::{BACKLOG_BYTES, IN_FLIGHT};
+use tokio::net::unix::OwnedWriteHalf;
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
-/// What waits to be written to a connection.
-pub(super) enum Outgoing {
-    /// A line with its line feed; `answers` when it is the answer to a request.
-    Line { line: Vec<u8>, answers: bool },
+/// Where lines are put, by the owner and by the connection's task. Nothing here waits for the client.
+pub(super) struct Outlet {
+    /// Requests that may still be read. A slot is given back when its answer has been written.
+    pub(super) slots: Semaphore,
+    /// It is the [`Writer`]'s, and closes with it.
+    socket: Weak<OwnedWriteHalf>,
+    queued: mpsc::UnboundedSender<Outgoing>,
+    /// Held during a write, so that two lines never mix.
+    backlog: Mutex<Backlog>,
+}
+
+#[derive(Default)]
+struct Backlog {
+    /// Queued and not yet written. While there are any, the socket is the writer's alone.
+    bytes: usize,
+    ended: bool,
+}
+
+enum Outgoing {
+    /// What is left of a line; `answers` when it is the answer to a request.
+    Line { rest: Vec<u8>, answers: bool },
     /// Write what came before, then close.
     End,
 }
 
 /// The owner's end. Dropping it cuts the connection at once, whatever is still queued.
 pub(crate) struct LineQueue {
-    lines: mpsc::UnboundedSender<Outgoing>,
-    waiting: Arc<AtomicUsize>,
+    outlet: Arc<Outlet>,
     _cut: oneshot::Sender<()>,
 }
 
-/// The connection's end.
-pub(super) struct Lines {
-    lines: mpsc::UnboundedReceiver<Outgoing>,
-    waiting: Arc<AtomicUsize>,
+/// Writes what had to be queued.
+pub(super) struct Writer {
+    pub(super) outlet: Arc<Outlet>,
+    socket: Arc<OwnedWriteHalf>,
+    queued: mpsc::UnboundedReceiver<Outgoing>,
 }
 
 /// Resolves when the owner has dropped its end.
 pub(super) type Cut = oneshot::Receiver<()>;
 
-pub(super) fn queue() -> (LineQueue, Lines, Echo, Cut) {
-    let (sender, receiver) = mpsc::unbounded_channel();
-    let waiting = Arc::new(AtomicUsize::new(0));
+pub(super) fn queue(socket: OwnedWriteHalf) -> (LineQueue, Writer, Cut) {
+    let (sender, queued) = mpsc::unbounded_channel();
     let (cut, cut_off) = oneshot::channel();
-    let lines = Lines { lines: receiver, waiting: Arc::clone(&waiting) };
-    let echo = Echo { lines: sender.clone(), waiting: Arc::clone(&waiting) };
-    (LineQueue { lines: sender, waiting, _cut: cut }, lines, echo, cut_off)
+    let socket = Arc::new(socket);
+    let outlet = Arc::new(Outlet {
+        slots: Semaphore::new(IN_FLIGHT),
+        socket: Arc::downgrade(&socket),
+        queued: sender,
+        backlog: Mutex::default(),
+    });
+    let writer = Writer { outlet: Arc::clone(&outlet), socket, queued };
+    (LineQueue { outlet, _cut: cut }, writer, cut_off)
+}
+
+impl Outlet {
+    /// Answers a line that never reaches the owner. At most one for each slot can wait.
+    pub(super) fn answer(&self, line: Vec<u8>) {
+        self.put(line, true);
+    }
+
+    /// Closes the connection after what is queued. Later lines are dropped.
+    pub(super) fn end(&self) {
+        self.backlog().ended = true;
+        let _ = self.queued.send(Outgoing::End);
+    }
+
+    /// Sends a line with its line feed, and says how many bytes wait now.
+    fn put(&self, mut line: Vec<u8>, answers: bool) -> usize {
+        let mut backlog = self.backlog();
+        let Some(socket) = self.socket.upgrade().filter(|_| !backlog.ended) else { return 0 };
+        if backlog.bytes == 0 {
+            // The writer meets the same error, and ends the connection.
+            line.drain(..socket.try_write(&line).unwrap_or(0));
+        }
+        if line.is_empty() {
+            self.slots.add_permits(usize::from(answers));
+        } else {
+            backlog.bytes += line.len();
+            // A task that has ended takes nothing more; its goodbye is on the way to the owner.
+            let _ = self.queued.send(Outgoing::Line { rest: line, answers });
+        }
+        backlog.bytes
+    }
+
+    /// It changes in single steps: a panic elsewhere cannot leave it half changed.
+    fn backlog(&self) -> MutexGuard<'_, Backlog> {
+        self.backlog.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl LineQueue {
-    /// Queues one line. `false` when the client has fallen too far behind: the caller then drops
+    /// Sends one line. `false` when the client has fallen too far behind: the caller then drops
     /// the queue, which cuts the connection.
     pub(crate) fn push(&self, line: Vec<u8>, answers: bool) -> bool {
-        let bytes = line.len();
-        let before = self.waiting.fetch_add(bytes, Ordering::Relaxed);
-        // A task that has ended takes nothing more; its goodbye is on the way to the owner.
-        let _ = self.lines.send(Outgoing::Line { line, answers });
-        before + bytes <= BACKLOG_BYTES
+        self.outlet.put(line, answers) <= BACKLOG_BYTES
     }
 
     /// Closes the connection after what is queued.
     pub(crate) fn end(&self) {
-        let _ = self.lines.send(Outgoing::End);
+        self.outlet.end();
     }
 
-    /// Waits until the connection's task has ended.
+    /// Waits until the writer has ended.
     pub(crate) async fn written(self) {
-        self.lines.closed().await;
+        self.outlet.queued.closed().await;
     }
 }
 
-/// The connection task's own way into its queue, for what never reaches the owner.
-#[derive(Clone)]
-pub(super) struct Echo {
-    lines: mpsc::UnboundedSender<Outgoing>,
-    waiting: Arc<AtomicUsize>,
-}
-
-impl Echo {
-    /// Answers a line that is no request. At most one for each free slot can wait.
-    pub(super) fn answer(&self, line: Vec<u8>) {
-        self.waiting.fetch_add(line.len(), Ordering::Relaxed);
-        let _ = self.lines.send(Outgoing::Line { line, answers: true });
+impl Writer {
+    /// Writes until the end is queued or the client is gone, then closes its side of the socket.
+    pub(super) async fn run(mut self) {
+        while let Some(Outgoing::Line { rest, answers }) = self.queued.recv().await
+            && self.write_all(&rest).await.is_ok()
+        {
+            self.outlet.backlog().bytes -= rest.len();
+            self.outlet.slots.add_permits(usize::from(answers));
+        }
     }
 
-    /// Closes the connection after what is queued.
-    pub(super) fn end(&self) {
-        let _ = self.lines.send(Outgoing::End);
-    }
-}
-
-impl Lines {
-    /// The next thing to write, or `None` when the owner is gone.
-    pub(super) async fn next(&mut self) -> Option<Outgoing> {
-        self.lines.recv().await
-    }
-
-    /// Says that `bytes` of lines have left.
-    pub(super) fn left(&self, bytes: usize) {
-        self.waiting.fetch_sub(bytes, Ordering::Relaxed);
+    async fn write_all(&self, mut rest: &[u8]) -> io::Result<()> {
+        while !rest.is_empty() {
+            self.socket.writable().await?;
+            match self.socket.try_write(rest) {
+                Ok(bytes) => rest = rest.get(bytes..).unwrap_or_default(),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::UnixStream;
+
     use super::*;
 
-    #[test]
-    fn the_backlog_is_counted_in_bytes() {
-        let (queue, lines, _echo, _cut) = queue();
-        assert!(queue.push(vec![b'x'; BACKLOG_BYTES], true));
-        assert!(!queue.push(vec![b'\n'], false));
-        lines.left(2);
-        assert!(queue.push(vec![b'\n'], false));
+    async fn connected() -> (LineQueue, Writer, Cut, UnixStream) {
+        let (ours, client) = UnixStream::pair().unwrap();
+        ours.writable().await.unwrap();
+        let (queue, writer, cut) = queue(ours.into_split().1);
+        (queue, writer, cut, client)
+    }
+
+    async fn all_that_comes(writer: Writer, mut client: UnixStream) -> Vec<u8> {
+        let mut read = Vec::new();
+        tokio::join!(writer.run(), client.read_to_end(&mut read)).1.unwrap();
+        read
     }
 
     #[tokio::test]
-    async fn dropping_the_queue_cuts_even_with_lines_waiting() {
-        let (queue, _lines, _echo, cut) = queue();
-        assert!(queue.push(b"waiting\n".to_vec(), true));
+    async fn a_line_that_the_socket_takes_needs_no_writer() {
+        let (queue, writer, _cut, mut client) = connected().await;
+        assert!(queue.push(b"event\n".to_vec(), false) && queue.push(b"answer\n".to_vec(), true));
+        assert_eq!(writer.outlet.slots.available_permits(), IN_FLIGHT + 1);
+        drop(writer);
+        let mut read = String::new();
+        client.read_to_string(&mut read).await.unwrap();
+        assert_eq!(read, "event\nanswer\n");
+    }
+
+    #[tokio::test]
+    async fn no_line_passes_what_is_queued_when_the_socket_has_room_again() {
+        let (queue, writer, _cut, mut client) = connected().await;
+        let long = 1 << 20;
+        assert!(queue.push(vec![b'a'; long], true));
+        assert_eq!(queue.outlet.slots.available_permits(), IN_FLIGHT, "it is not written yet");
+        let rest = queue.outlet.backlog().bytes;
+        client.read_exact(&mut vec![0; long - rest]).await.unwrap();
+        writer.socket.writable().await.unwrap();
+        writer.outlet.answer(b"b".to_vec());
+        assert!(queue.push(b"c".to_vec(), false));
+        queue.end();
+        let read = all_that_comes(writer, client).await;
+        assert!(read == [vec![b'a'; rest], b"bc".to_vec()].concat());
+        assert_eq!(queue.outlet.slots.available_permits(), IN_FLIGHT + 2);
+        assert_eq!(queue.outlet.backlog().bytes, 0);
+    }
+
+    #[tokio::test]
+    async fn nothing_follows_the_end() {
+        let (queue, writer, _cut, client) = connected().await;
+        assert!(queue.push(b"last\n".to_vec(), true));
+        queue.end();
+        assert!(queue.push(b"late\n".to_vec(), false));
+        assert_eq!(all_that_comes(writer, client).await, b"last\n");
+    }
+
+    #[tokio::test]
+    async fn a_write_to_a_client_that_is_gone_ends_the_writer() {
+        let (queue, writer, _cut, client) = connected().await;
+        drop(client);
+        assert!(queue.push(b"unheard\n".to_vec(), false));
+        writer.run().await;
+        queue.written().await;
+    }
+
+    #[tokio::test]
+    async fn the_backlog_is_counted_in_bytes_and_a_cut_does_not_wait_for_it() {
+        let (queue, _writer, cut, _client) = connected().await;
+        assert!(queue.push(vec![b'x'; BACKLOG_BYTES], true));
+        let taken = BACKLOG_BYTES - queue.outlet.backlog().bytes;
+        assert!(queue.push(vec![b'x'; taken], false));
+        assert!(!queue.push(vec![b'\n'], false));
         drop(queue);
         assert!(cut.await.is_err());
     }

@@ -52,7 +52,8 @@ impl Context {
         Self { globals, environment, screen, speaker: OnceLock::new() }
     }
 
-    /// Who runs the command. Looked at once, when it first matters.
+    /// Who runs the command. Looked at once, and no later than the first call: while the command waits for a peer, the shell
+    /// that started it may end.
     pub(crate) fn speaker(&self) -> &Speaker {
         self.speaker.get_or_init(|| match self.place() {
             Ok(place) => Speaker::find(&place),

@@ -25,11 +25,19 @@ use crate::usage;
 /// Asked for by whoever writes the manual pages, and by nobody else: every command would pay for them.
 pub type Siblings = fn() -> Vec<(&'static str, clap::Command)>;
 
+/// What clap says to `--version`. Hosts and scripts ask it to see whether the program is there: no grammar is built for that.
+const VERSION: &str = concat!("messaging ", env!("CARGO_PKG_VERSION"), "\n");
+
 /// Runs the command line. `args` begins with the program's name.
 ///
 /// Exit statuses: D6.2, and 130 after Ctrl-C.
 pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
+    if matches!(&args[..], [_, only] if only == "--version") {
+        // Whoever does not read it has not asked.
+        let _ = io::stdout().write_all(VERSION.as_bytes());
+        return Exit::Done.into();
+    }
     if complete::answered(&args) {
         return Exit::Done.into();
     }
@@ -149,6 +157,11 @@ fn print(context: &Context, report: &Report) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_version_is_the_same_with_and_without_a_grammar() {
+        assert_eq!(VERSION, command().render_version());
+    }
 
     #[test]
     fn every_command_is_read_without_the_others() {

@@ -17,6 +17,7 @@ use crate::progress::Progress;
 use crate::relay::OwnRelay;
 use crate::report::{BODY, kib, ms};
 use crate::send::Pace;
+use crate::skeleton::{self, Bounds, Hop};
 
 /// One goal, and how far it is met.
 #[derive(Debug)]
@@ -69,6 +70,7 @@ pub(crate) async fn measure(
         Ok::<_, Problem>((figures, relay.commits()?))
     };
     let (alone, _) = run(1, 1, 1_000).await?;
+    let least = skeleton::measure(&[Hop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
     // As many on the way, from more machines.
     let (wide, _) = run(200, 5, effort.messages).await?;
@@ -81,7 +83,7 @@ pub(crate) async fn measure(
         beside: format!("{acks} acks, {commits} commits, each with one sync"),
     }];
     busy_goals(&busy, &mut goals);
-    alone_goals(&alone, &mut goals);
+    alone_goals(&alone, least, &mut goals);
     goals.push(Goal {
         name: "P5",
         what: "200 senders, against 16",
@@ -148,7 +150,7 @@ fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
     });
 }
 
-fn alone_goals(alone: &Figures, goals: &mut Vec<Goal>) {
+fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
     let probe = alone.yardsticks.probe;
     let (ack, delivered) = (alone.ack(), alone.delivered());
     let times = if alone.yardsticks.is_contended() {
@@ -166,10 +168,11 @@ fn alone_goals(alone: &Figures, goals: &mut Vec<Goal>) {
             value: time.as_secs_f64() / probe.as_secs_f64().max(1e-9),
             bound: Bound::AtMost(most),
             beside: format!(
-                "{:.2} ms; a sync {:.2} ms; one check and the commit of one bare row {:.2} ms",
+                "{:.2} ms; a sync {:.2} ms; a skeleton {:.2} ms, with our indexes {:.2} ms",
                 ms(time),
                 ms(probe),
-                1e3 / alone.yardsticks.verify + 1e3 / alone.yardsticks.commit,
+                ms(least.one_row),
+                ms(least.indexed),
             ),
         });
     }

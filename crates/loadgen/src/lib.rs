@@ -14,7 +14,7 @@
 //!
 //! `directory`, which only a build for development has, loads a key directory instead.
 //!
-//! [`party`] and [`yardsticks`] serve tests and other measurements too.
+//! [`party`], [`skeleton`] and [`yardsticks`] serve tests and other measurements too.
 #![forbid(unsafe_code)]
 
 mod crew;
@@ -31,6 +31,7 @@ mod relay;
 mod report;
 mod send;
 mod sheet;
+pub mod skeleton;
 mod take;
 pub mod yardsticks;
 

@@ -209,7 +209,7 @@ impl Machine for Queue {
 }
 
 /// The least machine: each input is one row.
-struct Rows;
+pub(crate) struct Rows;
 
 impl Machine for Rows {
     type In = String;
@@ -251,7 +251,7 @@ const BARE: Layout = Layout {
 };
 
 /// With pages as the relay's own, which hold three messages each.
-const QUEUE: Layout = Layout {
+pub(crate) const QUEUE: Layout = Layout {
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
         CREATE TABLE rows(pos INTEGER PRIMARY KEY, text TEXT NOT NULL);
         CREATE TABLE seen(id INTEGER PRIMARY KEY, until INTEGER NOT NULL);",

@@ -1,11 +1,13 @@
 //! Measures what a person waits for at the command line, and an agent's program at the daemon's socket.
 //!
 //! ```text
-//! cargo run --release --bin calls [-- --calls N] [--folder PATH]
+//! cargo build --release --bin calls --bin messaging --bin trivial
+//! target/release/calls [--calls N] [--folder PATH]
 //! ```
 //!
-//! Beside a start stands what a process costs that does nothing (`true`), beside a call what a line costs that a thread
-//! sends back as it is. All are taken in turns, so that a busy machine slows them alike.
+//! Beside a start stands what a process costs that does nothing (`true`, or `trivial` with `clap`), beside a call what an answer
+//! of its size costs that is ready: sent by the thread that read the question, or by a second one, as the engine's are. All are
+//! taken in turns, so that a busy machine slows them alike.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
@@ -14,17 +16,15 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
+use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use messaging_testkit::programs::{self, Daemon, Problem, Process};
+use messaging_testkit::programs::{Daemon, Problem, Process};
 
 const USAGE: &str = "usage: calls [--calls N] [--folder PATH]";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    if let Some(status) = programs::stand_in(&arguments) {
-        return status;
-    }
     match run(&arguments) {
         Ok(()) => ExitCode::SUCCESS,
         Err(problem) => {
@@ -45,43 +45,48 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
             _ => return Err("an unknown word".into()),
         }
     }
-    let executable = std::env::current_exe()?;
+    let (executable, trivial) = (beside("messaging")?, beside("trivial")?);
     let folder = tempfile::Builder::new().prefix("calls-").tempdir_in(place)?;
     let daemon = Daemon::start(&executable, &folder.path().join("a"))?;
-    let messaging = |args: &[&str]| {
-        let mut command = Process::command(&executable, "messaging");
-        command.arg("--home").arg(daemon.home()).args(args);
-        command
-    };
+    let mut status = Process::command(&executable, "messaging");
+    status.arg("--home").arg(daemon.home()).arg("status");
     compare(
         calls,
         &mut [
-            ("a process that does nothing", &mut || start(&mut Command::new("true"))),
-            ("messaging --version", &mut || start(&mut messaging(&["--version"]))),
-            ("messaging status", &mut || start(&mut messaging(&["status"]))),
+            ("a process that does nothing", &mut || start(&mut Command::new("/usr/bin/true"))),
+            ("messaging --version", &mut || start(Command::new(&executable).arg("--version"))),
         ],
     )?;
-    let (ours, theirs) = UnixStream::pair()?;
-    let echo = std::thread::spawn(move || send_back(theirs));
-    let mut echoed = Line::new(ours, HEALTH);
-    let mut health = Line::greeted(daemon.home(), HEALTH)?;
-    let mut counts = Line::greeted(daemon.home(), STATUS)?;
     compare(
-        calls * 10,
+        calls,
         &mut [
-            ("a line that comes back", &mut || echoed.exchange()),
-            ("daemon.health", &mut || health.exchange()),
-            ("daemon.status", &mut || counts.exchange()),
+            ("a trivial clap program", &mut || start(Command::new(&trivial).arg("--version"))),
+            ("messaging status", &mut || start(&mut status)),
         ],
     )?;
-    drop(echoed);
-    echo.join().map_err(|_| "the echo panicked")??;
+    for method in ["daemon.health", "daemon.status"] {
+        let question = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{{}}}}"#);
+        let mut call = Line::greeted(daemon.home(), &question)?;
+        call.exchange()?;
+        let mut direct = Line::new(echo(call.answer.clone(), false)?, &question);
+        let mut handed = Line::new(echo(call.answer.clone(), true)?, &question);
+        compare(
+            calls * 10,
+            &mut [
+                ("an echo of the same size", &mut || direct.exchange()),
+                ("the same by a second thread", &mut || handed.exchange()),
+                (method, &mut || call.exchange()),
+            ],
+        )?;
+    }
     Ok(())
 }
 
-const HEALTH: &str = r#"{"jsonrpc":"2.0","id":1,"method":"daemon.health","params":{}}"#;
-/// The engine itself answers this one.
-const STATUS: &str = r#"{"jsonrpc":"2.0","id":1,"method":"daemon.status","params":{}}"#;
+/// A program of the same build: how an executable starts depends on everything that is linked into it.
+fn beside(name: &str) -> Result<PathBuf, Problem> {
+    let path = std::env::current_exe()?.with_file_name(name);
+    if path.exists() { Ok(path) } else { Err(format!("build it with `--bin {name}` too").into()) }
+}
 
 type Measured<'a> = (&'static str, &'a mut dyn FnMut() -> Result<(), Problem>);
 
@@ -148,12 +153,17 @@ impl Line {
     }
 }
 
-fn send_back(socket: UnixStream) -> std::io::Result<()> {
-    let (mut back, mut line) = (socket.try_clone()?, String::new());
-    let mut socket = BufReader::new(socket);
-    while socket.read_line(&mut line)? > 0 {
-        back.write_all(line.as_bytes())?;
-        line.clear();
+/// A socket on which every line gets `answer`. Its threads end with it.
+fn echo(answer: String, handed_over: bool) -> std::io::Result<UnixStream> {
+    let (ours, mut theirs) = UnixStream::pair()?;
+    let mut questions = BufReader::new(theirs.try_clone()?).lines().map_while(Result::ok);
+    let reply = move |_| theirs.write_all(answer.as_bytes());
+    if handed_over {
+        let (hand, handed) = mpsc::channel();
+        std::thread::spawn(move || questions.try_for_each(|question| hand.send(question)));
+        std::thread::spawn(move || handed.into_iter().try_for_each(reply));
+    } else {
+        std::thread::spawn(move || questions.try_for_each(reply));
     }
-    Ok(())
+    Ok(ours)
 }

@@ -12,7 +12,8 @@
 //! write with a sync cost is taken before and after, on the same disk.
 //!
 //! A member's budget is a number of messages a minute, so they go back to back in rounds, each with programs of its own. With
-//! `--rested` each follows a second of silence instead, as an agent's do: caches and the disk are cold then, and the yardsticks not.
+//! `--rested` each follows a second of silence instead, as an agent's do: caches and the disk are cold then, and those of the
+//! yardsticks and the [`skeleton`] are not.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
@@ -20,6 +21,7 @@ use messaging_core::domain::Domain;
 use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity};
 use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
+use messaging_loadgen::skeleton::{self, Bounds, Hop};
 use messaging_loadgen::yardsticks::{self, Yardsticks};
 use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Relay, until};
 use serde_json::{Value, json};
@@ -71,6 +73,9 @@ fn run(arguments: &[OsString]) -> Result<String, Problem> {
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
     for done in (0..messages).step_by(round) {
         measure(round.min(messages - done), pause, &place, &mut times)?;
+        for (last, bounds) in [Hop::Record, Hop::Receive].into_iter().zip(&mut times.skeletons) {
+            bounds.push(skeleton::measure(&[Hop::Send, Hop::Relay, last], &place)?);
+        }
     }
     let after = yardsticks::measure(&place)?;
     let yardsticks = before.between(&after);
@@ -89,6 +94,8 @@ struct Times {
     read: Vec<Duration>,
     /// Of a call that does nothing.
     call: Vec<Duration>,
+    /// Of the skeletons of `relayed` and of `shown`, after each round.
+    skeletons: [Vec<Bounds>; 2],
 }
 
 /// What `relayed` and `shown` would take if there were nothing but bare commits, cryptography and one call. The goal is twice that.
@@ -213,6 +220,15 @@ fn read_everything(
 }
 
 impl Times {
+    /// The middle round of each skeleton.
+    fn bounds(&self) -> [Bounds; 2] {
+        self.skeletons.each_ref().map(|rounds| {
+            let (one_row, indexed): (Vec<_>, Vec<_>) =
+                rounds.iter().map(|bounds| (bounds.one_row, bounds.indexed)).unzip();
+            Bounds { one_row: percentile(&one_row, 50), indexed: percentile(&indexed, 50) }
+        })
+    }
+
     fn named(&self) -> [(&'static str, &[Duration]); 4] {
         [
             ("relayed", &self.relayed),
@@ -231,6 +247,11 @@ struct Report {
 }
 
 impl Report {
+    /// The floor and the skeleton of `relayed`, then of `shown`.
+    fn least(&self) -> impl Iterator<Item = (Duration, Bounds)> {
+        self.floors.into_iter().zip(self.times.bounds())
+    }
+
     fn text(&self) -> String {
         let commit = Duration::from_secs_f64(1.0 / self.yardsticks.commit.max(0.001));
         let mut text = format!(
@@ -247,11 +268,13 @@ impl Report {
                 p50.as_secs_f64() / commit.as_secs_f64()
             );
         }
-        for ((name, times), floor) in self.times.named().into_iter().zip(self.floors) {
+        for ((name, times), (floor, bounds)) in self.times.named().into_iter().zip(self.least()) {
             let ratio = percentile(times, 50).div_duration_f64(floor);
             text += &format!(
-                "P8 {name}: {ratio:.2} times its floor of {:.2} ms; the goal is 2\n",
-                ms(floor)
+                "P8 {name}: {ratio:.2} times its floor of {:.2} ms; the goal is 2; a skeleton takes {:.2}, with our indexes {:.2}\n",
+                ms(floor),
+                bounds.one_row.div_duration_f64(floor),
+                bounds.indexed.div_duration_f64(floor)
             );
         }
         text + &format!(
@@ -271,7 +294,9 @@ impl Report {
             report[name] =
                 json!({"p50Ms": ms(percentile(times, 50)), "p99Ms": ms(percentile(times, 99))});
         }
-        for ((name, _), floor) in self.times.named().into_iter().zip(self.floors) {
+        for ((name, _), (floor, bounds)) in self.times.named().into_iter().zip(self.least()) {
+            report[name]["skeletonMs"] = json!(ms(bounds.one_row));
+            report[name]["indexedSkeletonMs"] = json!(ms(bounds.indexed));
             report[name]["floorMs"] = json!(ms(floor));
         }
         report.to_string()

@@ -1,0 +1,167 @@
+//! The way of one message with everything left out but cryptography, commits and sockets: what tuning the rest could
+//! reach at best, with this store and these commits.
+//!
+//! A sum of yardsticks is less than that. Each is taken in a hot loop, while a message finds every thread asleep and the caches
+//! cold. Here each program is one thread on a blocking Unix socket, which reads no JSON, checks no rule and looks nothing up.
+
+use std::error::Error;
+use std::hint::black_box;
+use std::io::{Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use messaging_core::domain::Domain;
+use messaging_core::jcs;
+use messaging_core::keys::{BaseTable, EncSecret, Identity, PrecomputedKey, PublicKey};
+use messaging_core::time::Now;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_store::{Layout, Loop, Pages, Store};
+use serde_json::json;
+
+use crate::yardsticks::{QUEUE, Rows};
+
+/// One turn of one program.
+#[derive(Clone, Copy, Debug)]
+pub enum Hop {
+    /// The sender seals, signs and keeps the envelope.
+    Send,
+    /// The relay checks it under a precomputed key, and queues it.
+    Relay,
+    /// The sender records the acknowledgement. Spec: §8.4
+    Record,
+    /// The recipient checks and opens it, and keeps it with a sealed receipt.
+    Receive,
+}
+
+/// What a way takes: medians.
+#[derive(Clone, Copy, Debug)]
+pub struct Bounds {
+    /// When each commit is one row of one table.
+    pub one_row: Duration,
+    /// When each touches as many tables and indexes as the program's does.
+    pub indexed: Duration,
+}
+
+type Problem = Box<dyn Error + Send + Sync>;
+
+/// Bytes of a message, on its way and in its row.
+const MESSAGE: usize = 1_100;
+const TIMES: usize = 200;
+
+impl Hop {
+    /// The tables and indexes that the program's commit writes a page of, counted in a trace of its system calls; their size.
+    fn writes(self) -> (u32, Pages) {
+        match self {
+            Self::Send => (16, Pages::SMALL),
+            Self::Relay => (5, QUEUE.pages),
+            Self::Record => (6, Pages::SMALL),
+            Self::Receive => (18, Pages::SMALL),
+        }
+    }
+}
+
+/// Sends messages along a way, one at a time, with its stores in `folder`.
+///
+/// Errors: the folder cannot be written.
+pub fn measure(way: &[Hop], folder: &Path) -> Result<Bounds, String> {
+    let median = |indexed| median(way, indexed, folder).map_err(|error| error.to_string());
+    Ok(Bounds { one_row: median(false)?, indexed: median(true)? })
+}
+
+fn median(way: &[Hop], indexed: bool, folder: &Path) -> Result<Duration, Problem> {
+    let folder = tempfile::tempdir_in(folder)?;
+    let (mut first, mut last) = UnixStream::pair()?;
+    let mut threads = Vec::new();
+    for (number, &hop) in way.iter().enumerate() {
+        let (trees, pages) = if indexed { hop.writes() } else { (1, Pages::SMALL) };
+        let store = open(&folder.path().join(number.to_string()), trees, pages)?;
+        let (to, next) = UnixStream::pair()?;
+        let from = std::mem::replace(&mut last, next);
+        threads.push(std::thread::spawn(move || serve(hop, store, from, to)));
+    }
+    let mut message = [b'x'; MESSAGE];
+    let times = (0..TIMES).map(|_| {
+        let start = Instant::now();
+        first.write_all(&message)?;
+        last.read_exact(&mut message)?;
+        Ok(start.elapsed())
+    });
+    let times: std::io::Result<Vec<_>> = times.collect();
+    drop(first);
+    for thread in threads {
+        thread.join().map_err(|_| "a hop panicked")??;
+    }
+    Ok(*times?.select_nth_unstable(TIMES / 2).1)
+}
+
+/// A store in which a new row touches so many trees.
+fn open(path: &Path, trees: u32, pages: Pages) -> Result<Store, Problem> {
+    let store = Store::open(path, &Layout { pages, ..QUEUE }, &[])?;
+    store.write(|tx| {
+        (1..trees)
+            .try_for_each(|n| tx.execute(&format!("CREATE INDEX i{n} ON rows(pos)"), ()).map(drop))
+    })?;
+    Ok(store)
+}
+
+fn serve(hop: Hop, store: Store, mut from: UnixStream, mut to: UnixStream) -> Result<(), Problem> {
+    let keys = Identity::from_secrets([1; 32], [2; 32]);
+    let row = "x".repeat(MESSAGE);
+    let text = jcs::canonical(&json!(row))?;
+    let sig = keys.signing.sign(Domain::Envelope, &text);
+    let public =
+        PublicKey::of(keys.signing.machine()).ok_or("the bench's own key is not usable")?;
+    let base = BaseTable::default();
+    let busy = PrecomputedKey::new(&public, &base);
+    let seal = || {
+        let secret = black_box(EncSecret::from_bytes([3; 32])).agree(keys.enc.public());
+        let _ = black_box((secret, keys.signing.sign(Domain::Envelope, &text)));
+    };
+    let mut rows = Loop::new(store, Rows, SystemRandom);
+    let mut message = [0; MESSAGE];
+    while from.read_exact(&mut message).is_ok() {
+        match hop {
+            Hop::Send => seal(),
+            Hop::Relay => {
+                // The verdict is the last step: it costs the same whatever was signed.
+                black_box(busy.verify_pieces(&[&message], &sig));
+            }
+            Hop::Record => {}
+            Hop::Receive => {
+                black_box(public.verify(Domain::Envelope, &text, &sig));
+                let _ = black_box(keys.enc.agree(keys.enc.public()));
+                seal();
+            }
+        }
+        let _ = rows.turn(Now::default(), [row.clone()]);
+        to.write_all(&message)?;
+        rows.make_room();
+    }
+    let held = rows.view().row("SELECT count(*) FROM rows", (), |row| row.get::<_, u16>(0))?;
+    if held.map(usize::from) == Some(TIMES) { Ok(()) } else { Err("a hop lost rows".into()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_commit_writes_a_page_for_each_tree() {
+        let folder = tempfile::tempdir().unwrap();
+        for trees in [1, 5, 18] {
+            let store = open(&folder.path().join(trees.to_string()), trees, Pages::SMALL).unwrap();
+            let mut rows = Loop::new(store, Rows, SystemRandom);
+            let before = rows.view().log_bytes();
+            let _ = rows.turn(Now::default(), ["x".repeat(MESSAGE)]);
+            assert_eq!((rows.view().log_bytes() - before) / 4_096, u64::from(trees));
+        }
+    }
+
+    #[test]
+    fn every_hop_keeps_every_message_and_no_file_is_left() {
+        let folder = tempfile::tempdir().unwrap();
+        measure(&[Hop::Send, Hop::Relay, Hop::Record, Hop::Receive], folder.path()).unwrap();
+        assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+    }
+}

@@ -168,9 +168,20 @@ pub(crate) fn acked(
         // It can store again: nothing waits for its own next try.
         release(engine, work, Code::Internal)?;
     }
+    relayed(engine, work, id)
+}
+
+/// An envelope has reached the relay: by its ack, or, should that be lost, by the recipient's answer. Another try could only
+/// end as `rejected` or `expired` what has arrived.
+pub(crate) fn relayed(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    id: &Ulid,
+) -> Result<(), StoreError> {
     let Some(row) = outbox::by_id(work.tx, id)? else { return Ok(()) };
-    outbox::delete(work.tx, row.seq)?;
-    stages::advance(engine, work, id, Stage::Relayed, None)
+    engine.outbox.in_flight.remove(id);
+    engine.outbox.changed = true;
+    end(engine, work, &row, Stage::Relayed, None)
 }
 
 /// The relay has refused an envelope, for now or for good. Spec: D3.7

@@ -12,6 +12,7 @@ use messaging_store::StoreError;
 use crate::chats;
 use crate::consent::cards;
 use crate::engine::DaemonEngine;
+use crate::outbox;
 use crate::store::sent::{self, Step};
 use crate::subscriptions;
 use crate::tasks::requester;
@@ -74,11 +75,12 @@ pub(crate) fn receipt(
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
     match sent::get(work.tx, &receipt.reference)? {
-        Some(row) if row.to_device == *from => {}
+        Some(row) if row.to_device == *from => outbox::relayed(engine, work, &row.id)?,
         Some(_) => return Ok(false),
         None => {
             let known = chats::receipt(engine, work, from, receipt)?;
             if known {
+                outbox::relayed(engine, work, &receipt.reference)?;
                 cards::rejected(engine, work, from, receipt.code)?;
             }
             return Ok(known);
@@ -108,6 +110,7 @@ pub(crate) fn replied(
 ) -> Result<(), StoreError> {
     match sent::get(work.tx, reply_to)? {
         Some(row) if row.to_device == *from => {
+            outbox::relayed(engine, work, reply_to)?;
             if task_id.is_some() && row.task_id.as_ref() == task_id {
                 return Ok(());
             }

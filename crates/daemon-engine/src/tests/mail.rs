@@ -1,6 +1,7 @@
 //! Mail between agents of one team, from the call to the read receipt.
 //! Spec: §6.1, §6.4, §8.4
 
+use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use serde_json::json;
 
@@ -63,6 +64,46 @@ fn a_reply_marks_what_it_answers_only_from_the_machine_that_was_written_to() {
     // And nothing moves it back.
     bench.ask(&bob, "item.read", json!({"id": id})).unwrap();
     assert_eq!(bench.stage(&alice, &id), "replied");
+}
+
+#[test]
+fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_lost() {
+    for (word, stage) in [("receipt", "delivered"), ("reply", "replied")] {
+        let mut bench = Bench::connected(&TWO);
+        let alice = bench.session(0, "api", json!({}));
+        bench.session(1, "web", json!({}));
+        bench.advance(3_000);
+        (bench.relay.loses_ack, bench.relay.holds_back) = (true, word == "reply");
+        let id = bench.send(&alice, "bob/web", "hello");
+        if word == "reply" {
+            assert_eq!(bench.stage(&alice, &id), "accepted");
+            let reply = Forged { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "yes") };
+            let env = bench.forge(1, 0, reply);
+            bench.deliver(0, &env);
+        }
+        // Whatever goes out on the next link is refused for good.
+        let sent = bench.relay.sent_by(0).len();
+        bench.relay.nacks.push_back((Code::Expired, None));
+        bench.cut(0);
+        bench.advance(10_000);
+        assert_eq!(bench.relay.sent_by(0).len(), sent, "{word}");
+        assert_eq!(bench.stage(&alice, &id), stage);
+    }
+}
+
+#[test]
+fn a_word_of_somebody_else_takes_nothing_out_of_the_outbox() {
+    let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let alice = bench.session(0, "api", json!({}));
+    let bob = bench.session(1, "web", json!({}));
+    bench.advance(3_000);
+    bench.relay.nacks.push_back((Code::Internal, None));
+    let id = bench.send(&alice, "bob/web", "hello");
+    let reply = Forged { reply_to: Some(Ulid::parse(&id).unwrap()), ..mail("api", "not yours") };
+    let env = bench.forge(2, 0, reply);
+    bench.deliver(0, &env);
+    bench.advance(3_000);
+    assert_eq!(bench.texts(&bob), ["hello"]);
 }
 
 #[test]

@@ -41,6 +41,8 @@ pub(crate) struct Relay {
     pub(crate) guest_frames: u32,
     /// It takes entries and does not say so to their author.
     pub(crate) drops_answers: bool,
+    /// It delivers the next envelope, and its ack is lost.
+    pub(crate) loses_ack: bool,
     /// It takes what is sent and answers nothing.
     pub(crate) silent: bool,
     /// It keeps what was sent and delivers nothing.
@@ -102,6 +104,7 @@ impl Relay {
             guest_frames: 8,
             hang_ups: Vec::new(),
             drops_answers: false,
+            loses_ack: false,
             silent: false,
             holds_back: false,
             page_twist: None,
@@ -457,7 +460,9 @@ impl Relay {
                 self.queue.push(Queued { to, from, id, text, digest, acked: false });
             }
         }
-        self.say(at, text::ack(&id));
+        if !std::mem::take(&mut self.loses_ack) {
+            self.say(at, text::ack(&id));
+        }
     }
 }
 

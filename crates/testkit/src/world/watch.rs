@@ -135,7 +135,11 @@ impl Watch {
                 }
                 // A removal in the same turn empties the outbox.
                 let removal = format!("%\"machine\":\"{device}\",\"op\":\"member.remove\"%");
+                // So does the recipient's answer, of one that goes again because its ack was lost.
+                let answered = "SELECT 1 FROM sent WHERE id = ?1 AND stage NOT IN ('accepted', 'relayed', 'expired')
+                    UNION SELECT 1 FROM line_copies WHERE envelope_id = ?1 AND state NOT IN ('sent', 'expired')";
                 if !has(rows, "SELECT 1 FROM outbox WHERE id = ?1", &[id])
+                    && !has(rows, answered, &[id])
                     && !has(rows, "SELECT 1 FROM roster WHERE entry LIKE ?1", &[&removal])
                 {
                     self.violation(format!("machine {machine} sent {id} before it was on disk"));

@@ -30,6 +30,15 @@ fn answers(bench: &mut Bench, by: usize, stage: &str, code: Option<&str>) {
 }
 
 #[test]
+fn a_copy_that_was_answered_waits_for_no_ack_of_the_relay() {
+    let mut bench = bench();
+    bench.relay.loses_ack = true;
+    say(&mut bench, ALICE, "dm:bob", "hello").unwrap();
+    assert_eq!(state(&mut bench, ALICE, "dm:bob").0, "delivered");
+    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM outbox"), 0);
+}
+
+#[test]
 fn a_line_is_sent_until_every_other_person_has_it_on_one_machine() {
     let mut bench = bench();
     found(&mut bench, ALICE, "ops", &["bob", "carol"]);

@@ -18,6 +18,7 @@ use crate::relay::OwnRelay;
 use crate::report::{BODY, kib, ms};
 use crate::send::Pace;
 use crate::skeleton::{self, Bounds, Hop};
+use crate::steal::{Steal, Ticks};
 
 /// One goal, and how far it is met.
 #[derive(Debug)]
@@ -38,7 +39,10 @@ enum Bound {
 
 /// What was measured.
 #[derive(Debug)]
-pub(crate) struct Goals(Vec<Goal>);
+pub(crate) struct Goals {
+    goals: Vec<Goal>,
+    steal: Steal,
+}
 
 /// How much is asked of the relay.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +73,7 @@ pub(crate) async fn measure(
         let figures = load::run(&plan, &target, folder, progress).await?;
         Ok::<_, Problem>((figures, relay.commits()?))
     };
+    let ticks = Ticks::now();
     let (alone, _) = run(1, 1, 1_000).await?;
     let least = skeleton::measure(&[Hop::Relay], folder)?;
     let (busy, commits) = run(16, 64, effort.messages).await?;
@@ -121,7 +126,9 @@ pub(crate) async fn measure(
     }
     progress.end();
     goals.sort_by_key(|goal| goal.name);
-    Ok(Goals(goals))
+    // The latencies' run is short, and would be lost in the whole.
+    let steal = Steal(ticks.steal_since().0.max(alone.steal.0));
+    Ok(Goals { goals, steal })
 }
 
 fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
@@ -201,7 +208,7 @@ impl Goals {
     /// A table.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
-        for goal in &self.0 {
+        for goal in &self.goals {
             let (words, bound) = match goal.bound {
                 Bound::AtMost(most) => ("at most", most),
                 Bound::AtLeast(least) => ("at least", least),
@@ -214,12 +221,12 @@ impl Goals {
                 goal.name, goal.what, goal.value, goal.beside
             );
         }
-        text
+        text + &self.steal.warning()
     }
 
     /// One JSON object.
     pub(crate) fn json(&self) -> Value {
-        let goals = self.0.iter().map(|goal| {
+        let goals = self.goals.iter().map(|goal| {
             let mut value = json!({
                 "goal": goal.name, "what": goal.what, "value": goal.value, "met": goal.is_met(),
                 "beside": goal.beside,
@@ -230,6 +237,6 @@ impl Goals {
             }
             value
         });
-        json!({ "goals": goals.collect::<Vec<_>>() })
+        json!({ "goals": goals.collect::<Vec<_>>(), "steal": self.steal.0 })
     }
 }

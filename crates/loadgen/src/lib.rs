@@ -14,7 +14,7 @@
 //!
 //! `directory`, which only a build for development has, loads a key directory instead.
 //!
-//! [`party`], [`skeleton`] and [`yardsticks`] serve tests and other measurements too.
+//! [`party`], [`skeleton`], [`steal`] and [`yardsticks`] serve tests and other measurements too.
 #![forbid(unsafe_code)]
 
 mod crew;
@@ -32,6 +32,7 @@ mod report;
 mod send;
 mod sheet;
 pub mod skeleton;
+pub mod steal;
 mod take;
 pub mod yardsticks;
 

@@ -9,6 +9,7 @@ use crate::process::{Held, Process};
 use crate::progress::Progress;
 use crate::send::{Pace, Refused};
 use crate::sheet::{Spread, Times};
+use crate::steal::{Steal, Ticks};
 use crate::yardsticks::{self, Yardsticks};
 
 /// What an operator asks for.
@@ -42,6 +43,7 @@ pub(crate) struct Figures {
     pub(crate) taking: Duration,
     pub(crate) relay: Option<Spent>,
     pub(crate) yardsticks: Yardsticks,
+    pub(crate) steal: Steal,
 }
 
 /// What the relay's process used.
@@ -76,7 +78,7 @@ pub(crate) async fn run(
     let (mut times, mut refused) = (Vec::new(), Refused::new());
     let (mut sending, mut taking) = (Duration::ZERO, Duration::ZERO);
     let (mut cpu, mut held) = (Duration::ZERO, Vec::new());
-    let mut asked = 0;
+    let (mut asked, ticks) = (0, Ticks::now());
     while let Some(load) = plan.next(asked, sending) {
         progress.step("signing");
         let bags = crew.sign(load).await?;
@@ -95,13 +97,14 @@ pub(crate) async fn run(
             held.push((taking, process.held()));
         }
     }
+    let steal = ticks.steal_since();
     drop(crew);
     progress.step("measuring this machine");
     let after = yardsticks::measure(folder)?;
     progress.end();
     let relay = Spent::new(cpu, &held);
     let yardsticks = before.between(&after);
-    Ok(Figures { times, refused, sending, taking, relay, yardsticks })
+    Ok(Figures { times, refused, sending, taking, relay, yardsticks, steal })
 }
 
 impl Plan {

@@ -80,7 +80,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
     if figures.refused.contains_key("rate_limited") {
         text += "Next: a relay takes 600 frames a minute from a machine; give more --senders or a lower --rate\n";
     }
-    text
+    text + &figures.steal.warning()
 }
 
 /// One JSON object.
@@ -98,6 +98,7 @@ pub(crate) fn object(plan: &Plan, figures: &Figures) -> Value {
         "acknowledged": spread(figures.ack()),
         "delivered": spread(figures.delivered()),
         "machine": figures.yardsticks.json(),
+        "steal": figures.steal.0,
     });
     match plan.pace {
         Pace::InFlight(count) => value["inFlight"] = json!(count),

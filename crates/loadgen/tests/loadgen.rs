@@ -70,6 +70,7 @@ fn a_closed_loop_sends_everything_and_tells_it_second_by_second() {
     for yardstick in ["verifyPerSecond", "probeMs", "commitsPerSecond"] {
         assert!(machine[yardstick].as_f64().unwrap() > 0.0, "{told}");
     }
+    assert!((0.0..=1.0).contains(&told["steal"].as_f64().unwrap()), "{told}");
     if cfg!(target_os = "linux") {
         for moment in ["warm", "end"] {
             let held = &told["relay"][moment];

@@ -19,6 +19,7 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
+use messaging_loadgen::steal::Ticks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
 const USAGE: &str = "usage: calls [--calls N] [--folder PATH]";
@@ -50,6 +51,7 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
     let daemon = Daemon::start(&executable, &folder.path().join("a"))?;
     let mut status = Process::command(&executable, "messaging");
     status.arg("--home").arg(daemon.home()).arg("status");
+    let ticks = Ticks::now();
     compare(
         calls,
         &mut [
@@ -79,6 +81,7 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
             ],
         )?;
     }
+    print!("{}", ticks.steal_since().warning());
     Ok(())
 }
 

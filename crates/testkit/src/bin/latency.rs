@@ -22,6 +22,7 @@ use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity};
 use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
 use messaging_loadgen::skeleton::{self, Bounds, Hop};
+use messaging_loadgen::steal::{Steal, Ticks};
 use messaging_loadgen::yardsticks::{self, Yardsticks};
 use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Relay, until};
 use serde_json::{Value, json};
@@ -42,7 +43,7 @@ fn main() -> ExitCode {
     }
     match run(&arguments) {
         Ok(report) => {
-            println!("{report}");
+            println!("{}", report.trim_end());
             ExitCode::SUCCESS
         }
         Err(problem) => {
@@ -68,6 +69,7 @@ fn run(arguments: &[OsString]) -> Result<String, Problem> {
             _ => return Err("an unknown word".into()),
         }
     }
+    let ticks = Ticks::now();
     let before = yardsticks::measure(&place)?;
     let (messages, mut times) = (messages.max(1), Times::default());
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
@@ -80,7 +82,7 @@ fn run(arguments: &[OsString]) -> Result<String, Problem> {
     let after = yardsticks::measure(&place)?;
     let yardsticks = before.between(&after);
     let floors = floors(&yardsticks, percentile(&times.call, 50))?;
-    let report = Report { messages, times, yardsticks, floors };
+    let report = Report { messages, times, yardsticks, floors, steal: ticks.steal_since() };
     Ok(if as_json { report.json() } else { report.text() })
 }
 
@@ -244,6 +246,7 @@ struct Report {
     times: Times,
     yardsticks: Yardsticks,
     floors: [Duration; 2],
+    steal: Steal,
 }
 
 impl Report {
@@ -278,9 +281,10 @@ impl Report {
             );
         }
         text + &format!(
-            "one commit {:.2} ms, one bare write with its sync {:.2} ms",
+            "one commit {:.2} ms, one bare write with its sync {:.2} ms\n{}",
             ms(commit),
-            ms(self.yardsticks.probe)
+            ms(self.yardsticks.probe),
+            self.steal.warning()
         )
     }
 
@@ -289,6 +293,7 @@ impl Report {
             "messages": self.messages,
             "commitMs": 1_000.0 / self.yardsticks.commit.max(0.001),
             "probeMs": ms(self.yardsticks.probe),
+            "steal": self.steal.0,
         });
         for (name, times) in self.times.named() {
             report[name] =

@@ -1,0 +1,84 @@
+//! Steal time: CPU that a virtual machine wanted and its host gave to others.
+//!
+//! The yardsticks hardly show it. They keep one core busy, while a message wakes one thread after the other, and each waits
+//! for the host anew: on a crowded one a latency is a multiple of what it was, and so is its ratio.
+
+/// Clock ticks of all cores since the machine started.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Ticks {
+    /// Those in which something was to be run, the stolen ones among them.
+    wanted: u64,
+    stolen: u64,
+}
+
+/// The share of the wanted CPU that the host kept, 0 to 1.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Steal(pub f64);
+
+/// From this share on, figures say more about the host than about the programs.
+const CROWDED: f64 = 0.05;
+
+impl Ticks {
+    /// As Linux tells them; zero where the system does not.
+    #[must_use]
+    pub fn now() -> Self {
+        Self::parse(&std::fs::read_to_string("/proc/stat").unwrap_or_default()).unwrap_or_default()
+    }
+
+    fn parse(stat: &str) -> Option<Self> {
+        let columns = stat.lines().next()?.strip_prefix("cpu ")?.split_whitespace().take(8);
+        let columns: Vec<u64> = columns.map(|column| column.parse().ok()).collect::<Option<_>>()?;
+        let [user, nice, system, _idle, _disk, irq, soft, stolen] = columns.try_into().ok()?;
+        Some(Self { wanted: user + nice + system + irq + soft + stolen, stolen })
+    }
+
+    /// What was stolen between then and now.
+    #[must_use]
+    pub fn steal_since(self) -> Steal {
+        self.steal_until(Self::now())
+    }
+
+    fn steal_until(self, later: Self) -> Steal {
+        let ticks = |from: u64, to: u64| u32::try_from(to.saturating_sub(from)).unwrap_or(u32::MAX);
+        let (stolen, wanted) = (ticks(self.stolen, later.stolen), ticks(self.wanted, later.wanted));
+        Steal(f64::from(stolen) / f64::from(wanted.max(1)))
+    }
+}
+
+impl Steal {
+    /// The lines that a report ends with; none on a calm host.
+    #[must_use]
+    pub fn warning(self) -> String {
+        if self.0 < CROWDED {
+            return String::new();
+        }
+        format!(
+            "The host kept {:.0} % of the CPU that this machine wanted: latencies are longer for it, and so are their ratios.\n\
+             Next: measure again when the host is calm\n",
+            100.0 * self.0
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn steal_is_a_share_of_what_was_wanted_not_of_the_clock() {
+        let before = Ticks::parse("cpu  10 0 10 500 7 0 0 5 0 0\ncpu0 1 1 1 1 1 1 1 1").unwrap();
+        let after = Ticks::parse("cpu  50 5 30 9000 90 4 6 30 40 0\n").unwrap();
+        assert_eq!(before.steal_until(after), Steal(0.25));
+        assert_eq!(before.steal_until(before), Steal(0.0));
+        assert_eq!(after.steal_until(Ticks::default()), Steal(0.0));
+        for unknown in ["", "cpu  1 2 3 4", "cpu0 1 1 1 1 1 1 1 1", "cpu  1 1 1 1 1 1 1 x"] {
+            assert_eq!(Ticks::parse(unknown), None, "{unknown}");
+        }
+    }
+
+    #[test]
+    fn only_a_crowded_host_is_spoken_of() {
+        assert_eq!(Steal(0.04).warning(), "");
+        assert!(Steal(0.37).warning().starts_with("The host kept 37 % "));
+    }
+}

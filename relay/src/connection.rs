@@ -2,7 +2,7 @@
 //! Spec: W5.3
 //!
 //! It reads messages, parses and verifies them, and hands them to the owner in order; it writes what the owner put into its
-//! mailbox. It decides nothing, but for what only a socket knows: a message over the limit, a silence, a peer that left.
+//! mailbox and left there. It decides nothing, but for what only a socket knows: a message over the limit, a silence, a peer that left.
 
 use std::io;
 use std::sync::Arc;
@@ -47,8 +47,6 @@ enum End {
     Close(CloseCode),
 }
 
-/// Texts that are taken out of the mailbox for one write. Those still inside can be dropped at once.
-const TEXTS_AT_ONCE: usize = 16;
 /// Messages read before the mailbox is looked at again.
 const READS_IN_A_ROW: usize = 16;
 
@@ -96,6 +94,7 @@ impl Connection {
                 Some(Verdict::Close(code)) => return Ok(End::Close(code)),
                 Some(Verdict::Welcome) if self.place.take().is_some() => {
                     self.socket.allow_full_frames();
+                    self.line.lend(self.socket.outlet());
                     self.reading = true;
                 }
                 Some(Verdict::Welcome) | None => {}
@@ -132,23 +131,9 @@ impl Connection {
         }
     }
 
-    /// Writes from the mailbox until it is empty or the socket takes no more.
-    fn write(&mut self) -> io::Result<()> {
-        loop {
-            while self.socket.to_write() < TEXTS_AT_ONCE
-                && let Some(text) = self.line.take()
-            {
-                self.socket.write(text);
-            }
-            let bytes = self.socket.flush()?;
-            if bytes > 0 {
-                self.line.wrote(bytes);
-            }
-            // Either nothing is left, or the socket is full.
-            if self.socket.to_write() > 0 || bytes == 0 {
-                return Ok(());
-            }
-        }
+    /// Writes from the mailbox until it is empty or the socket takes no more; says whether everything is out.
+    fn write(&self) -> io::Result<bool> {
+        self.socket.outlet().writer().write(|| self.line.take(), |bytes| self.line.wrote(bytes))
     }
 
     /// Reads a few messages and hands them to the owner.
@@ -200,13 +185,12 @@ impl Connection {
     }
 
     /// Writes what is left, then closes.
-    async fn say_goodbye(mut self: Box<Self>, code: CloseCode) {
+    async fn say_goodbye(self: Box<Self>, code: CloseCode) {
         loop {
-            if self.write().is_err() {
-                return;
-            }
-            if self.socket.to_write() == 0 {
-                break;
+            match self.write() {
+                Ok(true) => break,
+                Ok(false) => {}
+                Err(_) => return,
             }
             tokio::select! {
                 ready = self.socket.ready(false) => {

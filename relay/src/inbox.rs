@@ -13,6 +13,7 @@ use crate::coming::{Coming, Made};
 use crate::mailbox::{Mailbox, Verdict};
 use crate::progress::Progress;
 use crate::survey::Survey;
+use crate::websocket::Outlet;
 
 /// The way in. Clones lead to the same owner.
 #[derive(Clone)]
@@ -132,6 +133,11 @@ impl Line {
         if let Ok(room) = Arc::clone(&self.inbox.room).acquire_many_owned(cost).await {
             let _ = self.inbox.put(Job::Frame { conn: self.conn, bytes, frame, room });
         }
+    }
+
+    /// Lets the owner write to the socket itself.
+    pub(crate) fn lend(&self, outlet: &Arc<Outlet>) {
+        self.mailbox.lend(outlet);
     }
 
     /// The next text to send.

@@ -2,13 +2,15 @@
 //! Spec: §7 "Limits" (bytes buffered for one socket), W5.9
 //!
 //! Its bound is the engine's: every byte put in is known there, every byte written is reported back ([`Progress`]), and a
-//! connection over its budget is terminated.
+//! connection over its budget is terminated. A little the owner can send itself, sooner than a task wakes (decision 0051).
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use messaging_wire::CloseCode;
 use tokio::sync::Notify;
+
+use crate::websocket::Outlet;
 
 /// One connection's outbox.
 #[derive(Debug, Default)]
@@ -25,6 +27,8 @@ struct Contents {
     /// Written since the owner was last told to look.
     untold: usize,
     verdict: Option<Verdict>,
+    /// The socket, once the task has acted on a welcome. It closes with the task.
+    outlet: Weak<Outlet>,
 }
 
 /// What was decided about a connection.
@@ -56,6 +60,25 @@ impl Mailbox {
                 contents.verdict = Some(verdict);
             }
             _ => contents.verdict = Some(verdict),
+        }
+    }
+
+    /// Lets [`Mailbox::send`] write to the connection's socket.
+    pub(crate) fn lend(&self, outlet: &Arc<Outlet>) {
+        self.lock().outlet = Arc::downgrade(outlet);
+    }
+
+    /// Writes the texts from this thread, when they are few bytes and the socket takes them. It never waits: for anything else,
+    /// a verdict or a broken socket too, the connection is woken. `wrote` hears of the bytes that left here.
+    pub(crate) fn send(&self, wrote: impl FnMut(usize)) {
+        let outlet = {
+            let contents = self.lock();
+            let is_calm = contents.verdict == Some(Verdict::Welcome) && contents.bytes <= LITTLE;
+            contents.outlet.upgrade().filter(|_| is_calm)
+        };
+        let writer = outlet.as_deref().and_then(Outlet::writer_if_free);
+        if !matches!(writer.map(|writer| writer.write(|| self.take(), wrote)), Some(Ok(true))) {
+            self.wake();
         }
     }
 
@@ -110,12 +133,85 @@ const TOLD: usize = 256 * 1024;
 /// It hears of this much when nothing is left: where they resume while all sockets together hold much. Less is not worth
 /// waking it for.
 const TOLD_WHEN_EMPTY: usize = 16 * 1024;
+/// Bytes whose writing takes about as long as waking a thread.
+const LITTLE: usize = 16 * 1024;
 /// Room for texts that an empty mailbox may keep.
 const KEPT: usize = 8;
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::TcpStream;
+
     use super::*;
+    use crate::websocket::WebSocket;
+    use crate::websocket::tests::{pair, soon};
+
+    /// The mailbox of a connection that was welcomed, its socket, and the other end.
+    async fn welcomed() -> (Mailbox, WebSocket, TcpStream) {
+        let (mailbox, (socket, peer)) = (Mailbox::default(), pair().await);
+        mailbox.decide(Verdict::Welcome);
+        mailbox.lend(socket.outlet());
+        (mailbox, socket, peer)
+    }
+
+    /// Sends a text as the owner does: the bytes that left, and whether the connection was woken.
+    fn send(mailbox: &Mailbox, text: &str) -> (usize, bool) {
+        let mut left = 0;
+        mailbox.put(text.into());
+        mailbox.send(|bytes| left += bytes);
+        mailbox.wrote(left);
+        (left, mailbox.changed().now_or_never().is_some())
+    }
+
+    #[tokio::test]
+    async fn a_little_leaves_without_the_connection() {
+        let (mailbox, _socket, mut peer) = welcomed().await;
+        assert_eq!(send(&mailbox, "ack"), (3, false));
+        let mut taken = [0; 5];
+        soon(peer.read_exact(&mut taken)).await.unwrap();
+        assert_eq!(&taken, b"\x81\x03ack");
+        assert_eq!(send(&mailbox, &"x".repeat(LITTLE + 1)), (0, true));
+        assert_eq!(send(&mailbox, "behind it"), (0, true));
+    }
+
+    #[tokio::test]
+    async fn whatever_the_connection_has_to_act_on_wakes_it() {
+        let unlent = Mailbox::default();
+        unlent.decide(Verdict::Welcome);
+        assert_eq!(send(&unlent, "welcome"), (0, true));
+        for verdict in [Verdict::Close(CloseCode::Replaced), Verdict::Terminate] {
+            let (mailbox, _socket, _peer) = welcomed().await;
+            mailbox.decide(verdict);
+            assert_eq!(send(&mailbox, "last"), (0, true), "{verdict:?}");
+        }
+        let (mailbox, socket, _peer) = welcomed().await;
+        let writing = socket.outlet().writer();
+        assert_eq!(send(&mailbox, "meanwhile"), (0, true));
+        drop(writing);
+        drop(socket);
+        assert_eq!(send(&mailbox, "too late"), (0, true));
+    }
+
+    #[tokio::test]
+    async fn what_a_full_socket_leaves_is_the_connections_and_keeps_its_order() {
+        let (mailbox, socket, mut peer) = welcomed().await;
+        let (mut expected, mut woken) = (Vec::<u8>::new(), 0);
+        while woken < 3 {
+            let text = format!("{:01000}", expected.len());
+            expected.extend(b"\x81\x7e\x03\xe8".iter().chain(text.as_bytes()));
+            woken += usize::from(send(&mailbox, &text).1);
+        }
+        let write = async {
+            while !socket.outlet().writer().write(|| mailbox.take(), drop).unwrap() {
+                socket.ready(false).await.unwrap();
+            }
+        };
+        let mut taken = vec![0; expected.len()];
+        soon(async { tokio::join!(write, peer.read_exact(&mut taken)) }).await.1.unwrap();
+        assert!(taken == expected);
+    }
 
     #[tokio::test]
     async fn texts_come_out_in_order_and_a_wake_before_the_wait_counts() {

@@ -85,6 +85,7 @@ pub(crate) fn start(
         health: Arc::clone(health),
         log: log.clone(),
         links: HashMap::new(),
+        must_look: false,
         errands,
         _lock: lock,
     };
@@ -196,6 +197,8 @@ const PAUSE: Duration = Duration::from_micros(200);
 const PATIENCE: Duration = Duration::from_millis(50);
 /// With this many inputs a commit is worth its price whoever waits.
 const MOST_PATIENT: usize = 32;
+/// To so many connections the owner writes itself. For more, the other cores are worth waking.
+const FEW: usize = 4;
 
 /// The owner of the relay's state.
 struct Owner {
@@ -207,6 +210,8 @@ struct Owner {
     log: Logger,
     /// Every connection whose task has not ended.
     links: HashMap<ConnId, Link>,
+    /// Whether deliveries may wait for bytes that this thread wrote itself.
+    must_look: bool,
     /// A relay of teams sends nobody.
     errands: Option<Errands>,
     /// Nobody else serves the store. Freed behind the last write, before the end is told.
@@ -250,7 +255,10 @@ impl Owner {
     }
 
     /// The next job, `Some(None)` when the brain's deadline came first, `None` when there will be none.
-    fn wait(&self) -> Option<Option<Job>> {
+    fn wait(&mut self) -> Option<Option<Job>> {
+        if std::mem::take(&mut self.must_look) {
+            return Some(Some(Job::Look));
+        }
         match self.turns.deadline() {
             Some(deadline) => match self.jobs.waiting.recv_timeout(self.clock.until(deadline)) {
                 Ok(job) => Some(Some(job)),
@@ -386,7 +394,7 @@ impl Owner {
         Survey { counts: engine.metrics().clone(), gauges: engine.gauges(), store: store().ok() }
     }
 
-    /// Puts what is durable into the mailboxes, then wakes each connection once.
+    /// Puts what is durable into the mailboxes, then has each sent once.
     fn carry_out(&mut self, released: Released<Out>) {
         let mut touched = Vec::new();
         for out in released {
@@ -420,9 +428,16 @@ impl Owner {
                 Out::Log(event) => self.tell(&event),
             }
         }
+        let are_few = touched.len() <= FEW;
         for conn in touched {
-            if let Some(link) = self.links.get_mut(&conn) {
-                link.touched = false;
+            let Some(link) = self.links.get_mut(&conn) else { continue };
+            link.touched = false;
+            if are_few {
+                link.mailbox.send(|bytes| {
+                    self.jobs.progress.note(conn, bytes);
+                    self.must_look |= link.mailbox.wrote(bytes);
+                });
+            } else {
                 link.mailbox.wake();
             }
         }

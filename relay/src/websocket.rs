@@ -2,22 +2,24 @@
 //! Spec: §7 "Pre-auth frames", W5.3
 //!
 //! The protocol is two halves without IO, [`decode`] and [`encode`]; this module moves their bytes. One task owns the socket:
-//! it waits for reading and writing together, changes the limit after login, and shuts the socket down as it likes. A
-//! connection that is idle holds no buffer at all.
+//! it waits for reading and writing together, changes the limit after login, and shuts the socket down as it likes. Others may
+//! write through its [`Outlet`]. A connection that is idle holds no buffer at all.
 
 mod decode;
 mod encode;
+mod outlet;
 
 use std::io;
 use std::num::NonZeroU16;
 use std::sync::Arc;
 
 use messaging_core::limits::{FRAME_BYTES, PRE_AUTH_FRAME_BYTES};
-use tokio::io::{AsyncWriteExt as _, Interest, Ready};
+use rustix::net::{Shutdown, shutdown};
+use tokio::io::{Interest, Ready};
 use tokio::net::TcpStream;
 
 use decode::{Decoder, Fault, Message};
-use encode::Encoder;
+pub(crate) use outlet::Outlet;
 
 /// What is read from the socket at once.
 const READ: usize = 32 * 1024;
@@ -28,12 +30,11 @@ const DRAIN: usize = 4 * 1024 * 1024;
 
 /// A WebSocket.
 pub(crate) struct WebSocket {
-    stream: TcpStream,
+    outlet: Arc<Outlet>,
     decoder: Decoder,
     /// Bytes read and not yet decoded, from `at` on.
     read: Vec<u8>,
     at: usize,
-    encoder: Encoder,
 }
 
 /// What a read found.
@@ -59,7 +60,7 @@ impl WebSocket {
     /// Takes over a socket after its upgrade, and what was read behind the request.
     pub(crate) fn accept(stream: TcpStream, behind: Vec<u8>) -> Self {
         let decoder = Decoder::new(PRE_AUTH_FRAME_BYTES);
-        Self { stream, decoder, read: behind, at: 0, encoder: Encoder::default() }
+        Self { outlet: Arc::new(Outlet::new(stream)), decoder, read: behind, at: 0 }
     }
 
     /// Takes messages of the size allowed after `hello`.
@@ -80,12 +81,12 @@ impl WebSocket {
                 Ok(Some(Message::Text(text))) => return Incoming::Text(text),
                 Ok(Some(Message::Pong)) => return Incoming::Alive,
                 Ok(Some(Message::Ping(payload))) => {
-                    self.encoder.pong(payload);
+                    self.outlet.writer().encoder.pong(payload);
                     return Incoming::Alive;
                 }
                 Ok(Some(Message::Close(code))) => {
                     // The answer ends the close handshake. A socket that is full loses it; its peer has left anyway.
-                    self.encoder.close(code.map(NonZeroU16::get));
+                    self.outlet.writer().encoder.close(code.map(NonZeroU16::get));
                     let _ = self.flush();
                     return Incoming::Gone;
                 }
@@ -96,7 +97,7 @@ impl WebSocket {
             self.read.clear();
             self.read.reserve_exact(READ);
             self.at = 0;
-            match self.stream.try_read_buf(&mut self.read) {
+            match self.outlet.stream.try_read_buf(&mut self.read) {
                 Ok(1..) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     self.read = Vec::new();
@@ -113,37 +114,31 @@ impl WebSocket {
         self.at < self.read.len() || self.read.len() >= READ
     }
 
-    /// Adds a text to what is to be written.
-    pub(crate) fn write(&mut self, text: Arc<str>) {
-        self.encoder.text(text);
+    /// Its sending side.
+    pub(crate) fn outlet(&self) -> &Arc<Outlet> {
+        &self.outlet
     }
 
-    /// Adds a ping.
-    pub(crate) fn ping(&mut self) {
-        self.encoder.ping();
+    /// Adds a ping to what is to be written.
+    pub(crate) fn ping(&self) {
+        self.outlet.writer().encoder.ping();
     }
 
-    /// How many frames are to be written.
-    pub(crate) fn to_write(&self) -> usize {
-        self.encoder.len()
-    }
-
-    /// Writes what the socket takes. Returns the bytes of the texts that went out.
-    ///
-    /// Errors: the socket is of no more use.
-    pub(crate) fn flush(&mut self) -> io::Result<usize> {
-        self.encoder.write(|slices| self.stream.try_write_vectored(slices))
+    /// Writes what the socket takes; says whether everything is out.
+    fn flush(&self) -> io::Result<bool> {
+        self.outlet.writer().write(|| None, drop)
     }
 
     /// Waits until the socket can be read, or written when there is something to write.
     pub(crate) async fn ready(&self, read: bool) -> io::Result<Ready> {
-        let interest = match (read, !self.encoder.is_empty()) {
+        let write = !self.outlet.writer().encoder.is_empty();
+        let interest = match (read, write) {
             (true, true) => Interest::READABLE | Interest::WRITABLE,
             (true, false) => Interest::READABLE,
             (false, true) => Interest::WRITABLE,
             (false, false) => return std::future::pending().await,
         };
-        self.stream.ready(interest).await
+        self.outlet.stream.ready(interest).await
     }
 
     /// Says goodbye behind what is to be written, ends the write side, and takes what the peer still sends until it closes
@@ -151,28 +146,23 @@ impl WebSocket {
     ///
     /// What comes is not read as messages. It is taken at all because closing a socket with unread bytes resets it, and a reset
     /// can swallow the goodbye.
-    pub(crate) async fn close(mut self, code: u16) {
-        self.encoder.close(Some(code));
+    pub(crate) async fn close(self, code: u16) {
+        self.outlet.writer().encoder.close(Some(code));
         loop {
-            if self.flush().is_err() {
-                return;
-            }
-            // With nothing left to write there is nothing to wait for, and waiting would not end.
-            if self.encoder.is_empty() {
-                break;
-            }
-            if self.ready(false).await.is_err() {
-                return;
+            match self.flush() {
+                Ok(true) => break,
+                Ok(false) if self.outlet.stream.writable().await.is_ok() => {}
+                Ok(false) | Err(_) => return,
             }
         }
-        if self.stream.shutdown().await.is_err() {
+        if shutdown(&self.outlet.stream, Shutdown::Write).is_err() {
             return;
         }
         // On the heap: the future of every connection would carry an array.
         let mut buffer = vec![0; READ];
         let mut taken = 0;
-        while taken < DRAIN && self.stream.readable().await.is_ok() {
-            match self.stream.try_read(&mut buffer) {
+        while taken < DRAIN && self.outlet.stream.readable().await.is_ok() {
+            match self.outlet.stream.try_read(&mut buffer) {
                 Ok(0) => return,
                 Ok(n) => taken += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -183,23 +173,24 @@ impl WebSocket {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use std::time::Duration;
-    use tokio::io::AsyncReadExt as _;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
     use tokio::time::timeout;
 
     /// A WebSocket, and the socket at its other end.
-    async fn pair() -> (WebSocket, TcpStream) {
+    pub(crate) async fn pair() -> (WebSocket, TcpStream) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
         let peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
+        stream.writable().await.unwrap();
         (WebSocket::accept(stream, Vec::new()), peer)
     }
 
     /// Long enough for any machine; whoever needs it waits for something that does not come.
-    async fn soon<T>(what: impl Future<Output = T>) -> T {
+    pub(crate) async fn soon<T>(what: impl Future<Output = T>) -> T {
         timeout(Duration::from_secs(30), what).await.expect("what was waited for came")
     }
 
@@ -207,10 +198,10 @@ mod tests {
     async fn a_goodbye_ends_the_stream_behind_what_was_to_be_written() {
         // Nothing, a little, and more than the buffers of a socket hold.
         for texts in [0, 1, 40] {
-            let (mut socket, mut peer) = pair().await;
+            let (socket, mut peer) = pair().await;
             let text: Arc<str> = "x".repeat(1 << 20).into();
             for _ in 0..texts {
-                socket.write(Arc::clone(&text));
+                socket.outlet.writer().encoder.text(Arc::clone(&text));
             }
             let mut taken = Vec::new();
             let ((), read) =
@@ -220,6 +211,20 @@ mod tests {
             assert!(taken.ends_with(&[0x88, 0x02, 0x0f, 0xa4]), "{texts}");
             assert!(taken.len() > texts << 20, "{texts}");
         }
+    }
+
+    #[tokio::test]
+    async fn no_text_follows_the_answer_to_a_goodbye() {
+        let (mut socket, mut peer) = pair().await;
+        peer.write_all(&[0x88, 0x80, 0, 0, 0, 0]).await.unwrap();
+        soon(socket.ready(true)).await.unwrap();
+        assert_eq!(socket.read(), Incoming::Gone);
+        let mut late = Some("late".into());
+        socket.outlet.writer().write(|| late.take(), drop).unwrap();
+        drop(socket);
+        let mut taken = Vec::new();
+        soon(peer.read_to_end(&mut taken)).await.unwrap();
+        assert_eq!(taken, [0x88, 0x00]);
     }
 
     /// Reads to the end, which only comes when the write side was ended, and then leaves.

@@ -14,6 +14,7 @@ pub(crate) struct Encoder {
     frames: VecDeque<Frame>,
     /// Bytes of the first frame that are out.
     out: usize,
+    closed: bool,
 }
 
 #[derive(Debug)]
@@ -61,6 +62,12 @@ impl Encoder {
     pub(crate) fn close(&mut self, code: Option<u16>) {
         let payload = code.map_or_else(Vec::new, |code| code.to_be_bytes().to_vec());
         self.frames.push_back(Frame::Control { opcode: CLOSE, payload });
+        self.closed = true;
+    }
+
+    /// Whether a goodbye was added.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed
     }
 
     /// Whether everything is out.

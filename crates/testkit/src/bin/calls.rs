@@ -23,6 +23,8 @@ use messaging_loadgen::steal::Ticks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
 const USAGE: &str = "usage: calls [--calls N] [--folder PATH]";
+/// Calls of one kind before the next has its turn. Taken singly, each pays for what the one before it does after its answer.
+const IN_A_ROW: usize = 20;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
@@ -53,14 +55,14 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
     status.arg("--home").arg(daemon.home()).arg("status");
     let ticks = Ticks::now();
     compare(
-        calls,
+        (calls, 1),
         &mut [
             ("a process that does nothing", &mut || start(&mut Command::new("/usr/bin/true"))),
             ("messaging --version", &mut || start(Command::new(&executable).arg("--version"))),
         ],
     )?;
     compare(
-        calls,
+        (calls, 1),
         &mut [
             ("a trivial clap program", &mut || start(Command::new(&trivial).arg("--version"))),
             ("messaging status", &mut || start(&mut status)),
@@ -73,7 +75,7 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
         let mut direct = Line::new(echo(call.answer.clone(), false)?, &question);
         let mut handed = Line::new(echo(call.answer.clone(), true)?, &question);
         compare(
-            calls * 10,
+            (calls, IN_A_ROW),
             &mut [
                 ("an echo of the same size", &mut || direct.exchange()),
                 ("the same by a second thread", &mut || handed.exchange()),
@@ -93,14 +95,16 @@ fn beside(name: &str) -> Result<PathBuf, Problem> {
 
 type Measured<'a> = (&'static str, &'a mut dyn FnMut() -> Result<(), Problem>);
 
-/// Takes the times of several things in turns, and prints them beside the first's.
-fn compare(times: usize, what: &mut [Measured<'_>]) -> Result<(), Problem> {
-    let mut taken = vec![Vec::with_capacity(times); what.len()];
-    for _ in 0..times {
+/// Takes the times of several things in turns, so many in a row, and prints them beside the first's.
+fn compare((turns, in_a_row): (usize, usize), what: &mut [Measured<'_>]) -> Result<(), Problem> {
+    let mut taken = vec![Vec::with_capacity(turns * in_a_row); what.len()];
+    for _ in 0..turns {
         for ((_, act), taken) in what.iter_mut().zip(&mut taken) {
-            let start = Instant::now();
-            act()?;
-            taken.push(start.elapsed());
+            for _ in 0..in_a_row {
+                let start = Instant::now();
+                act()?;
+                taken.push(start.elapsed());
+            }
         }
     }
     let mut least = None;

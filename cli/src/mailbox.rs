@@ -110,7 +110,7 @@ impl Mailbox {
                 )
                 .next("use the agent's messaging tools."));
             }
-            Speaker::Person | Speaker::Unseen => {}
+            Speaker::Person | Speaker::Unseen | Speaker::Unknown => {}
         }
         let key = self.key()?;
         let register = Self::registration(key.clone(), self.name.clone())?;

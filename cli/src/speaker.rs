@@ -28,12 +28,14 @@ pub(crate) enum Speaker {
     SomeAgent,
     /// Whoever started this is gone or out of sight.
     Unseen,
+    /// The system's process table cannot be read, so an agent's shell looks like a person's.
+    Unknown,
 }
 
 impl Speaker {
     /// Looks at the processes above this one.
     pub(crate) fn find(place: &Place) -> Self {
-        let Some(family) = Family::mine() else { return Self::Unseen };
+        let Some(family) = Family::mine() else { return Self::Unknown };
         let mut above = seat::above(place, &family);
         match (above.pop(), above.is_empty()) {
             (Some(record), true) => Self::Agent(Box::new(record)),
@@ -48,26 +50,39 @@ impl Speaker {
         matches!(self, Self::Agent(_) | Self::SomeAgent)
     }
 
-    /// Whether they may call a method.
+    /// Checks that the speaker may call `method`.
     ///
-    /// Errors: `forbidden` for an act of the person that an agent calls, or that nobody in sight calls without a terminal and
-    /// without having said twice that a person wants it.
+    /// Errors: as [`Self::require_person`], for a method that only the person may call.
     pub(crate) fn admit(&self, context: &Context, method: Method) -> Result<(), Fault> {
-        if !method.is_persons_act() {
-            return Ok(());
-        }
+        if method.is_persons_act() { self.require_person(context) } else { Ok(()) }
+    }
+
+    /// Checks that the speaker is the person.
+    ///
+    /// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and `MESSAGING_AS_PERSON=1`. A terminal is enough
+    /// only if the process table can be read.
+    pub(crate) fn require_person(&self, context: &Context) -> Result<(), Fault> {
         match self {
             Self::Person => Ok(()),
             Self::Agent(_) | Self::SomeAgent => {
                 Err(Fault::new(Code::Forbidden, AGENTS_SHELL).next(OWN_TERMINAL))
             }
-            Self::Unseen if context.globals.yes && context.environment.as_person => Ok(()),
+            Self::Unseen | Self::Unknown
+                if context.globals.yes && context.environment.as_person =>
+            {
+                Ok(())
+            }
             Self::Unseen if prompt::can_ask() => Ok(()),
             Self::Unseen => Err(Fault::new(
                 Code::Forbidden,
                 "whoever started this cannot be seen, and there is no terminal: it may be an agent",
             )
             .next("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
+            Self::Unknown => Err(Fault::new(
+                Code::Forbidden,
+                "the process table cannot be read, so this shell may be an agent's",
+            )
+            .next("if you are the person, run it with --yes and MESSAGING_AS_PERSON=1.")),
         }
     }
 }

@@ -235,6 +235,13 @@ impl Link<'_> {
         self.context.speaker()
     }
 
+    /// Checks that the person runs the command.
+    ///
+    /// Errors: as [`Speaker::require_person`].
+    pub(crate) fn require_person(&self) -> Result<(), Fault> {
+        self.speaker().require_person(self.context)
+    }
+
     /// Tells a person something beside the result.
     pub(crate) fn note(&self, text: &str) {
         self.context.note(text);

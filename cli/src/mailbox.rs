@@ -110,7 +110,9 @@ impl Mailbox {
                 )
                 .next("use the agent's messaging tools."));
             }
-            Speaker::Person | Speaker::Unseen | Speaker::Unknown => {}
+            // The daemon cannot see the caller either, so it would not refuse an agent.
+            Speaker::Unknown => link.require_person()?,
+            Speaker::Person | Speaker::Unseen => {}
         }
         let key = self.key()?;
         let register = Self::registration(key.clone(), self.name.clone())?;

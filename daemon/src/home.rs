@@ -238,8 +238,8 @@ pub(crate) const ADMIN_SOCKET: &str = "admin.sock";
 const CLOSED: ModeBits = 0o700;
 const SEARCHABLE: ModeBits = 0o710;
 
-/// The longest address of a local socket on Linux, without its NUL.
-const MAX_SOCKET_PATH: usize = 107;
+/// The longest address of a local socket, without its NUL.
+const MAX_SOCKET_PATH: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 /// The longest home: both sockets' names are equally long.
 pub const MAX_HOME_BYTES: usize = MAX_SOCKET_PATH - "/run/agent.sock".len();
 /// The longest folder of sockets.
@@ -349,7 +349,7 @@ mod tests {
                 let error = opened.unwrap_err();
                 assert_eq!(error.exit_status(), 64);
                 assert!(error.to_string().contains(&format!("{total} bytes")), "{error}");
-                assert!(error.to_string().contains("92"), "{error}");
+                assert!(error.to_string().contains(&format!("for {MAX_HOME_BYTES}")), "{error}");
                 assert!(!path.exists(), "nothing was written");
             }
         }

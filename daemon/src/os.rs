@@ -2,7 +2,7 @@
 //!
 //! Everything that differs between platforms lives below this module; the rest of the daemon is
 //! portable. Windows (access control lists, named pipes) is specified and not built yet: a build for it ends
-//! with that word, rather than with a daemon whose home is open. macOS is written here and was never compiled.
+//! with that word, rather than with a daemon whose home is open.
 
 #[cfg(not(unix))]
 compile_error!(

@@ -33,13 +33,14 @@ pub(crate) fn input() -> (Reader, bool) {
     let file = stdin.as_fd().try_clone_to_owned().map(std::fs::File::from);
     let kind =
         file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
-    if kind.is_some_and(|kind| kind.is_fifo())
-        && let Some(reader) =
-            reopened(0, false).and_then(|file| pipe::Receiver::from_file(file).ok())
-    {
-        return (Box::new(reader), true);
-    }
-    if kind.is_some_and(|kind| kind.is_socket())
+    if kind.is_some_and(|kind| kind.is_fifo()) {
+        // Without `/proc` the inherited descriptor becomes non-blocking, as a socket does. A blocking read could not be
+        // cancelled, and the server could not replace itself.
+        let file = reopened(0, false).or(file.ok());
+        if let Some(reader) = file.and_then(|file| pipe::Receiver::from_file(file).ok()) {
+            return (Box::new(reader), true);
+        }
+    } else if kind.is_some_and(|kind| kind.is_socket())
         && let Some(socket) = file.ok().and_then(socket)
     {
         return (Box::new(socket), true);
@@ -66,7 +67,7 @@ pub(crate) fn output() -> Writer {
     Box::new(tokio::io::stdout())
 }
 
-/// A pipe opened once more, so that it blocks nobody else or not as they like.
+/// Opens a pipe again, so that its non-blocking flag is not shared. `/dev/fd` on macOS would share the flag.
 fn reopened(number: u8, write: bool) -> Option<std::fs::File> {
     let mut options = std::fs::OpenOptions::new();
     options.read(!write).write(write);

@@ -51,8 +51,9 @@ impl Handover {
     /// What a predecessor left; `None` for a server that a host started.
     pub(crate) fn read() -> Option<Self> {
         let number: u32 = std::env::var(VARIABLE).ok()?.parse().ok()?;
-        let path = format!("/proc/self/fd/{number}");
-        let file = std::fs::File::open(path).ok()?;
+        let open = |folder| std::fs::File::open(format!("{folder}/{number}"));
+        // macOS has only the first, and a small container may have only the second.
+        let file = open("/dev/fd").or_else(|_| open("/proc/self/fd")).ok()?;
         let found = file.metadata().ok()?;
         let is_ours = found.is_file() && found.len() <= FILE_BYTES;
         if is_ours { serde_json::from_reader(file).ok() } else { None }

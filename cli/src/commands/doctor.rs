@@ -1,12 +1,14 @@
 //! `messaging doctor`.
 //! Spec: D6.6
 
+mod ancestry;
 mod files;
 mod harnesses;
 mod running;
 
 use messaging_client::{ClientError, Socket, hello};
 use messaging_ipc::hello::{Mismatch, release};
+use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
 use super::status::Overview;
@@ -121,6 +123,7 @@ impl Doctor {
         }
         checks.push(files::config(&home));
         checks.push(files::keys(&home));
+        checks.extend(ancestry::check(context.speaker()));
         let ours = greeting.is_ok_and(|hello| hello.admit().is_ok());
         let link = if ours { Some(context.connect().await?) } else { None };
         if let Some(link) = &link {
@@ -168,20 +171,10 @@ fn is_hidden(error: &ClientError) -> bool {
     error.message().contains("a sandbox")
 }
 
-/// Whether the file that a process was started from is gone, which the system says where there is a `/proc`.
-///
-/// Two builds of one release cannot be told apart by their hello.
-fn is_replaced(pid: u32) -> bool {
-    std::fs::read_link(format!("/proc/{pid}/exe")).is_ok_and(|file| is_gone(&file))
-}
-
-fn is_gone(program: &std::path::Path) -> bool {
-    program.to_string_lossy().ends_with(" (deleted)")
-}
-
 fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check {
     let id = "daemon";
     match greeting {
+        // Two builds of one version have the same hello.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
             let message = format!("process {} runs a program that was replaced since", hello.pid);
             Check::warn(id, message, "run `messaging daemon restart`.").coded("program_replaced")
@@ -216,13 +209,6 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_program_that_was_replaced_is_known() {
-        assert!(is_gone(std::path::Path::new("/usr/bin/messagingd (deleted)")));
-        assert!(!is_gone(std::path::Path::new("/usr/bin/messagingd")));
-        assert!(!is_replaced(std::process::id()));
-    }
 
     #[test]
     fn a_check_is_one_line() {

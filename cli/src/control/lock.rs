@@ -3,6 +3,7 @@
 
 use std::path::Path;
 
+use messaging_runtime::process::is_zombie;
 use rustix::process::{Pid, test_kill_process};
 
 /// The longest lock file that is read: a pid and a line feed.
@@ -31,17 +32,10 @@ pub(crate) fn is_alive(pid: u32) -> bool {
     match process(pid) {
         // A process of another user exists, though it may not be signalled.
         Some(found) => {
-            !matches!(test_kill_process(found), Err(rustix::io::Errno::SRCH)) && !has_ended(pid)
+            !matches!(test_kill_process(found), Err(rustix::io::Errno::SRCH)) && !is_zombie(pid)
         }
         None => false,
     }
-}
-
-/// Whether the system says that the process is only waiting to be collected. Unknown where there is no `/proc`.
-fn has_ended(pid: u32) -> bool {
-    let Ok(stat) = std::fs::read_to_string(format!("/proc/{pid}/stat")) else { return false };
-    // The name stands in parentheses and may hold any character; the state follows the last one.
-    stat.rsplit_once(')').is_some_and(|(_, rest)| rest.trim_start().starts_with(['Z', 'X']))
 }
 
 /// The pid as a signal needs it: never 0 and never negative, which would mean whole groups.

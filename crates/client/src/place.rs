@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use crate::ClientError;
 
 /// The longest path a Unix socket can have, bytes.
-const SOCKET_PATH_BYTES: usize = 107;
+const SOCKET_PATH_BYTES: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 
 /// Which of the daemon's two sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

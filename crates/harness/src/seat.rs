@@ -361,7 +361,6 @@ fn lock(folder: &Path) -> Option<Locked> {
 }
 
 #[cfg(test)]
-#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
     use messaging_client::testing::private_home;
@@ -376,10 +375,7 @@ mod tests {
         }
 
         fn process(&self) -> Process {
-            let path = format!("/proc/{}/stat", self.0.id());
-            let text = std::fs::read_to_string(path).unwrap();
-            let start = text.rsplit_once(')').unwrap().1.split_whitespace().nth(19).unwrap();
-            Process { pid: self.0.id(), start: start.parse().unwrap() }
+            Family::of(self.0.id()).unwrap().me
         }
     }
 

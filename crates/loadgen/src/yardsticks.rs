@@ -11,14 +11,13 @@ use messaging_core::domain::Domain;
 use messaging_core::jcs;
 use messaging_core::keys::{PublicKey, SigningKey};
 use messaging_core::time::{Mono, Now};
+use messaging_runtime::clock::thread_cpu;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_store::{
     Batch, Effects, Layout, Loop, Machine, Pages, SchemaAt, Settled, Store, StoreError, Turn,
     params,
 };
 use serde_json::{Value, json};
-
-use crate::process::cpu_of_this_thread;
 
 /// The yardsticks of one moment.
 #[derive(Clone, Copy, Debug)]
@@ -96,13 +95,13 @@ fn verify() -> Result<(f64, f64), String> {
     let text = jcs::canonical(&json!("x".repeat(TEXT))).map_err(|error| error.to_string())?;
     let sig = key.sign(Domain::Envelope, &text);
     let public = PublicKey::of(key.machine()).ok_or("the bench's own key is not usable")?;
-    let (start, cpu) = (Instant::now(), cpu_of_this_thread());
+    let (start, cpu) = (Instant::now(), thread_cpu());
     for _ in 0..TIMES {
         if !std::hint::black_box(&public).verify(Domain::Envelope, &text, &sig) {
             return Err("a good signature did not verify".to_owned());
         }
     }
-    let (wall, cpu) = (start.elapsed(), cpu_of_this_thread().saturating_sub(cpu));
+    let (wall, cpu) = (start.elapsed(), thread_cpu().saturating_sub(cpu));
     // Where the system does not tell, the wall clock must do.
     let cpu = if cpu.is_zero() { wall } else { cpu };
     Ok((f64::from(TIMES) / wall.as_secs_f64(), f64::from(TIMES) / cpu.as_secs_f64()))
@@ -161,16 +160,16 @@ fn rows(path: &Path) -> Result<Duration, String> {
     let store = Store::open(path, &QUEUE, &[]).map_err(|error| error.to_string())?;
     let mut queue = Loop::new(store, Queue, SystemRandom);
     let now = Now { mono: Mono(1), ..Now::default() };
-    let mut cpu = cpu_of_this_thread();
+    let mut cpu = thread_cpu();
     for turn in 0..2 * TURNS {
         if turn == TURNS {
-            cpu = cpu_of_this_thread();
+            cpu = thread_cpu();
         }
         let messages = turn * TURN..(turn + 1) * TURN;
         let _ = queue.turn(now, messages.map(|pos| (pos, "x".repeat(2_048))));
         queue.make_room();
     }
-    let spent = cpu_of_this_thread().saturating_sub(cpu).as_secs_f64();
+    let spent = thread_cpu().saturating_sub(cpu).as_secs_f64();
     let held = queue.view().row("SELECT count(*) FROM rows", (), |row| row.get::<_, u32>(0));
     if held != Ok(Some(TURN)) {
         return Err("the bare queue is not what it should be".to_owned());

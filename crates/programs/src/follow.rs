@@ -4,9 +4,7 @@
 /// The variable that names the process to follow.
 const VARIABLE: &str = "MESSAGING_FOLLOW";
 
-/// Asks the system to end this process when its parent goes, if the variable names the parent.
-///
-/// Only Linux and FreeBSD can do that; elsewhere the parent ends its children itself, unless it is killed.
+/// Ends this process when its parent goes, if the variable names the parent.
 pub(crate) fn parent_if_asked() {
     let Some(parent) = std::env::var(VARIABLE).ok().and_then(|text| text.parse::<i32>().ok())
     else {
@@ -26,5 +24,15 @@ fn follow(parent: i32) {
     }
 }
 
+/// macOS has no parent-death signal, so a thread watches the parent's id.
 #[cfg(not(any(target_os = "linux", target_os = "freebsd")))]
-fn follow(_parent: i32) {}
+fn follow(parent: i32) {
+    use rustix::process::{Signal, getpid, getppid, kill_process};
+    // Without the thread, the parent still ends its children unless it is killed.
+    let _ = std::thread::Builder::new().spawn(move || {
+        while getppid().is_some_and(|pid| pid.as_raw_nonzero().get() == parent) {
+            std::thread::sleep(std::time::Duration::from_millis(200));
+        }
+        kill_process(getpid(), Signal::TERM)
+    });
+}

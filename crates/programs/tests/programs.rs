@@ -10,6 +10,9 @@ mod accounts;
 mod admitting;
 #[path = "programs/alone.rs"]
 mod alone;
+#[cfg(target_os = "linux")]
+#[path = "programs/ancestry.rs"]
+mod ancestry;
 #[path = "programs/asking.rs"]
 mod asking;
 #[path = "programs/chatting.rs"]

@@ -19,7 +19,7 @@ impl SystemClock {
         Self::reading(waking)
     }
 
-    /// As [`start`](Self::start), but it counts while the machine sleeps, as the wall clock does (on Linux): whoever compares the two
+    /// As [`start`](Self::start), but it counts while the machine sleeps, as the wall clock does: whoever compares the two
     /// finds them together again.
     #[must_use]
     pub fn start_sleepless() -> Self {
@@ -53,15 +53,18 @@ fn waking() -> Duration {
 }
 
 /// Time since the machine started, its sleep included.
-#[cfg(target_os = "linux")]
+#[cfg(any(target_os = "linux", target_os = "macos"))]
 fn steady() -> Duration {
-    let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let whole = Duration::from_secs(u64::try_from(now.tv_sec).unwrap_or(0));
-    whole.saturating_add(Duration::from_nanos(u64::try_from(now.tv_nsec).unwrap_or(0)))
+    #[cfg(target_os = "linux")]
+    let clock = rustix::time::ClockId::Boottime;
+    // Unlike Linux, macOS lets this clock run during sleep.
+    #[cfg(target_os = "macos")]
+    let clock = rustix::time::ClockId::Monotonic;
+    Duration::try_from(rustix::time::clock_gettime(clock)).unwrap_or_default()
 }
 
 /// Elsewhere, without it.
-#[cfg(not(target_os = "linux"))]
+#[cfg(not(any(target_os = "linux", target_os = "macos")))]
 fn steady() -> Duration {
     waking()
 }
@@ -72,6 +75,14 @@ fn steady() -> Duration {
 pub fn stopwatch() -> u64 {
     static START: std::sync::OnceLock<Instant> = std::sync::OnceLock::new();
     u64::try_from(START.get_or_init(Instant::now).elapsed().as_nanos()).unwrap_or(u64::MAX)
+}
+
+/// Returns the CPU time that the calling thread has used.
+#[cfg(unix)]
+#[must_use]
+pub fn thread_cpu() -> Duration {
+    let used = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
+    Duration::try_from(used).unwrap_or_default()
 }
 
 /// The wall clock, Unix milliseconds.

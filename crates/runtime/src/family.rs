@@ -1,14 +1,14 @@
 //! Which processes one descends from, as the system says it, and whether one of them is still the same.
 //! Spec: §8.2 "Sessions"
 //!
-//! A process is its id and the moment it started: ids are used again. Where the system has no `/proc` there is no family in
-//! sight, and whoever needs one does without.
+//! A process is its id and its start time, because ids are reused. Where the process table cannot be read there is no family,
+//! and callers must do without.
 
-use std::fs::File;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+
+use crate::table::{Entry, System, Table};
 
 /// One process, however often its id was used before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 pub struct Process {
     /// Its id.
     pub pid: u32,
-    /// When it started, in ticks since the machine did.
+    /// When it started: clock ticks since the boot on Linux, microseconds since 1970 on macOS.
     pub start: u64,
 }
 
@@ -24,30 +24,27 @@ impl Process {
     /// Whether it is there still.
     #[must_use]
     pub fn lives(&self) -> bool {
-        stat(&self.pid.to_string()).is_some_and(|found| found.process == *self && !found.is_zombie)
+        System.entry(self.pid).is_some_and(|found| found.process == *self && !found.is_zombie)
     }
 
     /// The file of its program.
     #[must_use]
     pub fn program(&self) -> Option<PathBuf> {
-        std::fs::read_link(format!("/proc/{}/exe", self.pid)).ok()
+        System.program(self.pid)
     }
 
     /// Whether one of its arguments is among `words`, alone or as `word=value`.
     #[must_use]
     pub fn has_argument(&self, words: &[&str]) -> bool {
-        let line = std::fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
-        let line = String::from_utf8_lossy(&line);
-        line.split('\0').skip(1).filter_map(|it| it.split('=').next()).any(|it| words.contains(&it))
+        let arguments = System.arguments(self.pid);
+        let mut names = arguments.iter().skip(1).filter_map(|it| it.to_str()?.split('=').next());
+        names.any(|it| words.contains(&it))
     }
 
     /// Whether its standard input is a terminal.
     #[must_use]
     pub fn reads_terminal(&self) -> bool {
-        let input = std::fs::read_link(format!("/proc/{}/fd/0", self.pid)).unwrap_or_default();
-        input
-            .to_str()
-            .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
+        reads_terminal(&System, self.pid)
     }
 }
 
@@ -67,24 +64,24 @@ impl Family {
     /// The family of this process; `None` where the system does not tell.
     #[must_use]
     pub fn mine() -> Option<Self> {
-        Self::from(stat("self")?)
+        Some(Self::read(&System, System.own_entry()?))
     }
 
     /// The family of another process; `None` when it is gone, or out of sight.
     #[must_use]
     pub fn of(pid: u32) -> Option<Self> {
-        Self::from(stat(&pid.to_string())?)
+        Some(Self::read(&System, System.entry(pid)?))
     }
 
-    fn from(me: Stat) -> Option<Self> {
+    fn read(table: &impl Table, me: Entry) -> Self {
         let mut ancestors = Vec::new();
         let mut parent = me.parent;
         while parent > 0 && ancestors.len() < DEPTH {
-            let Some(found) = stat(&parent.to_string()) else { break };
+            let Some(found) = table.entry(parent) else { break };
             ancestors.push((found.process, found.name));
             parent = found.parent;
         }
-        Some(Self { me: me.process, ancestors })
+        Self { me: me.process, ancestors }
     }
 
     /// The process that runs the agent: the nearest ancestor that is no shell and no launcher. A process that was left by
@@ -105,13 +102,17 @@ impl Family {
     /// hand. Everything else that the person does descends from the same terminal, and is no agent's.
     #[must_use]
     pub fn agents_host(&self) -> Option<Process> {
+        self.agents_host_in(&System)
+    }
+
+    fn agents_host_in(&self, table: &impl Table) -> Option<Process> {
         let (process, name) = self.starter()?;
         // Process 1 started this process if they share a session. An adopted orphan keeps its own.
-        let session = |pid: u32| stat(&pid.to_string()).map(|found| found.session);
+        let session = |pid: u32| table.entry(pid).map(|found| found.session);
         if process.pid == 1 && session(1) != session(self.me.pid) {
             return None;
         }
-        Some(if PERSONS.contains(&name.as_str()) { self.me } else { *process })
+        Some(if is_persons(name) { self.me } else { *process })
     }
 
     /// The nearest ancestor that is no shell and no launcher.
@@ -123,28 +124,34 @@ impl Family {
 /// How many processes of the program `name` read a terminal and work in `folder`.
 #[must_use]
 pub fn windows(name: &str, folder: &Path) -> usize {
-    let Ok(entries) = std::fs::read_dir("/proc") else { return 0 };
-    let all = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse::<u32>().ok());
-    all.filter_map(|pid| stat(&pid.to_string()))
-        .filter(|found| found.name == name && found.process.reads_terminal())
-        .filter_map(|found| std::fs::read_link(format!("/proc/{}/cwd", found.process.pid)).ok())
-        .filter(|cwd| cwd == folder)
-        .count()
+    windows_in(&System, name, folder)
+}
+
+fn windows_in(table: &impl Table, name: &str, folder: &Path) -> usize {
+    let named = |pid: &u32| table.entry(*pid).is_some_and(|found| found.name == name);
+    let pids = table.pids().into_iter().filter(named).filter(|pid| reads_terminal(table, *pid));
+    pids.filter(|pid| table.folder(*pid).is_some_and(|cwd| cwd == folder)).count()
+}
+
+fn reads_terminal(table: &impl Table, pid: u32) -> bool {
+    let input = table.input(pid).unwrap_or_default();
+    input.to_str().is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
 }
 
 /// Among which processes ids mean anything: this start of this machine, this container.
 #[must_use]
 pub fn world() -> Option<String> {
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-    let container = std::fs::read_link("/proc/self/ns/pid").ok()?;
-    Some(format!("{} {}", boot.trim(), container.display()))
+    System.world()
 }
 
 /// Programs that only start others, or take up the processes that others left.
 const BETWEEN: &[&str] = &[
+    "ShellLauncher",
+    "arch",
     "ash",
     "bash",
     "busybox",
+    "caffeinate",
     "catatonit",
     "csh",
     "dash",
@@ -153,12 +160,15 @@ const BETWEEN: &[&str] = &[
     "dumb-init",
     "env",
     "fish",
+    "gtimeout",
     "init",
     "ionice",
     "ksh",
+    "launchd",
     "mksh",
     "nice",
     "nohup",
+    "sandbox-exec",
     "setsid",
     "sh",
     "stdbuf",
@@ -170,10 +180,11 @@ const BETWEEN: &[&str] = &[
     "zsh",
 ];
 
-/// Programs from which a person starts others: terminals, what keeps them open, ways into a machine, desktops. The system
-/// cuts names after 15 bytes.
+/// Programs from which a person starts others: terminals, what keeps them open, ways into a machine, desktops. Names are cut
+/// after [`NAME_BYTES`].
 const PERSONS: &[&str] = &[
     "Hyprland",
+    "Terminal",
     "alacritty",
     "cinnamon",
     "foot",
@@ -181,6 +192,7 @@ const PERSONS: &[&str] = &[
     "gnome-shell",
     "gnome-terminal-",
     "i3",
+    "iTerm2",
     "kgx",
     "kitty",
     "konsole",
@@ -193,9 +205,12 @@ const PERSONS: &[&str] = &[
     "screen",
     "sshd",
     "sshd-session",
+    // Warp on macOS.
+    "stable",
     "sway",
     "terminator",
     "tilix",
+    "tmux",
     "tmux: server",
     "urxvt",
     "wezterm-gui",
@@ -210,101 +225,13 @@ fn is_between(name: &str) -> bool {
     BETWEEN.contains(&name.trim_start_matches('-'))
 }
 
-struct Stat {
-    process: Process,
-    parent: u32,
-    session: u32,
-    name: String,
-    is_zombie: bool,
-}
+/// Linux keeps this many bytes of a program's name; macOS keeps one more.
+const NAME_BYTES: usize = 15;
 
-/// What `/proc/<who>/stat` says. The system makes the line anew for each reading: it is read at once.
-fn stat(who: &str) -> Option<Stat> {
-    let mut line = [0; LINE_BYTES];
-    let read = File::open(format!("/proc/{who}/stat")).ok()?.read(&mut line).ok()?;
-    parse(&String::from_utf8_lossy(line.get(..read)?))
-}
-
-/// 52 numbers of at most 20 digits, and a name of 64 bytes at the most.
-const LINE_BYTES: usize = 2_048;
-
-fn parse(text: &str) -> Option<Stat> {
-    let (pid, rest) = text.split_once(" (")?;
-    // A program's name may hold anything, parentheses too.
-    let (name, rest) = rest.rsplit_once(')')?;
-    let mut fields = rest.split_ascii_whitespace();
-    let is_zombie = matches!(fields.next()?, "Z" | "X" | "x");
-    let parent = fields.next()?.parse().ok()?;
-    let session = fields.nth(1)?.parse().ok()?;
-    // The 22nd field of the whole line; four of those after the name were taken.
-    let start = fields.nth(15)?.parse().ok()?;
-    let process = Process { pid: pid.parse().ok()?, start };
-    Some(Stat { process, parent, session, name: name.to_owned(), is_zombie })
+fn is_persons(name: &str) -> bool {
+    // iTerm2's server has its version in its name.
+    PERSONS.contains(&name.get(..NAME_BYTES).unwrap_or(name)) || name.starts_with("iTermServer")
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_line_is_read_whatever_the_program_is_called() {
-        let line = "12 (a) b (c) S 7 12 12 0 -1 4194560 1 0 0 0 0 0 0 0 20 0 1 0 9876 1 2 3";
-        let read = parse(line).unwrap();
-        assert_eq!(read.process, Process { pid: 12, start: 9_876 });
-        assert_eq!((read.parent, read.name.as_str(), read.is_zombie), (7, "a) b (c", false));
-        for bad in [
-            "",
-            "12",
-            "12 (a) S",
-            "12 (a) S 7 12",
-            "x (a) S 7 12 12 0 -1 4 1 0 0 0 0 0 0 0 20 0 1 0 9876",
-        ] {
-            assert!(parse(bad).is_none(), "{bad}");
-        }
-    }
-
-    #[test]
-    fn shells_and_launchers_are_passed() {
-        let ancestor = |pid, name: &str| (Process { pid, start: 1 }, name.to_owned());
-        let family = |names: &[&str]| Family {
-            me: Process { pid: 99, start: 1 },
-            ancestors: names.iter().zip(10..).map(|(name, pid)| ancestor(pid, name)).collect(),
-        };
-        let host = |names: &[&str]| family(names).host().map(|process| process.pid);
-        assert_eq!(host(&["claude", "zsh"]), Some(10));
-        assert_eq!(host(&["sh", "timeout", "-zsh", "codex", "bash"]), Some(13));
-        assert_eq!(host(&["sh", "bash"]), None);
-        assert_eq!(host(&["sh", "systemd"]), None);
-        assert_eq!(host(&[]), None);
-    }
-
-    #[test]
-    fn a_persons_terminal_is_no_agents_host() {
-        let host = |names: &[&str]| {
-            let ancestor =
-                |(name, pid): (&&str, u32)| (Process { pid, start: 1 }, (*name).to_owned());
-            let ancestors = names.iter().zip(10..).map(ancestor).collect();
-            let family = Family { me: Process { pid: 99, start: 1 }, ancestors };
-            family.agents_host().map(|process| process.pid)
-        };
-        assert_eq!(host(&["claude", "zsh", "gnome-terminal-"]), Some(10));
-        assert_eq!(host(&["zsh", "gnome-terminal-", "systemd"]), Some(99));
-        assert_eq!(host(&["bash", "tmux: server"]), Some(99));
-        assert_eq!(host(&["bash", "systemd"]), None);
-        assert!(PERSONS.iter().all(|name| name.len() <= 15 && !is_between(name)));
-    }
-
-    #[test]
-    #[cfg(target_os = "linux")]
-    fn this_process_lives_and_one_that_had_its_id_does_not() {
-        let family = Family::mine().unwrap();
-        assert_eq!(family.me.pid, std::process::id());
-        assert!(family.me.lives());
-        assert!(!Process { start: family.me.start + 1, ..family.me }.lives());
-        assert_eq!(Family::of(std::process::id()), Some(family.clone()));
-        assert_eq!(world(), world());
-        let mut child = std::process::Command::new("true").spawn().unwrap();
-        child.wait().unwrap();
-        assert!(!Process { pid: child.id(), start: family.me.start }.lives());
-    }
-}
+mod tests;

@@ -17,3 +17,4 @@ pub mod lock;
 pub mod log;
 pub mod process;
 pub mod stop;
+mod table;

@@ -1,48 +1,96 @@
-//! What the system says of this process: memory, open files, its start.
+//! What the system reports about a process: memory, open files, CPU time, and whether it still runs its installed program.
 //! Spec: W5.12 `process_*`
+//!
+//! A figure is `None` where the system does not report it.
 
-use std::fs;
+use std::time::Duration;
 
-/// Memory that is in use and in place (resident), bytes; `None` where the system does not tell.
+use crate::table::{System, Table as _, Usage as _};
+
+/// Returns the resident memory of this process, in bytes.
 #[must_use]
 pub fn resident_bytes() -> Option<u64> {
-    resident_in(&fs::read_to_string("/proc/self/status").ok()?)
+    resident_bytes_of(std::process::id())
 }
 
-/// Open files and sockets; `None` where the system does not tell.
+/// Counts the open files and sockets of this process.
 #[must_use]
 pub fn open_files() -> Option<u64> {
-    let files = fs::read_dir("/proc/self/fd").ok()?.count();
-    // Looking takes one.
-    u64::try_from(files).ok().map(|files| files.saturating_sub(1))
+    open_files_of(std::process::id())
 }
 
-fn resident_in(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
-    kib.checked_mul(1024)
+/// Returns the resident memory of a process, in bytes.
+#[must_use]
+pub fn resident_bytes_of(pid: u32) -> Option<u64> {
+    System.resident_bytes(pid)
+}
+
+/// Counts the open files and sockets of a process.
+#[must_use]
+pub fn open_files_of(pid: u32) -> Option<u64> {
+    System.open_files(pid)
+}
+
+/// Returns the CPU time of a process. Linux leaves out threads that have ended.
+#[must_use]
+pub fn cpu_of(pid: u32) -> Option<Duration> {
+    System.cpu(pid)
+}
+
+/// Whether a process has ended and waits for its parent to collect it.
+#[must_use]
+pub fn is_zombie(pid: u32) -> bool {
+    System.entry(pid).is_some_and(|entry| entry.is_zombie)
+}
+
+/// Whether the program file of a process was deleted or replaced after the process started.
+#[must_use]
+pub fn is_replaced(pid: u32) -> bool {
+    System.is_replaced(pid)
 }
 
 #[cfg(test)]
 mod tests {
+    use std::process::{Command, Stdio};
+
+    use rustix::process::{Pid, WaitId, WaitIdOptions, waitid};
+
     use super::*;
 
-    #[test]
-    fn the_resident_line_is_read_and_nothing_else_is() {
-        assert_eq!(resident_in("VmPeak:\t  900 kB\nVmRSS:\t    12 kB\n"), Some(12_288));
-        for other in ["", "VmRSS:\t12", "VmRSS: x kB", "VmHWM:\t12 kB", "VmRSS: -1 kB"] {
-            assert_eq!(resident_in(other), None, "{other}");
-        }
-    }
-
-    #[cfg(target_os = "linux")]
     #[test]
     fn an_open_file_is_counted_and_memory_is_in_use() {
         assert!(resident_bytes().unwrap() > 100_000);
         let before = open_files().unwrap();
         // Other tests of this process open and close files too: many of ours stand out.
-        let held: Vec<_> = (0..64).map(|_| fs::File::open("/proc/self/status").unwrap()).collect();
+        let held: Vec<_> = (0..64).map(|_| std::fs::File::open("/dev/null").unwrap()).collect();
         assert!(open_files().unwrap() >= before + 32);
         drop(held);
+    }
+
+    #[test]
+    fn a_child_that_ended_is_a_zombie_until_it_is_collected() {
+        let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
+        assert!(!is_zombie(child.id()));
+        drop(child.stdin.take());
+        let ended = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        waitid(WaitId::Pid(Pid::from_child(&child)), ended).unwrap();
+        assert!(is_zombie(child.id()));
+        child.wait().unwrap();
+        assert!(!is_zombie(child.id()));
+    }
+
+    /// macOS does not run a copy of a system program.
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn a_deleted_program_counts_as_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("cat");
+        // Another test's child could inherit a file that this process has open for writing.
+        assert!(Command::new("cp").arg("/bin/cat").arg(&file).status().unwrap().success());
+        let mut child = Command::new(&file).stdin(Stdio::piped()).spawn().unwrap();
+        assert!(!is_replaced(child.id()));
+        std::fs::remove_file(&file).unwrap();
+        assert!(is_replaced(child.id()));
+        child.wait().unwrap();
     }
 }

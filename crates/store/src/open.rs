@@ -125,6 +125,7 @@ impl Store {
     pub fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
         create_new_private(path)?;
         let mut copy = Connection::open_with_flags(path, READ_WRITE)?;
+        copy.pragma_update(None, "fullfsync", "ON")?;
         let backup = rusqlite::backup::Backup::new(&self.conn, &mut copy)?;
         backup.run_to_completion(COPY_PAGES, Duration::ZERO, None)?;
         Ok(())
@@ -154,6 +155,9 @@ impl Store {
     ) -> Result<Self, OpenError> {
         for (name, value) in [
             ("synchronous", "FULL"),
+            // On macOS `fsync` leaves data in the drive's cache. Other systems ignore these two.
+            ("fullfsync", "ON"),
+            ("checkpoint_fullfsync", "ON"),
             ("foreign_keys", "ON"),
             ("trusted_schema", "OFF"),
             ("temp_store", "MEMORY"),

@@ -87,6 +87,8 @@ fn a_new_store_gets_the_baseline_and_its_records() {
     assert_eq!(number(&store, "PRAGMA user_version"), 1);
     assert_eq!(text(&store, "PRAGMA journal_mode"), "wal");
     assert_eq!(number(&store, "PRAGMA synchronous"), 2);
+    assert_eq!(number(&store, "PRAGMA fullfsync"), 1);
+    assert_eq!(number(&store, "PRAGMA checkpoint_fullfsync"), 1);
     assert_eq!(number(&store, "PRAGMA foreign_keys"), 1);
     assert_eq!(number(&store, "PRAGMA busy_timeout"), 5_000);
     for (key, value) in

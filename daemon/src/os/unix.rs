@@ -5,7 +5,7 @@
 use std::fs::{DirBuilder, File};
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, OwnedFd};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 
@@ -167,8 +167,7 @@ pub(crate) fn set_mode_and_group(
     if let Some(gid) = group {
         rustix::fs::chown(path, None, Some(Gid::from_raw(gid)))?;
     }
-    rustix::fs::chmod(path, Mode::from_raw_mode(mode))?;
-    Ok(())
+    std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))
 }
 
 /// Reads a regular file of at most `max` bytes without following a symbolic link, and says who
@@ -323,7 +322,7 @@ const LISTEN_BACKLOG: i32 = 256;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::{PermissionsExt, symlink};
+    use std::os::unix::fs::symlink;
 
     fn mode_of(path: &Path) -> u32 {
         stat(path).unwrap().unwrap().mode
@@ -392,14 +391,7 @@ mod tests {
         let link = folder.path().join("link");
         symlink(&real, &link).unwrap();
         let pipe = folder.path().join("pipe");
-        rustix::fs::mknodat(
-            rustix::fs::CWD,
-            &pipe,
-            rustix::fs::FileType::Fifo,
-            Mode::RUSR | Mode::WUSR,
-            0,
-        )
-        .unwrap();
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
         for path in [&link, &pipe, &folder.path().to_path_buf()] {
             assert_eq!(read_private(path, 10).unwrap_err().kind(), io::ErrorKind::InvalidInput);
         }

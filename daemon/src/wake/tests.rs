@@ -313,15 +313,14 @@ async fn a_command_that_does_not_end_is_ended_with_what_it_started() {
     assert_eq!(running.await, WakeEnd::Killed);
     assert!(began.elapsed() < super::LIMIT, "the test waited for the clock");
     let pid: u32 = script.wrote("child").trim().parse().unwrap();
-    let stat = |pid: u32| std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let gone = |pid| stat(pid).is_empty() || stat(pid).contains(") Z ");
+    let gone = |pid| messaging_runtime::family::Family::of(pid).is_none_or(|it| !it.me.lives());
     for _ in 0..2_000 {
         if gone(pid) {
             return;
         }
         std::thread::yield_now();
     }
-    assert!(gone(pid), "{}", stat(pid));
+    assert!(gone(pid), "process {pid} still runs");
 }
 
 #[tokio::test]

@@ -105,13 +105,17 @@ fn help_is_0_and_a_bad_flag_64() {
 fn a_home_too_long_for_a_socket_is_refused_in_words_for_a_person() {
     let (folder, _) = fresh_home();
     let stem = folder.path().as_os_str().len() + 1;
-    for total in [93, 107, 140] {
+    let most = if cfg!(target_os = "linux") { 92 } else { 88 };
+    for total in [most + 1, 107, 140] {
         let home = folder.path().join("h".repeat(total - stem));
         let (code, _, stderr) = run(&mut messagingd(&["--home", home.to_str().unwrap()]));
         assert_eq!(code, Some(64));
         let lines: Vec<&str> = stderr.lines().collect();
         assert_eq!(lines.len(), 2, "{stderr}");
-        assert!(lines[0].starts_with("invalid_request: ") && lines[0].contains("92"), "{stderr}");
+        assert!(
+            lines[0].starts_with("invalid_request: ") && lines[0].contains(&format!("for {most}")),
+            "{stderr}"
+        );
         assert!(lines[1].starts_with("Next: "), "{stderr}");
         assert!(!home.exists());
     }

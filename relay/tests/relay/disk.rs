@@ -62,6 +62,7 @@ impl Running {
         Some(Self::spawn(command, folder))
     }
 
+    #[cfg(target_os = "linux")]
     fn on_this_disk() -> Self {
         Self::spawn(Command::new(env!("CARGO_BIN_EXE_messaging-relay")), TempDir::new().unwrap())
     }

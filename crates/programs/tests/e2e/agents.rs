@@ -11,7 +11,6 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, executable, wait};
-use crate::shells::Harness;
 
 /// An agent's server, as its host sees it.
 pub(crate) struct Agent {
@@ -217,6 +216,7 @@ fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_foun
     assert_eq!(first.call("contacts", json!({}))["me"]["address"], "alice/mcp@laptop");
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     let house = House::new();
@@ -224,7 +224,7 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     let bob = house.stranger(&alice, "bob", "desk");
     let mut planner = Agent::start(&house, &alice, "planner");
     // Bob answers in his own terminal, which is not below the harness.
-    let (_harness, mut worker) = Harness::start(&house, &bob, "worker");
+    let (_harness, mut worker) = crate::shells::Harness::start(&house, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let sent = planner.call("send", ask);

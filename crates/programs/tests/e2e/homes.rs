@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::harness::{House, Machine, command, failure, run, short_folder, wait};
 
 /// The longest home whose sockets have a path that the system takes.
-const MOST: usize = 92;
+const MOST: usize = if cfg!(target_os = "linux") { 92 } else { 88 };
 
 /// A home in `folder` whose path has so many bytes.
 fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
@@ -29,7 +29,7 @@ fn a_home_as_long_as_can_be_works() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     for (n, (bytes, filler)) in
-        [(80, "h"), (91, "h"), (92, "h"), (92, "é"), (92, "語")].into_iter().enumerate()
+        [(80, "h"), (MOST - 1, "h"), (MOST, "h"), (MOST, "é"), (MOST, "語")].into_iter().enumerate()
     {
         let home = home_of(house.path(), bytes, filler);
         let started = run(command(&home, &["daemon", "start"]), b"");

@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::agents::Agent;
-use crate::harness::{House, Machine, Ran, command, run, wait};
+use crate::harness::{House, Machine, Ran, command, wait};
 
 /// One event of a conversation in Claude Code.
 fn event(name: &str, more: Value) -> Vec<u8> {
@@ -201,6 +201,7 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
     assert!(start.elapsed() < Duration::from_secs(10));
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
     let house = House::new();
@@ -223,7 +224,7 @@ fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
             None => outer.env_remove(name),
         };
     }
-    let ran = run(outer, &event("PostToolUse", json!({"tool_name": "x"})));
+    let ran = crate::harness::run(outer, &event("PostToolUse", json!({"tool_name": "x"})));
     assert_eq!(said(&ran), None);
     wait("the mail for the outer one", || tool(&bob));
 }

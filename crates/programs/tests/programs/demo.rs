@@ -12,6 +12,7 @@ fn left(folder: &Path) -> Vec<PathBuf> {
 }
 
 /// Processes that were started in a folder, by their command lines.
+#[cfg(target_os = "linux")]
 fn processes(folder: &Path) -> Vec<String> {
     let entries = std::fs::read_dir("/proc").unwrap().filter_map(Result::ok);
     let lines = entries.filter_map(|entry| std::fs::read(entry.path().join("cmdline")).ok());
@@ -20,6 +21,13 @@ fn processes(folder: &Path) -> Vec<String> {
         .map(|line| String::from_utf8_lossy(&line).replace('\0', " "))
         .filter(|line| line.contains(&folder))
         .collect()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn processes(folder: &Path) -> Vec<String> {
+    let listed = ran(clean("ps".as_ref()).args(["-A", "-ww", "-o", "args="]));
+    let folder = folder.display().to_string();
+    listed.stdout.lines().filter(|line| line.contains(&folder)).map(str::to_owned).collect()
 }
 
 #[test]
@@ -100,7 +108,6 @@ fn an_interrupted_demonstration_ends_what_it_started() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
 fn even_a_killed_demonstration_leaves_no_process() {
     let (status, _, processes) = interrupted("KILL");

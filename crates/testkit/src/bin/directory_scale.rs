@@ -300,7 +300,5 @@ fn chain(changes: u32) -> Duration {
 
 /// The memory that this process has in use, bytes; 0 where the system does not say.
 fn resident() -> u64 {
-    let pages = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = pages.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0).saturating_mul(4_096)
+    messaging_runtime::process::resident_bytes().unwrap_or(0)
 }

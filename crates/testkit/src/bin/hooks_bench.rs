@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
+use messaging_runtime::process::{open_files_of, resident_bytes_of};
 use messaging_testkit::programs::{self, Daemon, PATIENCE, Problem, Process, Relay, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -162,12 +163,9 @@ struct Left {
 
 impl Left {
     fn look(pid: u32, home: &Path) -> Result<Self, Problem> {
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status"))?;
-        let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let memory = memory.and_then(|line| line.split_whitespace().next()).ok_or("no memory")?;
         Ok(Self {
-            files: std::fs::read_dir(format!("/proc/{pid}/fd"))?.count(),
-            memory: memory.parse::<u64>()? * 1_024,
+            files: open_files_of(pid).ok_or("no count of open files")?.try_into()?,
+            memory: resident_bytes_of(pid).ok_or("no memory")?,
             seats: std::fs::read_dir(home.join("harness"))?.count(),
         })
     }

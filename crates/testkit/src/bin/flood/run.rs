@@ -118,7 +118,7 @@ pub(crate) fn run(messages: usize, store: &Path) -> Result<Report, Problem> {
     ask(&mut reader, "session.register", &json!({"key": key, "agent": "cli", "name": "reader"}))?;
 
     let pid = bob.process()?.pid();
-    let before = memory(pid)?;
+    let before = memory(pid);
     let quiet = watch(&bob, Duration::from_secs(3), &AtomicBool::new(false), pid)?.0;
     let going = AtomicBool::new(true);
     let (flood, refused, (busy, most)) = thread::scope(|scope| {
@@ -241,7 +241,7 @@ fn watch(
         let asked = Instant::now();
         ask(&mut ipc, "daemon.health", &json!({}))?;
         times.push(asked.elapsed());
-        most = most.max(memory(pid)?);
+        most = most.max(memory(pid));
         if end.is_none() && !going.load(Ordering::Relaxed) {
             end = Some(Instant::now() + after);
         }
@@ -254,10 +254,8 @@ fn watch(
 }
 
 /// What of a process is in memory, KiB; zero where the system does not tell.
-fn memory(pid: u32) -> Result<u64, Problem> {
-    let text = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    Ok(line.and_then(|line| line.trim().strip_suffix(" kB")).map_or(Ok(0), str::parse)?)
+fn memory(pid: u32) -> u64 {
+    messaging_runtime::process::resident_bytes_of(pid).unwrap_or(0) / 1_024
 }
 
 /// How many items there are, and how many stand before one that was sent earlier.

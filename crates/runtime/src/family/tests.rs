@@ -1,0 +1,200 @@
+//! Ancestry over made-up Linux and macOS process tables, and over the real one.
+
+use std::ffi::OsString;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
+
+use super::*;
+
+/// A chain of processes with the ids 1, 2, 3 and so on, each the parent of the next.
+struct Chain {
+    entries: Vec<Entry>,
+    /// Standard input and working folder, by position.
+    files: Vec<(&'static str, &'static str)>,
+}
+
+impl Chain {
+    /// Every process but the first is in session 2.
+    fn of(names: &[&str]) -> Self {
+        let entry = |(name, pid): (&&str, u32)| Entry {
+            // As on macOS: microseconds since 1970.
+            process: Process { pid, start: 1_790_000_000_000_000 + u64::from(pid) },
+            parent: pid - 1,
+            session: pid.min(2),
+            name: (*name).to_owned(),
+            is_zombie: false,
+        };
+        Self { entries: names.iter().zip(1..).map(entry).collect(), files: Vec::new() }
+    }
+
+    fn family(&self) -> Family {
+        Family::read(self, self.entries.last().unwrap().clone())
+    }
+
+    fn name(&self, process: Option<Process>) -> Option<&str> {
+        Some(&self.entries[process?.pid as usize - 1].name)
+    }
+}
+
+impl Table for Chain {
+    fn world(&self) -> Option<String> {
+        None
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        self.entries.iter().map(|entry| entry.process.pid).collect()
+    }
+
+    fn entry(&self, pid: u32) -> Option<Entry> {
+        self.entries.iter().find(|entry| entry.process.pid == pid).cloned()
+    }
+
+    fn program(&self, _: u32) -> Option<PathBuf> {
+        None
+    }
+
+    fn arguments(&self, _: u32) -> Vec<OsString> {
+        Vec::new()
+    }
+
+    fn input(&self, pid: u32) -> Option<PathBuf> {
+        Some(self.files.get(pid as usize - 1)?.0.into())
+    }
+
+    fn folder(&self, pid: u32) -> Option<PathBuf> {
+        Some(self.files.get(pid as usize - 1)?.1.into())
+    }
+}
+
+/// Checks the host and the agent's host of the last process, which is called `me`.
+#[track_caller]
+fn check(names: &[&str], host: Option<&str>, agents_host: Option<&str>) {
+    let chain = Chain::of(&[names, &["me"]].concat());
+    let family = chain.family();
+    assert_eq!(family.ancestors.len(), names.len());
+    assert_eq!(chain.name(family.host()), host);
+    assert_eq!(chain.name(family.agents_host_in(&chain)), agents_host);
+}
+
+#[test]
+fn shells_and_launchers_are_passed() {
+    check(&["systemd", "zsh", "claude"], Some("claude"), Some("claude"));
+    check(&["systemd", "bash", "codex", "-zsh", "timeout", "sh"], Some("codex"), Some("codex"));
+    check(&["bash", "sh"], None, None);
+    check(&["systemd", "sh"], None, None);
+    check(&[], None, None);
+}
+
+#[test]
+fn a_persons_terminal_is_no_agents_host() {
+    check(&["systemd", "gnome-terminal-", "zsh", "claude"], Some("claude"), Some("claude"));
+    check(&["systemd", "gnome-terminal-", "zsh"], Some("gnome-terminal-"), Some("me"));
+    check(&["systemd", "tmux: server", "bash"], Some("tmux: server"), Some("me"));
+    assert!(PERSONS.iter().all(|name| name.len() <= NAME_BYTES && !is_between(name)));
+}
+
+#[test]
+fn a_macos_terminal_is_the_persons() {
+    for (chain, terminal) in [
+        (&["launchd", "Terminal", "login", "-zsh"][..], "login"),
+        (&["launchd", "Terminal", "zsh"], "Terminal"),
+        (&["launchd", "iTerm2", "iTermServer-3.5.", "login", "ShellLauncher", "zsh"], "login"),
+        (&["launchd", "iTermServer-3.6.", "zsh"], "iTermServer-3.6."),
+        (&["launchd", "iTerm2", "zsh"], "iTerm2"),
+        (&["launchd", "tmux", "zsh"], "tmux"),
+        (&["launchd", "wezterm-mux-serv", "fish"], "wezterm-mux-serv"),
+        (&["launchd", "sshd-session", "zsh"], "sshd-session"),
+    ] {
+        check(chain, Some(terminal), Some("me"));
+    }
+}
+
+#[test]
+fn a_macos_agent_is_found_behind_its_launchers() {
+    let terminal = ["launchd", "Terminal", "login", "zsh"];
+    for (below, agent) in [
+        (&["claude", "zsh"][..], "claude"),
+        // Claude Code's native program is named after its version.
+        (&["caffeinate", "2.1.76", "bash", "env"], "2.1.76"),
+        (&["node", "codex", "sandbox-exec", "arch", "zsh"], "codex"),
+    ] {
+        check(&[&terminal, below].concat(), Some(agent), Some(agent));
+    }
+    check(
+        &["launchd", "Cursor", "Cursor Helper (P"],
+        Some("Cursor Helper (P"),
+        Some("Cursor Helper (P"),
+    );
+}
+
+#[test]
+fn launchd_is_no_host_even_of_a_process_in_its_session() {
+    let mut chain = Chain::of(&["launchd", "sh", "me"]);
+    chain.entries.iter_mut().for_each(|entry| entry.session = 1);
+    let family = chain.family();
+    assert_eq!((family.parent_program(), family.agents_host_in(&chain)), (None, None));
+}
+
+#[test]
+fn process_1_hosts_only_the_processes_of_its_session() {
+    let mut chain = Chain::of(&["claude", "sh", "me"]);
+    assert_eq!(chain.family().agents_host_in(&chain), None);
+    chain.entries[2].session = 1;
+    assert_eq!(chain.name(chain.family().agents_host_in(&chain)), Some("claude"));
+}
+
+#[test]
+fn the_walk_ends_at_a_hidden_parent_and_in_a_loop() {
+    let mut chain = Chain::of(&["launchd", "claude", "zsh", "me"]);
+    chain.entries.remove(1);
+    assert_eq!(chain.family().ancestors.len(), 1);
+    chain.entries[1].parent = 3;
+    assert_eq!(chain.family().ancestors.len(), DEPTH);
+}
+
+#[test]
+fn windows_read_a_terminal_in_the_folder() {
+    let mut chain = Chain::of(&["codex", "codex", "codex", "codex", "zsh", "codex"]);
+    chain.files = vec![
+        ("/dev/ttys003", "/app"),
+        ("/dev/pts/3", "/app"),
+        ("/dev/null", "/app"),
+        ("/dev/ttys004", "/other"),
+        ("/dev/ttys003", "/app"),
+    ];
+    assert_eq!(windows_in(&chain, "codex", Path::new("/app")), 2);
+}
+
+#[test]
+fn this_process_lives_and_one_that_had_its_id_does_not() {
+    let family = Family::mine().unwrap();
+    assert_eq!(family.me.pid, std::process::id());
+    assert!(family.me.lives());
+    assert!(!Process { start: family.me.start + 1, ..family.me }.lives());
+    assert_eq!(Family::of(std::process::id()), Some(family.clone()));
+    assert!(world().is_some());
+    let mut child = Command::new("true").spawn().unwrap();
+    child.wait().unwrap();
+    assert!(!Process { pid: child.id(), start: family.me.start }.lives());
+}
+
+#[test]
+fn the_real_table_describes_a_child() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path().canonicalize().unwrap();
+    let script = "exec 3<&0 </dev/null; echo ready; read line <&3";
+    let mut command = Command::new("bash");
+    command.args(["-c", script, "name", "--print=x", "mkdir -p y"]).current_dir(&folder);
+    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    BufReader::new(child.stdout.take().unwrap()).read_line(&mut String::new()).unwrap();
+
+    let family = Family::of(child.id()).unwrap();
+    assert_eq!(family.ancestors[0].0, Family::mine().unwrap().me);
+    assert_eq!(System.entry(child.id()).unwrap().name, "bash");
+    assert!(System.pids().contains(&child.id()));
+    assert!(family.me.program().unwrap().ends_with("bash"));
+    assert!(family.me.has_argument(&["--print"]) && !family.me.has_argument(&["-p", "bash"]));
+    assert_eq!(System.input(child.id()), Some("/dev/null".into()));
+    assert_eq!(System.folder(child.id()), Some(folder));
+    child.wait().unwrap();
+}

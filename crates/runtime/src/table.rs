@@ -1,0 +1,64 @@
+//! The system's process table behind one interface, so that the code above it is the same on Linux and macOS.
+//! Spec: §8.2 "Sessions"
+
+#[cfg(target_os = "macos")]
+mod macos;
+#[cfg(not(target_os = "macos"))]
+mod procfs;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::family::Process;
+
+/// The process table of the running system.
+pub(crate) struct System;
+
+/// One row of the table.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub(crate) process: Process,
+    /// The parent's id; 0 if there is none.
+    pub(crate) parent: u32,
+    /// The session's id; 0 if it is unknown.
+    pub(crate) session: u32,
+    /// The program's name, cut after 15 bytes on Linux and 16 on macOS.
+    pub(crate) name: String,
+    /// Whether the process has ended and waits for its parent to collect it.
+    pub(crate) is_zombie: bool,
+}
+
+/// Reads facts about processes. A fact is `None` or empty if the process is gone or the system hides it.
+pub(crate) trait Table {
+    /// Names the scope in which a [`Process`] is unique.
+    fn world(&self) -> Option<String>;
+    /// The ids of all processes.
+    fn pids(&self) -> Vec<u32>;
+    /// The row of the calling process.
+    fn own_entry(&self) -> Option<Entry> {
+        self.entry(std::process::id())
+    }
+    /// The row of any user's process.
+    fn entry(&self, pid: u32) -> Option<Entry>;
+    /// The program's file.
+    fn program(&self, pid: u32) -> Option<PathBuf>;
+    /// The command line, starting with the program's name.
+    fn arguments(&self, pid: u32) -> Vec<OsString>;
+    /// The file that is open as standard input.
+    fn input(&self, pid: u32) -> Option<PathBuf>;
+    /// The working folder.
+    fn folder(&self, pid: u32) -> Option<PathBuf>;
+}
+
+/// Reads what a process uses, and the state of its program file.
+pub(crate) trait Usage {
+    /// Resident memory, bytes.
+    fn resident_bytes(&self, pid: u32) -> Option<u64>;
+    /// Open files and sockets.
+    fn open_files(&self, pid: u32) -> Option<u64>;
+    /// CPU time.
+    fn cpu(&self, pid: u32) -> Option<Duration>;
+    /// Whether the program's file was deleted or replaced after the process started.
+    fn is_replaced(&self, pid: u32) -> bool;
+}

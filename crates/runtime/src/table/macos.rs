@@ -1,0 +1,130 @@
+//! The process table on macOS, read through `libproc`. Arguments, working folder and CPU time come from `sysinfo`.
+//! Spec: §8.2 "Sessions"
+
+use std::ffi::{CStr, OsString};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use libproc::bsd_info::BSDInfo;
+use libproc::file_info::{ListFDs, PIDFDInfo, PIDFDInfoFlavor, pidfdinfo};
+use libproc::kinfo::KProcInfo;
+use libproc::proc_pid::{kproc_info_raw, listpidinfo, pidinfo, pidpath};
+use libproc::processes::{ProcFilter, pids_by_type};
+use libproc::task_info::TaskInfo;
+use rustix::process::{Pid, getsid};
+use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, UpdateKind};
+
+use super::{Entry, System, Table, Usage};
+use crate::family::Process;
+
+impl Table for System {
+    /// Start times are wall-clock times, so a process is unique across boots.
+    fn world(&self) -> Option<String> {
+        Some("macos".to_owned())
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        pids_by_type(ProcFilter::All).unwrap_or_default()
+    }
+
+    /// Uses `sysctl`: `proc_pidinfo` refuses root's processes, and a terminal's shell is a child of root's `login`.
+    fn entry(&self, pid: u32) -> Option<Entry> {
+        let id = i32::try_from(pid).ok()?;
+        let raw = kproc_info_raw(id).ok()?;
+        let (info, started) = (KProcInfo::from(&raw), raw.kp_proc.p_un);
+        let start = started.tv_sec.checked_mul(MICROS)?.checked_add(started.tv_usec.into())?;
+        let session = getsid(Some(Pid::from_raw(id)?));
+        Some(Entry {
+            process: Process { pid, start: u64::try_from(start).ok()? },
+            parent: u32::try_from(info.ppid).ok()?,
+            session: session.map_or(0, |leader| leader.as_raw_nonzero().get().unsigned_abs()),
+            name: info.comm,
+            is_zombie: info.status == SZOMB,
+        })
+    }
+
+    fn program(&self, pid: u32) -> Option<PathBuf> {
+        pidpath(i32::try_from(pid).ok()?).ok().map(PathBuf::from)
+    }
+
+    fn arguments(&self, pid: u32) -> Vec<OsString> {
+        let wanted = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
+        detail(pid, wanted, |process| Some(process.cmd().to_vec())).unwrap_or_default()
+    }
+
+    fn input(&self, pid: u32) -> Option<PathBuf> {
+        let file: OpenFile = pidfdinfo(i32::try_from(pid).ok()?, 0).ok()?;
+        Some(CStr::from_bytes_until_nul(&file.path).ok()?.to_str().ok()?.into())
+    }
+
+    fn folder(&self, pid: u32) -> Option<PathBuf> {
+        let wanted = ProcessRefreshKind::nothing().with_cwd(UpdateKind::Always);
+        detail(pid, wanted, |process| process.cwd().map(Path::to_path_buf))
+    }
+}
+
+impl Usage for System {
+    fn resident_bytes(&self, pid: u32) -> Option<u64> {
+        Some(pidinfo::<TaskInfo>(i32::try_from(pid).ok()?, 0).ok()?.pti_resident_size)
+    }
+
+    fn open_files(&self, pid: u32) -> Option<u64> {
+        let id = i32::try_from(pid).ok()?;
+        let slots = usize::try_from(pidinfo::<BSDInfo>(id, 0).ok()?.pbi_nfiles).ok()?;
+        u64::try_from(listpidinfo::<ListFDs>(id, slots).ok()?.len()).ok()
+    }
+
+    fn cpu(&self, pid: u32) -> Option<Duration> {
+        let wanted = ProcessRefreshKind::nothing().with_cpu();
+        detail(pid, wanted, |process| Some(Duration::from_millis(process.accumulated_cpu_time())))
+    }
+
+    /// macOS does not mark a deleted program, so this looks at the path that the process was started with.
+    fn is_replaced(&self, pid: u32) -> bool {
+        let wanted = ProcessRefreshKind::nothing().with_exe(UpdateKind::Always);
+        let replaced = |process: &sysinfo::Process| {
+            let file = process.exe().filter(|file| file.is_absolute())?;
+            let started = i64::try_from(process.start_time()).ok()?;
+            Some(match file.metadata() {
+                Ok(found) => found.ctime() > started,
+                Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+            })
+        };
+        detail(pid, wanted, replaced).unwrap_or(false)
+    }
+}
+
+fn detail<T>(
+    pid: u32,
+    wanted: ProcessRefreshKind,
+    read: impl FnOnce(&sysinfo::Process) -> Option<T>,
+) -> Option<T> {
+    let (pid, mut system) = (sysinfo::Pid::from_u32(pid), sysinfo::System::new());
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, wanted);
+    read(system.process(pid)?)
+}
+
+/// `struct vnode_fdinfowithpath` of `<sys/proc_info.h>`, which `libproc` does not export. The kernel checks its size.
+#[repr(C)]
+struct OpenFile {
+    /// `proc_fileinfo` (24 bytes) and `vnode_info` (152 bytes).
+    _info: [u64; 22],
+    path: [u8; 1_024],
+}
+
+impl Default for OpenFile {
+    fn default() -> Self {
+        Self { _info: [0; 22], path: [0; 1_024] }
+    }
+}
+
+impl PIDFDInfo for OpenFile {
+    fn flavor() -> PIDFDInfoFlavor {
+        PIDFDInfoFlavor::VNodePathInfo
+    }
+}
+
+const MICROS: i64 = 1_000_000;
+/// The state of a zombie in `<sys/proc.h>`.
+const SZOMB: i32 = 5;

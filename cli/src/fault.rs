@@ -136,6 +136,9 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
             "join anew with another home (--home); `messaging chat` and `messaging export` still read this one."
         }
         UNBOUND => ELSEWHERE,
+        _ if code == Code::RelayUnavailable => {
+            crate::remedy::explained(messaging_daemon_engine::cause_of(message)?).2
+        }
         _ if code == Code::Internal => {
             "run `messaging doctor`, which sees a full disk; else `messaging daemon logs`."
         }

@@ -2,6 +2,7 @@
 //! Spec: D7.4 (CLI column)
 
 use messaging_core::code::Code;
+use messaging_daemon_engine::Cause;
 use messaging_ipc::methods::Method;
 
 /// The next step after a failure, a sentence without its `Next: `.
@@ -86,6 +87,62 @@ pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
         }
         _ => return None,
     })
+}
+
+/// Returns the code, the description and the next step for a failure to reach the relay.
+pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'static str) {
+    match cause {
+        Cause::Clock => (
+            "clock_skew",
+            "this machine's clock and the relay's are too far apart",
+            "set this machine's clock (its date too), for example with `timedatectl set-ntp true`.",
+        ),
+        Cause::ProxyRefused => (
+            "proxy_refused",
+            "the proxy did not let the connection through",
+            "have the proxy let the relay through, or name the relay in NO_PROXY, then run `messaging daemon restart`.",
+        ),
+        Cause::ProxyPassword => (
+            "proxy_password",
+            "the proxy wants another user or password",
+            "put them in HTTPS_PROXY (http://user:password@host:port), then run `messaging daemon restart`.",
+        ),
+        Cause::ProxyUnusable => (
+            "proxy_unusable",
+            "the proxy does not answer, or its address is not understood",
+            "set HTTPS_PROXY to http://host:port of a proxy that is there, or unset it, then run `messaging daemon restart`.",
+        ),
+        Cause::CertificateUnknown => (
+            "certificate_unknown",
+            "the relay's certificate has an unknown issuer",
+            "add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
+        ),
+        Cause::CertificateWrong => (
+            "certificate_wrong",
+            "the relay's certificate is for another host name, or is invalid",
+            "use the host name that is in the certificate, or ask the relay's operator for a certificate with this name in subjectAltName. If nothing was changed, do not trust this network.",
+        ),
+        Cause::CertificateExpired => (
+            "certificate_expired",
+            "the relay's certificate has expired",
+            "check this machine's date; if it is right, ask the relay's operator to renew the certificate.",
+        ),
+        Cause::CertificateIsCa => (
+            "certificate_is_ca",
+            "the relay uses a CA certificate as its server certificate",
+            "ask the relay's operator for a certificate with CA:FALSE (for `openssl req -x509`, add `-addext basicConstraints=critical,CA:FALSE`).",
+        ),
+        Cause::OtherRelay => (
+            "relay_mismatch",
+            "the relay says that it is another one than its address names",
+            "tell whoever runs the relay to set --relay-id to the address that members use.",
+        ),
+        Cause::Behind => (
+            "relay_behind",
+            "the relay lacks entries of the team, and mail waits until it has them back from its members",
+            "wait a minute; if it stays so, tell whoever runs the relay to update it or to give it the team back.",
+        ),
+    }
 }
 
 #[cfg(test)]

@@ -3,8 +3,7 @@
 //! Spec: §7 "TLS"; decision 0024
 
 use messaging_daemon_engine::LinkFault;
-use messaging_egress::{NoTrust, Trust};
-use rustls::CertificateError;
+use messaging_egress::{CertificateFault, NoTrust, Trust};
 use tokio_tungstenite::Connector;
 
 /// The connector for `wss://`.
@@ -23,20 +22,13 @@ pub(crate) fn plain() -> Connector {
 
 /// Why a handshake failed, as far as the certificate says.
 pub(crate) fn fault_of(error: &std::io::Error) -> LinkFault {
-    let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
-    let Some(rustls::Error::InvalidCertificate(why)) = inner else { return LinkFault::Tls };
-    match why {
-        // A namesake of somebody who is known signed with a key of its own.
-        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
-            LinkFault::UnknownIssuer
-        }
-        CertificateError::Expired
-        | CertificateError::ExpiredContext { .. }
-        | CertificateError::NotValidYet
-        | CertificateError::NotValidYetContext { .. } => LinkFault::NotAtThisTime,
-        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
-            LinkFault::OtherName
-        }
-        _ => LinkFault::BadCertificate,
+    match CertificateFault::of(error) {
+        None => LinkFault::Tls,
+        Some(CertificateFault::CaAsServer) => LinkFault::CaAsServer,
+        Some(CertificateFault::UnknownIssuer) => LinkFault::UnknownIssuer,
+        Some(CertificateFault::WrongName) => LinkFault::OtherName,
+        Some(CertificateFault::Expired) => LinkFault::Expired,
+        Some(CertificateFault::NotYetValid) => LinkFault::NotAtThisTime,
+        Some(CertificateFault::Invalid) => LinkFault::BadCertificate,
     }
 }

@@ -41,7 +41,7 @@ async fn direct(host: &str, port: u16, secure: bool) -> Result<TcpStream, LinkFa
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
         return Err(LinkFault::NotLoopback);
     }
-    TcpStream::connect(addresses.as_slice()).await.map_err(|_| LinkFault::Refused)
+    messaging_egress::race(&addresses).await.map_err(|_| LinkFault::Refused)
 }
 
 #[cfg(test)]

@@ -182,6 +182,10 @@ impl Overview {
                 RelayState::Connecting | RelayState::Offline => Style::Warn,
             },
         );
+        if let Some(cause) = failure_now(&status.relay).and_then(messaging_daemon_engine::cause_of)
+        {
+            facts.add("Next", crate::remedy::explained(cause).2);
+        }
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
             facts.add("Next key", until(screen, rotation));
         }

@@ -90,6 +90,10 @@ pub enum LinkFault {
     OtherName,
     /// The relay's certificate is not valid at the time of this machine's clock.
     NotAtThisTime,
+    /// The relay's certificate has expired, by this machine's clock.
+    Expired,
+    /// The relay uses a CA certificate as its server certificate.
+    CaAsServer,
     /// A proxy is named in a way that is not understood.
     ProxyUnknown,
     /// The proxy does not answer.
@@ -124,9 +128,11 @@ impl LinkFault {
             Self::Tls => "no secure connection with the relay",
             Self::NoRoots => "this machine has no certificates to know a relay by",
             Self::BadCertificate => "the relay's certificate was not accepted",
-            Self::UnknownIssuer => "the relay's certificate is by nobody this machine knows",
-            Self::OtherName => "the relay's certificate is for another name",
+            Self::UnknownIssuer => "the relay's certificate has an unknown issuer",
+            Self::OtherName => "the relay's certificate is for another host name",
             Self::NotAtThisTime => "the relay's certificate is not valid at this machine's time",
+            Self::Expired => "the relay's certificate has expired",
+            Self::CaAsServer => "the relay uses a CA certificate as its server certificate",
             Self::ProxyUnknown => "the proxy's address is not understood",
             Self::ProxySilent => "the proxy does not answer",
             Self::ProxyPassword => "the proxy wants another user or password",

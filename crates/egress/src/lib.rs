@@ -3,16 +3,15 @@
 //!
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
 //! connection takes is the caller's: a daemon may have to pass a proxy. [`Trust`] says by which certificates a server is known,
-//! whatever is spoken with it.
+//! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.
 //!
 //! ```
-//! use messaging_egress::{Request, Trust, Unanswered, WAIT};
-//! use tokio::net::TcpStream;
+//! use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};
 //!
 //! async fn status(url: &str, trust: &Trust) -> Result<u16, Unanswered> {
 //!     let request = Request::get(url)?;
 //!     let way = async {
-//!         let stream = TcpStream::connect((request.host(), request.port())).await;
+//!         let stream = connect(request.host(), request.port()).await;
 //!         stream.map_err(|_| Unanswered::Unreachable)
 //!     };
 //!     Ok(request.ask(way, trust, WAIT).await?.status)
@@ -20,8 +19,15 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod certificate;
+mod race;
 mod request;
 mod trust;
 
+pub use certificate::CertificateFault;
+pub use race::{connect, race};
 pub use request::{Reply, Request, Unanswered, WAIT};
 pub use trust::{NoTrust, Trust};
+
+/// The `User-Agent` header of every outgoing request.
+pub const USER_AGENT: &str = concat!("messaging/", env!("CARGO_PKG_VERSION"));

@@ -9,7 +9,7 @@ use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::Method;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, RETRY_AFTER};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use url::{Host, Position, Url, form_urlencoded};
 
-use crate::Trust;
+use crate::{CertificateFault, Trust};
 
 /// A request that may be sent: to an address that [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
 #[derive(Clone)]
@@ -49,8 +49,10 @@ pub enum Unanswered {
     Url,
     /// No connection.
     Unreachable,
-    /// The certificate, or the rest of TLS.
+    /// TLS failed, or no trusted certificates are installed.
     Tls,
+    /// The server's certificate was refused.
+    Certificate(CertificateFault),
     /// No HTTP, or it ended early.
     Broken,
     /// A body over the limit.
@@ -99,6 +101,7 @@ impl Request {
         let message = hyper::Request::builder()
             .uri(&url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
+            .header(USER_AGENT, crate::USER_AGENT)
             .header(CONNECTION, "close");
         let message = match form {
             None => message.method(Method::GET).body(Full::default()),
@@ -151,7 +154,9 @@ impl Request {
         let Some(name) = &self.name else { return talk(stream, message).await };
         let config = trust.config().await.map_err(|_| Unanswered::Tls)?;
         let stream = TlsConnector::from(config).connect(name.clone(), stream).await;
-        talk(stream.map_err(|_| Unanswered::Tls)?, message).await
+        let refused =
+            |error| CertificateFault::of(&error).map_or(Unanswered::Tls, Unanswered::Certificate);
+        talk(stream.map_err(refused)?, message).await
     }
 }
 
@@ -203,6 +208,7 @@ impl Unanswered {
             Self::Url => "url",
             Self::Unreachable => "unreachable",
             Self::Tls => "tls",
+            Self::Certificate(fault) => fault.name(),
             Self::Broken => "broken",
             Self::TooLarge => "too_large",
             Self::Late => "late",
@@ -263,7 +269,7 @@ mod tests {
     async fn ask(request: Result<Request, Unanswered>) -> Result<Reply, Unanswered> {
         let request = request?;
         let way = async {
-            let stream = TcpStream::connect((request.host(), request.port())).await;
+            let stream = crate::connect(request.host(), request.port()).await;
             stream.map_err(|_| Unanswered::Unreachable)
         };
         request.ask(way, &Trust::default(), WAIT).await
@@ -279,6 +285,8 @@ mod tests {
         assert_eq!(reply.body, b"body");
         let request = served.await.unwrap();
         assert!(request.starts_with("POST /x/y HTTP/1.1\r\n"), "{request}");
+        let agent = format!("\r\nuser-agent: messaging/{}\r\n", env!("CARGO_PKG_VERSION"));
+        assert!(request.contains(&agent), "{request}");
         assert!(request.ends_with("\r\n\r\nticket=a%2Bb%26c&n=1"), "{request}");
     }
 

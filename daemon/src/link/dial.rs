@@ -41,7 +41,9 @@ pub(super) async fn dial(url: &str, max_frame: usize, ways: &Ways) -> Result<Soc
 
 fn request(url: &str) -> Result<Request, LinkFault> {
     let mut request = url.into_client_request().map_err(|_| LinkFault::Protocol)?;
-    request.headers_mut().insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUB_PROTOCOL));
+    let headers = request.headers_mut();
+    headers.insert("Sec-WebSocket-Protocol", HeaderValue::from_static(SUB_PROTOCOL));
+    headers.insert("User-Agent", HeaderValue::from_static(messaging_egress::USER_AGENT));
     Ok(request)
 }
 

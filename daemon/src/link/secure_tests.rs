@@ -23,7 +23,8 @@ impl Authority {
                 let (stream, _) = listener.accept().await.unwrap();
                 let Ok(stream) = acceptor.accept(stream).await else { continue };
                 #[allow(clippy::result_large_err, reason = "the signature is the library's")]
-                let choose = |_: &Upgrade, mut response: Response| {
+                let choose = |upgrade: &Upgrade, mut response: Response| {
+                    assert_eq!(upgrade.headers()["user-agent"], messaging_egress::USER_AGENT);
                     let chosen = SUB_PROTOCOL.parse().unwrap();
                     response.headers_mut().insert("Sec-WebSocket-Protocol", chosen);
                     Ok(response)
@@ -62,6 +63,7 @@ async fn a_proxy_is_asked_for_the_relay_by_name_and_leads_to_it() {
     let head = asked[0].to_ascii_lowercase();
     assert!(head.starts_with("connect relay.test:4443 http/1.1\r\n"), "{head}");
     assert!(head.contains("host: relay.test:4443\r\n"), "{head}");
+    assert!(head.contains("user-agent: messaging/"), "{head}");
     assert!(!head.contains("authorization"), "{head}");
 }
 
@@ -131,6 +133,9 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
         params.not_before = date_time_ymd(4000, 1, 1);
         params.not_after = date_time_ymd(4001, 1, 1);
     };
+    let ca = |params: &mut CertificateParams| {
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    };
     let trusts = |file: &Path| ways(None, file);
     let good = authority.relay(&["localhost"], |_| {}).await;
     let other = Authority::new();
@@ -138,7 +143,8 @@ async fn what_is_wrong_with_a_certificate_is_told_apart() {
     assert_eq!(end, Some(LinkFault::UnknownIssuer));
     for (relay, why) in [
         (authority.relay(&["other.test"], |_| {}).await, LinkFault::OtherName),
-        (authority.relay(&["localhost"], expired).await, LinkFault::NotAtThisTime),
+        (authority.relay(&["localhost"], expired).await, LinkFault::Expired),
+        (authority.relay(&["localhost"], ca).await, LinkFault::CaAsServer),
         (authority.relay(&["localhost"], later).await, LinkFault::NotAtThisTime),
     ] {
         let end = outcome(trusts(&authority.file()), "localhost", relay).await.err();

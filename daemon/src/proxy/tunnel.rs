@@ -5,7 +5,7 @@
 use http_body_util::Empty;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION};
+use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use messaging_daemon_engine::LinkFault;
@@ -18,12 +18,14 @@ use super::Proxy;
 ///
 /// Errors: what the proxy said, in our own words.
 pub(crate) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpStream, LinkFault> {
-    let stream = TcpStream::connect((proxy.host.as_str(), proxy.port))
+    let stream = messaging_egress::connect(&proxy.host, proxy.port)
         .await
         .map_err(|_| LinkFault::ProxySilent)?;
     let place =
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    let mut request = Request::connect(&place).header(HOST, &place);
+    let mut request = Request::connect(&place)
+        .header(HOST, &place)
+        .header(USER_AGENT, messaging_egress::USER_AGENT);
     if let Some(words) = &proxy.authorization {
         let mut value = HeaderValue::from_str(words).map_err(|_| LinkFault::ProxyUnknown)?;
         value.set_sensitive(true);

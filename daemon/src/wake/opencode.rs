@@ -78,7 +78,7 @@ async fn connect(registration: &Registration) -> Result<TcpStream, WakeEnd> {
     if !addresses.iter().all(|address| address.ip().is_loopback()) {
         return Err(WakeEnd::NotLoopback);
     }
-    TcpStream::connect(addresses.as_slice()).await.map_err(|_| WakeEnd::Unreachable)
+    messaging_egress::race(&addresses).await.map_err(|_| WakeEnd::Unreachable)
 }
 
 /// One request. Of the answer only its status counts: its body is never read, and no redirect is followed.

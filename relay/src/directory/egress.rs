@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use messaging_egress::{Reply, Request, Trust, Unanswered, WAIT};
-use tokio::net::TcpStream;
 
 /// Asks the account service. It is known by the system's certificates.
 #[derive(Debug, Default)]
@@ -30,7 +29,7 @@ impl Egress {
 
     async fn ask(&self, request: &Request, wait: Duration) -> Result<Reply, Unanswered> {
         let way = async {
-            let stream = TcpStream::connect((request.host(), request.port())).await;
+            let stream = messaging_egress::connect(request.host(), request.port()).await;
             stream.map_err(|_| Unanswered::Unreachable)
         };
         request.ask(way, &self.trust, wait).await

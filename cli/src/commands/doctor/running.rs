@@ -218,11 +218,11 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         && let Some(cause) = relay.last_error.as_deref().and_then(cause_of)
         && cause != Cause::Behind
     {
-        let (code, meaning, next) = explained(cause);
+        let (code, meaning, next) = crate::remedy::explained(cause);
         return Check::fail("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
     if takes_no_mail(relay) {
-        let (code, meaning, next) = explained(Cause::Behind);
+        let (code, meaning, next) = crate::remedy::explained(Cause::Behind);
         return Check::warn("relay", format!("{meaning}; the relay is {url}"), next).coded(code);
     }
     let next = match overview.status.twin_since {
@@ -249,52 +249,6 @@ fn is_unsigned(device: &DeviceStatus) -> bool {
 fn takes_no_mail(relay: &RelayView) -> bool {
     relay.state == RelayState::Connected
         && failure_now(relay).and_then(cause_of) == Some(Cause::Behind)
-}
-
-/// The word for a cause, what it means, and the one step that mends it.
-const fn explained(cause: Cause) -> (&'static str, &'static str, &'static str) {
-    match cause {
-        Cause::Clock => (
-            "clock_skew",
-            "this machine's clock and the relay's are too far apart",
-            "set this machine's clock (its date too), for example with `timedatectl set-ntp true`.",
-        ),
-        Cause::ProxyRefused => (
-            "proxy_refused",
-            "the proxy did not let the connection through",
-            "have the proxy let the relay through, or name the relay in NO_PROXY, then run `messaging daemon restart`.",
-        ),
-        Cause::ProxyPassword => (
-            "proxy_password",
-            "the proxy wants another user or password",
-            "put them in HTTPS_PROXY (http://user:password@host:port), then run `messaging daemon restart`.",
-        ),
-        Cause::ProxyUnusable => (
-            "proxy_unusable",
-            "the proxy does not answer, or its address is not understood",
-            "set HTTPS_PROXY to http://host:port of a proxy that is there, or unset it, then run `messaging daemon restart`.",
-        ),
-        Cause::CertificateUnknown => (
-            "certificate_unknown",
-            "the relay's certificate is by nobody this machine knows",
-            "add your authority to the system's certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
-        ),
-        Cause::CertificateWrong => (
-            "certificate_wrong",
-            "the relay's certificate is for another name, or is none",
-            "tell whoever runs the relay, and do not go on over this network before you know why.",
-        ),
-        Cause::OtherRelay => (
-            "relay_mismatch",
-            "the relay says that it is another one than its address names",
-            "tell whoever runs the relay to set --relay-id to the address that members use.",
-        ),
-        Cause::Behind => (
-            "relay_behind",
-            "the relay lacks entries of the team, and mail waits until it has them back from its members",
-            "wait a minute; if it stays so, tell whoever runs the relay to update it or to give it the team back.",
-        ),
-    }
 }
 
 /// What ends the fight of two copies.

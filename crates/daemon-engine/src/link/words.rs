@@ -21,6 +21,10 @@ pub enum Cause {
     CertificateUnknown,
     /// The relay's certificate is for another name, or none.
     CertificateWrong,
+    /// The relay's certificate has expired.
+    CertificateExpired,
+    /// The relay uses a CA certificate as its server certificate.
+    CertificateIsCa,
     /// The relay says that it is another one.
     OtherRelay,
     /// The relay lacks entries of the team, and takes no mail of those who have seen them.
@@ -44,6 +48,10 @@ pub fn cause_of(words: &str) -> Option<Cause> {
         Some(Cause::CertificateUnknown)
     } else if of(Fault::OtherName) || of(Fault::BadCertificate) {
         Some(Cause::CertificateWrong)
+    } else if of(Fault::Expired) {
+        Some(Cause::CertificateExpired)
+    } else if of(Fault::CaAsServer) {
+        Some(Cause::CertificateIsCa)
     } else if words == OTHER_ORIGIN {
         Some(Cause::OtherRelay)
     } else if words == BEHIND {
@@ -75,7 +83,7 @@ pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str 
 }
 
 /// Why a hello was refused.
-pub(super) fn of_hello(code: Code) -> &'static str {
+pub(crate) fn of_hello(code: Code) -> &'static str {
     match code {
         Code::NotMember => "the relay does not count this machine as a member",
         Code::Expired => FAR_APART,
@@ -111,6 +119,8 @@ mod tests {
             (Fault::NoRoots, Some(Cause::CertificateUnknown)),
             (Fault::OtherName, Some(Cause::CertificateWrong)),
             (Fault::BadCertificate, Some(Cause::CertificateWrong)),
+            (Fault::Expired, Some(Cause::CertificateExpired)),
+            (Fault::CaAsServer, Some(Cause::CertificateIsCa)),
             (Fault::Refused, None),
             (Fault::Silent, None),
             (Fault::Tls, None),

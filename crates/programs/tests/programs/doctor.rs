@@ -30,6 +30,10 @@ fn relay_after(words: &'static str) -> Value {
         }
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
+        "team.join" => Step::Refuse(Refusal::new(Code::RelayUnavailable, words)),
+        "notice.list" => {
+            Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
+        }
         other => panic!("{other}"),
     });
     let ran = on(daemon.home(), &["doctor", "--json"]);
@@ -45,6 +49,14 @@ fn relay_after(words: &'static str) -> Value {
     assert!(plain.stdout.contains(&line), "{plain:?}");
     let next = format!("      Next: {}\n", check["next"].as_str().unwrap());
     assert!(plain.stdout.contains(&next), "{plain:?}");
+    // `status` and a failed join name the same cause and the same step.
+    if let (Some(_), Some(next)) = (check["code"].as_str(), check["next"].as_str()) {
+        let join = ["team", "join", "--label", "desk"];
+        let joined = crate::run::fed(daemon.home(), b"messaging1.eyJzZWNyZXQiOiJ4In0", &join);
+        for text in [on(daemon.home(), &["status"]).stdout, joined.stderr] {
+            assert!(text.contains(words) && text.contains(next), "{text}");
+        }
+    }
     check
 }
 
@@ -65,22 +77,24 @@ fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
         ("the proxy wants another user or password", "proxy_password", "HTTPS_PROXY"),
         ("the proxy does not answer", "proxy_unusable", "HTTPS_PROXY"),
         ("the proxy's address is not understood", "proxy_unusable", "HTTPS_PROXY"),
-        (
-            "the relay's certificate is by nobody this machine knows",
-            "certificate_unknown",
-            "SSL_CERT_FILE",
-        ),
+        ("the relay's certificate has an unknown issuer", "certificate_unknown", "SSL_CERT_FILE"),
         (
             "this machine has no certificates to know a relay by",
             "certificate_unknown",
             "SSL_CERT_FILE",
         ),
         (
-            "the relay's certificate is for another name",
+            "the relay's certificate is for another host name",
             "certificate_wrong",
-            "whoever runs the relay",
+            "the relay's operator",
         ),
-        ("the relay's certificate was not accepted", "certificate_wrong", "whoever runs the relay"),
+        ("the relay's certificate was not accepted", "certificate_wrong", "the relay's operator"),
+        ("the relay's certificate has expired", "certificate_expired", "renew"),
+        (
+            "the relay uses a CA certificate as its server certificate",
+            "certificate_is_ca",
+            "CA:FALSE",
+        ),
         ("the relay names another origin than its own", "relay_mismatch", "--relay-id"),
     ] {
         let check = relay_after(words);

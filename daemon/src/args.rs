@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use messaging_daemon_engine::events::Level;
+use messaging_daemon_engine::identity::KeychainChoice;
 
 use crate::exit::StartError;
 use crate::host::{self, HostFault, HostFlags, Supervision};
@@ -27,6 +28,16 @@ pub(crate) struct Args {
     /// Mend a damaged store instead: save what can be read, keep the old file beside it, say what came of it as JSON
     #[arg(long, conflicts_with = "version")]
     pub(crate) repair: bool,
+    /// Move the private keys to identity.json, for `messaging identity migrate`
+    #[arg(long, hide = true, conflicts_with_all = ["version", "repair", "keys_to_keychain"])]
+    keys_to_file: bool,
+    /// Move the private keys to the keychain, for `messaging identity migrate`
+    #[arg(long, hide = true, conflicts_with_all = ["version", "repair"])]
+    keys_to_keychain: bool,
+    #[arg(long, hide = true, requires = "keys_to_keychain")]
+    prompt: bool,
+    #[arg(long, hide = true, requires = "keys_to_keychain", value_parser = keychain_file)]
+    keychain: Option<String>,
     /// With --version: print them as JSON
     #[arg(long, requires = "version")]
     pub(crate) json: bool,
@@ -80,12 +91,27 @@ impl Args {
             .ok_or(StartError::NoHome)
     }
 
+    /// Whether the command line asks to move the private keys.
+    pub(crate) fn migrates(&self) -> bool {
+        self.keys_to_file || self.keys_to_keychain
+    }
+
+    /// The keychain to move the keys to; `None` is `identity.json`.
+    pub(crate) fn destination(&self) -> Option<KeychainChoice> {
+        KeychainChoice::new(self.keychain.clone(), self.prompt).filter(|_| self.keys_to_keychain)
+    }
+
     /// The level that `MESSAGING_LOG` asks for.
     pub(crate) fn log_level() -> Result<Option<Level>, StartError> {
         let Some(word) = variable(LOG_VARIABLE) else { return Ok(None) };
         let level = word.to_str().and_then(Level::parse);
         level.map(Some).ok_or(StartError::BadVariable(LOG_VARIABLE))
     }
+}
+
+fn keychain_file(text: &str) -> Result<String, &'static str> {
+    let choice = KeychainChoice::new(Some(text.to_owned()), false);
+    choice.map(|_| text.to_owned()).ok_or("expected the absolute path of a keychain file")
 }
 
 /// A variable that is set to something.

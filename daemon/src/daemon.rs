@@ -103,7 +103,7 @@ impl Daemon {
         }
         keys::clear_leftovers(&home)?;
         snapshot::clear_leftovers(&home)?;
-        let identity = keys::load(&home)?;
+        let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
         let deployment = config.deployment;
         let boot = Boot {
@@ -145,6 +145,7 @@ impl Daemon {
             ),
             clock,
             home,
+            identity_store,
             log: log.clone(),
             health,
         };

@@ -9,6 +9,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_store::{Refusal, StoreError};
 
 pub use crate::host::HostFault;
+pub use crate::keys::KeychainError;
 
 /// The exit statuses of `messagingd`.
 pub mod status {
@@ -91,6 +92,8 @@ pub enum StartError {
     Beyond,
     /// Something is wrong between the home and a supervising host.
     Host(HostFault),
+    /// The keychain did not store or return the private keys.
+    Keychain(KeychainError),
 }
 
 /// The rule that a file or folder breaks.
@@ -161,6 +164,7 @@ impl StartError {
             | StartError::HalfRepaired
             | StartError::Beyond => status::FATAL,
             StartError::Host(fault) => fault.exit_status(),
+            StartError::Keychain(error) => error.exit_status(),
         }
     }
 
@@ -180,6 +184,7 @@ impl StartError {
             StartError::HalfRepaired => Code::InvalidState,
             StartError::System { .. } | StartError::Store(_) | StartError::Beyond => Code::Internal,
             StartError::Host(fault) => fault.code(),
+            StartError::Keychain(error) => error.code(),
         }
     }
 
@@ -221,6 +226,7 @@ impl StartError {
             }
             StartError::Store(_) => "check the disk and the permissions of messaging.db".into(),
             StartError::Host(fault) => fault.remedy(),
+            StartError::Keychain(error) => error.remedy().into(),
         }
     }
 }
@@ -258,11 +264,18 @@ impl fmt::Display for StartError {
             StartError::Beyond => f.write_str("nothing of messaging.db can be read"),
             StartError::Store(error) => write!(f, "messaging.db: {error}"),
             StartError::Host(fault) => fault.fmt(f),
+            StartError::Keychain(error) => error.fmt(f),
         }
     }
 }
 
 impl std::error::Error for StartError {}
+
+impl From<KeychainError> for StartError {
+    fn from(error: KeychainError) -> Self {
+        Self::Keychain(error)
+    }
+}
 
 impl From<HostFault> for StartError {
     fn from(fault: HostFault) -> Self {

@@ -1,7 +1,215 @@
-//! Where the private keys lie. This build has the file store; a keychain store is refused.
+//! The identity store: private keys are in `identity.json`, or in a macOS keychain item that the file points to.
 //!
-//! Spec: §3, D3.3
+//! Spec: §3, §12 "Key storage", D3.3; decision 0063
+//!
+//! An item is never changed in place. A save adds a second item, switches the pointer in one rename, and then deletes the first
+//! item. So the pointer names a complete set of keys wherever the process is interrupted.
 
 mod file;
+mod keychain;
+mod pointer;
+mod security;
 
-pub(crate) use file::{clear_leftovers, erase_pairing, load, load_pairing, save, save_pairing};
+use std::path::Path;
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::MachineId;
+use messaging_daemon_engine::identity::{IdentityFile, KeychainChoice};
+use serde_json::{Value, json};
+
+use crate::exit::StartError;
+use crate::home::Home;
+use crate::lock::HomeLock;
+use file::Stored;
+pub(crate) use file::{clear_leftovers, erase_pairing, load_pairing, save_pairing};
+use keychain::Keychain;
+pub use keychain::KeychainError;
+use pointer::Pointer;
+use security::Security;
+
+/// Saves the identity of one home. The caller holds the home's lock.
+pub(crate) struct IdentityStore<K = Security> {
+    home: Home,
+    keychain: K,
+    /// Where a new identity goes; `None` is the file.
+    for_new: Option<KeychainChoice>,
+    held: Held,
+}
+
+/// Where the keys are now.
+enum Held {
+    Nowhere,
+    InFile(MachineId),
+    InKeychain(Pointer),
+}
+
+/// Opens the store for a daemon, and reads the identity if the home has one.
+///
+/// Errors: as [`IdentityStore::open`].
+pub(crate) fn open(
+    home: &Home,
+    for_new: Option<KeychainChoice>,
+) -> Result<(IdentityStore, Option<IdentityFile>), StartError> {
+    let (store, identity) = IdentityStore::open(home, Security::patient(), for_new)?;
+    Ok((IdentityStore { keychain: Security::brief(), ..store }, identity))
+}
+
+/// Moves the keys of a stopped daemon to a keychain, or to the file for `None`. Returns a report without secrets.
+///
+/// Errors: as a start's.
+pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, StartError> {
+    let home = Home::open(path)?;
+    let lock = HomeLock::take(&home)?;
+    let moved = clear_leftovers(&home).and_then(|()| migrate_with(&home, Security::patient(), to));
+    lock.release();
+    moved
+}
+
+fn migrate_with(
+    home: &Home,
+    keychain: impl Keychain,
+    to: Option<KeychainChoice>,
+) -> Result<Value, StartError> {
+    let (mut store, identity) = IdentityStore::open(home, keychain, None)?;
+    let missing = Failure::new(Code::NoIdentity, "the file does not exist");
+    let identity = identity.ok_or(StartError::Identity(missing))?;
+    let moved = store.pointer().map(|pointer| &pointer.choice) != to.as_ref();
+    let mut left = None;
+    if moved {
+        let old = match to {
+            Some(choice) => store.write_item(&identity, choice, true)?,
+            None => {
+                let old = store.write_file(&identity)?;
+                match file::load(home)? {
+                    Some(Stored::Keys(read)) if file::same(&read, &identity) => old,
+                    _ => return Err(StartError::Identity(Failure::invalid("changed on disk"))),
+                }
+            }
+        };
+        // The keys have moved, so this is a warning: running the command again would not find the old item.
+        left = old.filter(|old| store.keychain.delete(old).is_err());
+    }
+    let mut report = store.pointer().map_or_else(|| json!({"store": "file"}), Pointer::to_value);
+    if let Some(members) = report.as_object_mut() {
+        members.insert("migrated".into(), moved.into());
+        members.extend(left.map(|old| ("leftover".to_owned(), old.to_value())));
+    }
+    Ok(report)
+}
+
+impl<K: Keychain> IdentityStore<K> {
+    /// Reads the identity, and deletes the item that an interrupted save left.
+    ///
+    /// Errors: [`StartError::NotPrivate`] and [`StartError::Identity`] for the file. [`StartError::Keychain`] if the file is a
+    /// pointer and its keys cannot be read: that is never reported as "no identity", which would invite new keys.
+    fn open(
+        home: &Home,
+        keychain: K,
+        for_new: Option<KeychainChoice>,
+    ) -> Result<(Self, Option<IdentityFile>), StartError> {
+        let (held, identity) = match file::load(home)? {
+            None => (Held::Nowhere, None),
+            Some(Stored::Keys(identity)) => (Held::InFile(*identity.machine()), Some(*identity)),
+            Some(Stored::Pointer(pointer)) => {
+                let (pointer, identity) = follow(home, &keychain, *pointer)?;
+                // A failure is harmless here: the next save deletes that item first.
+                let _ = keychain.delete(&pointer.other_item());
+                (Held::InKeychain(pointer), Some(identity))
+            }
+        };
+        Ok((Self { home: home.clone(), keychain, for_new, held }, identity))
+    }
+
+    /// Replaces the identity. Once this returns `Ok`, the new keys are durable and the replaced ones are erased.
+    ///
+    /// Keys stay in the store they are in. The settings choose only for a new identity.
+    pub(crate) fn save(&mut self, identity: &IdentityFile) -> Result<(), StartError> {
+        let choice = match &self.held {
+            Held::InKeychain(pointer) => Some(pointer.choice.clone()),
+            Held::InFile(machine) if machine == identity.machine() => None,
+            Held::InFile(_) | Held::Nowhere => self.for_new.clone(),
+        };
+        let old = match choice {
+            Some(choice) => {
+                // A scheduled rotation must not wait for a dialog.
+                let read_back = !choice.prompts();
+                self.write_item(identity, choice, read_back)?
+            }
+            None => self.write_file(identity)?,
+        };
+        Ok(old.map_or(Ok(()), |old| self.keychain.delete(&old))?)
+    }
+
+    /// Writes the keys into the file. Returns the item that held them before.
+    fn write_file(&mut self, identity: &IdentityFile) -> Result<Option<Pointer>, StartError> {
+        file::save(&self.home, identity.to_value())?;
+        Ok(self.switch(Held::InFile(*identity.machine())))
+    }
+
+    /// Writes the keys into a new item and points the file to it. Returns the item that held them before.
+    fn write_item(
+        &mut self,
+        identity: &IdentityFile,
+        choice: KeychainChoice,
+        read_back: bool,
+    ) -> Result<Option<Pointer>, StartError> {
+        let new = match self.pointer() {
+            Some(old) if old.machine == *identity.machine() => old.sibling(identity, choice),
+            _ => Pointer::first(self.home.root(), identity, choice),
+        };
+        self.keychain.delete(&new)?;
+        let written = self.keychain.add(&new, &file::secret(identity)).and_then(|()| {
+            let differs = read_back && !file::same(&read(&self.keychain, &new)?, identity);
+            if differs { Err(KeychainError::Damaged) } else { Ok(()) }
+        });
+        if let Err(error) = written {
+            // Nothing points to the new item. The first error is the one to report.
+            let _ = self.keychain.delete(&new);
+            return Err(error.into());
+        }
+        // Both items stay if this fails: the rename may have happened.
+        file::save(&self.home, new.to_value())?;
+        Ok(self.switch(Held::InKeychain(new)))
+    }
+
+    fn switch(&mut self, held: Held) -> Option<Pointer> {
+        match std::mem::replace(&mut self.held, held) {
+            Held::InKeychain(old) => Some(old),
+            Held::InFile(_) | Held::Nowhere => None,
+        }
+    }
+
+    fn pointer(&self) -> Option<&Pointer> {
+        match &self.held {
+            Held::InKeychain(pointer) => Some(pointer),
+            Held::InFile(_) | Held::Nowhere => None,
+        }
+    }
+}
+
+/// Reads the keys that `pointer` names. A pointer from a backup may name the item that a later save deleted: the keys are
+/// then in its sibling, and the file is corrected.
+fn follow(
+    home: &Home,
+    keychain: &impl Keychain,
+    pointer: Pointer,
+) -> Result<(Pointer, IdentityFile), StartError> {
+    match read(keychain, &pointer) {
+        Ok(identity) => Ok((pointer, identity)),
+        Err(KeychainError::NotFound) => {
+            let identity = read(keychain, &pointer.other_item())?;
+            let current = pointer.sibling(&identity, pointer.choice.clone());
+            file::save(home, current.to_value())?;
+            Ok((current, identity))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn read(keychain: &impl Keychain, pointer: &Pointer) -> Result<IdentityFile, KeychainError> {
+    let identity = file::parse(&keychain.read(pointer)?, IdentityFile::read).ok();
+    identity.filter(|keys| *keys.machine() == pointer.machine).ok_or(KeychainError::Damaged)
+}
+
+#[cfg(test)]
+mod tests;

@@ -113,6 +113,7 @@ pub(crate) struct Owner {
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) clock: SystemClock,
     pub(crate) home: Home,
+    pub(crate) identity_store: keys::IdentityStore,
     pub(crate) log: Logger,
     pub(crate) waker: Waker,
     pub(crate) web: Web,
@@ -226,7 +227,7 @@ impl Owner {
             Out::LinkSend { link, text } => self.to_link(LinkCommand::Send { link, text }),
             Out::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
             Out::SaveIdentity { token, identity } => {
-                let ok = keys::save(&self.home, &identity).is_ok();
+                let ok = self.identity_store.save(&identity).is_ok();
                 own.push_back(In::Saved { token, ok });
             }
             Out::SavePairing { token, pairing } => {

@@ -16,6 +16,7 @@ use crate::args::Args;
 use crate::daemon::{Daemon, Options};
 use crate::environment::Environment;
 use crate::exit::{StartError, status};
+use crate::keys;
 use crate::os;
 use crate::repair;
 
@@ -39,7 +40,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
     os::hold_umask();
     fatal::exit_on_panic(Logger::stderr(Level::Error), FATAL_EVENT);
-    let served = if args.repair { mend(&args) } else { start(&args) };
+    let served = if args.repair || args.migrates() { maintain(&args) } else { start(&args) };
     match served {
         Ok(()) => ExitCode::from(status::DONE),
         Err(error) => {
@@ -57,13 +58,18 @@ pub fn command() -> clap::Command {
     <Args as clap::CommandFactory>::command()
 }
 
-fn mend(args: &Args) -> Result<(), StartError> {
-    let told = repair::run(&args.home()?)?;
+/// Repairs the store or moves the keys, and prints the result as JSON.
+fn maintain(args: &Args) -> Result<(), StartError> {
+    let home = args.home()?;
+    let told =
+        if args.repair { repair::run(&home)? } else { keys::migrate(&home, args.destination())? };
     writeln!(std::io::stdout(), "{told}")
         .map_err(|error| StartError::System { what: "standard output", error })
 }
 
 fn start(args: &Args) -> Result<(), StartError> {
+    // macOS starts a process with 256, and each agent holds several connections.
+    let _ = files::allow(OPEN_FILES);
     let (home, host) = args.place(&|name| std::env::var_os(name))?;
     let options = Options {
         home,
@@ -116,6 +122,8 @@ fn version(as_json: bool) -> String {
     }
 }
 
+/// The limit of open files to ask for: the usual one on Linux.
+const OPEN_FILES: u64 = 1_024;
 const FATAL_EVENT: &str = "daemon.fatal";
 const PROTOCOL: &str = "messaging/1";
 /// Connection tasks do little: the work is on the owner's thread.

@@ -63,7 +63,7 @@ fn unstage(staged: &Path) -> io::Result<()> {
 }
 
 fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
-    let machine = keys::load(home)?.map(|keys| *keys.machine());
+    let machine = keys::open(home, None)?.1.map(|keys| *keys.machine());
     let salvage = Store::salvage(&home.store(), staged, &LAYOUT, repair::DERIVED);
     let (store, tables) = salvage.map_err(|error| match error {
         OpenError::Refused(refusal) => StartError::StoreRefused(refusal),

@@ -1,6 +1,7 @@
 //! `messaging identity`.
 //! Spec: D6.4
 
+mod migrate;
 mod rotate_enc;
 pub(in crate::commands) mod show;
 
@@ -20,6 +21,7 @@ use crate::render::Report;
 pub(crate) enum Identity {
     Show(show::Show),
     RotateEnc(rotate_enc::RotateEnc),
+    Migrate(migrate::Migrate),
 }
 
 impl Identity {
@@ -27,6 +29,7 @@ impl Identity {
         match self {
             Self::Show(command) => command.run(context).await,
             Self::RotateEnc(command) => command.run(context).await,
+            Self::Migrate(command) => command.run(context).await,
         }
     }
 }

@@ -42,6 +42,13 @@ pub(crate) struct Snapshot {
     release: bool,
 }
 
+/// The reminder that a copy of `identity.json` may be only a pointer.
+const KEYCHAIN: &str = if cfg!(target_os = "macos") {
+    "If the keys are in a keychain, identity.json only points to them: back up the keychain too.\n"
+} else {
+    ""
+};
+
 impl Snapshot {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let Some(to) = self.to else {
@@ -66,7 +73,7 @@ impl Snapshot {
         staged.keep(&to)?;
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
         let text = format!(
-            "{} files, {bytes} bytes\nKeys are not in it: keep a copy of identity.json, and of the folder cli, apart.\n",
+            "{} files, {bytes} bytes\nKeys are not in it: keep a copy of identity.json, and of the folder cli, apart.\n{KEYCHAIN}",
             files.len()
         );
         let json = json!({

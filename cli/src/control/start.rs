@@ -84,10 +84,10 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
     }
 }
 
-/// Has this very executable repair the store of the home, whose daemon must not run. Returns what it says, one JSON line.
+/// Runs this executable as `messagingd` with maintenance `flags`, while the daemon is stopped. Returns its output, one JSON line.
 ///
-/// Errors: `invalid_state` while a daemon answers; what the repair says.
-pub(crate) async fn repair(context: &Context) -> Result<Vec<u8>, Fault> {
+/// Errors: `invalid_state` while a daemon answers; what `messagingd` reports.
+pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u8>, Fault> {
     let home = context.home()?;
     match hello(&context.place()?, Socket::Admin).await {
         Err(ClientError::Unavailable(_)) => {}
@@ -98,7 +98,7 @@ pub(crate) async fn repair(context: &Context) -> Result<Vec<u8>, Fault> {
         }
     }
     let mut command = program(&home)?;
-    command.arg("--repair").stdout(Stdio::piped());
+    command.args(flags).stdout(Stdio::piped());
     let mut child = Command::from(command).spawn().map_err(|_| not_started())?;
     let mut word = Vec::new();
     if let Some(stdout) = child.stdout.take() {

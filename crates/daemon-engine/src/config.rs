@@ -20,6 +20,7 @@ use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value, json};
 
 use crate::events::{ConfigKey, Level};
+use crate::identity::KeychainChoice;
 use crate::wake::WakeCommand;
 use written::Written;
 
@@ -65,6 +66,8 @@ pub struct Config {
     pub retention: Retention,
     /// Days between encryption-key rotations; `None` turns them off.
     pub rotate_enc_days: Option<u16>,
+    /// The keychain for a new identity's private keys; `None` keeps them in `identity.json`.
+    pub keychain: Option<KeychainChoice>,
     /// The group whose members may open the agent socket.
     pub agent_group: Option<u32>,
     /// The log level.
@@ -148,6 +151,7 @@ impl Default for Config {
                 transcript_days: 30,
             },
             rotate_enc_days: Some(7),
+            keychain: None,
             agent_group: None,
             log_level: Level::Info,
         }

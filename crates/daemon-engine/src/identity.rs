@@ -48,6 +48,36 @@ pub struct PendingKey {
     pub at: Ms,
 }
 
+/// The macOS keychain that holds the private keys, and whether reading them shows a dialog.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct KeychainChoice {
+    file: Option<String>,
+    prompt: bool,
+}
+
+impl KeychainChoice {
+    /// Chooses a keychain file, or the default keychain.
+    ///
+    /// Returns `None` unless the path is absolute and free of control characters: it becomes part of a command line.
+    #[must_use]
+    pub fn new(file: Option<String>, prompt: bool) -> Option<Self> {
+        let is_path = |file: &str| file.starts_with('/') && !file.contains(char::is_control);
+        file.as_deref().is_none_or(is_path).then_some(Self { file, prompt })
+    }
+
+    /// The keychain's file; `None` is the default keychain.
+    #[must_use]
+    pub fn file(&self) -> Option<&str> {
+        self.file.as_deref()
+    }
+
+    /// Whether every read of the keys shows a dialog.
+    #[must_use]
+    pub fn prompts(&self) -> bool {
+        self.prompt
+    }
+}
+
 impl IdentityFile {
     /// Fresh keys.
     #[must_use]
@@ -57,11 +87,11 @@ impl IdentityFile {
 
     /// Reads the object of `identity.json`. Unknown members are ignored.
     ///
-    /// Spec: W2.8. Errors: `invalid_request`, naming the member; also for a keychain store, which this build does not
-    /// have, and for a public half that is not its private half's.
+    /// Spec: W2.8. Errors: `invalid_request`, naming the member; also for a keychain pointer, which holds no keys,
+    /// and for a public half that is not its private half's.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         if value.get("store").is_some() {
-            return Err(Failure::invalid("store (this build has no keychain store)"));
+            return Err(Failure::invalid("store (expected private keys, not a keychain pointer)"));
         }
         if value.get("v").and_then(Value::as_str) != Some(Version::TEXT) {
             return Err(Failure::invalid("v"));

@@ -12,18 +12,29 @@ use messaging_daemon_engine::pairing::PairingFile;
 use serde_json::Value;
 use zeroize::{Zeroize, Zeroizing};
 
+use super::pointer::Pointer;
 use crate::exit::{PrivacyRule, StartError};
 use crate::home::Home;
 use crate::os;
 
-/// Reads the identity, or `None` when the home has none yet.
+/// The contents of `identity.json`.
+#[derive(Debug)]
+pub(super) enum Stored {
+    Keys(Box<IdentityFile>),
+    Pointer(Box<Pointer>),
+}
+
+/// Reads `identity.json`, or returns `None` when the home has none yet.
 ///
 /// Errors: [`StartError::NotPrivate`] for anything but this user's own plain file without access
-/// for others; [`StartError::Identity`] for a wrong shape, keys that do not belong together, or a
-/// keychain pointer.
-pub(crate) fn load(home: &Home) -> Result<Option<IdentityFile>, StartError> {
+/// for others; [`StartError::Identity`] for a wrong shape, or keys that do not belong together.
+pub(super) fn load(home: &Home) -> Result<Option<Stored>, StartError> {
     let Some(bytes) = read(&home.identity(), IDENTITY)? else { return Ok(None) };
-    parse(&bytes, IdentityFile::read).map(Some).map_err(StartError::Identity)
+    let stored = |value: &Value| match value.get("store") {
+        Some(_) => Pointer::read(value).map(|pointer| Stored::Pointer(pointer.into())),
+        None => IdentityFile::read(value).map(|keys| Stored::Keys(keys.into())),
+    };
+    parse(&bytes, stored).map(Some).map_err(StartError::Identity)
 }
 
 /// Reads the keys that wait for a place in a team, or `None` when none do.
@@ -34,9 +45,22 @@ pub(crate) fn load_pairing(home: &Home) -> Result<Option<PairingFile>, StartErro
     parse(&bytes, PairingFile::read).map(Some).map_err(StartError::Pairing)
 }
 
-/// Replaces the identity in one step; once this returns, the keys are on disk, and those that were replaced are not.
-pub(crate) fn save(home: &Home, identity: &IdentityFile) -> io::Result<()> {
-    write(&home.identity(), identity.to_value())
+/// Replaces `identity.json` in one step; once this returns, `value` is on disk, and the keys that were replaced are not.
+pub(super) fn save(home: &Home, value: Value) -> Result<(), StartError> {
+    write(&home.identity(), value).map_err(|error| StartError::System { what: IDENTITY, error })
+}
+
+/// Returns the keys as one line of JSON, the secret of a keychain item.
+pub(super) fn secret(identity: &IdentityFile) -> Zeroizing<String> {
+    let mut value = identity.to_value();
+    let text = Zeroizing::new(value.to_string());
+    wipe(&mut value);
+    text
+}
+
+/// Whether two identities hold the same keys.
+pub(super) fn same(one: &IdentityFile, other: &IdentityFile) -> bool {
+    secret(one) == secret(other)
 }
 
 /// Replaces the keys that wait, as [`save`] does.
@@ -76,7 +100,7 @@ fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, S
     Ok(Some(bytes))
 }
 
-fn parse<T>(bytes: &[u8], read: fn(&Value) -> Result<T, Failure>) -> Result<T, Failure> {
+pub(super) fn parse<T>(bytes: &[u8], read: fn(&Value) -> Result<T, Failure>) -> Result<T, Failure> {
     let mut value = json::parse(bytes, IDENTITY_BYTES)?;
     let keys = read(&value);
     wipe(&mut value);
@@ -128,16 +152,15 @@ mod tests {
         let (_base, home) = home();
         assert!(load(&home).unwrap().is_none());
         let saved = identity();
-        save(&home, &saved).unwrap();
+        save(&home, saved.to_value()).unwrap();
         assert_eq!(os::stat(&home.identity()).unwrap().unwrap().mode, 0o600);
-        let loaded = load(&home).unwrap().unwrap();
-        assert_eq!(loaded.to_value(), saved.to_value());
+        assert!(matches!(load(&home), Ok(Some(Stored::Keys(loaded))) if same(&loaded, &saved)));
     }
 
     #[test]
     fn a_file_others_can_read_is_refused() {
         let (_base, home) = home();
-        save(&home, &identity()).unwrap();
+        save(&home, identity().to_value()).unwrap();
         for mode in [0o640, 0o604, 0o660, 0o644] {
             chmod(&home, mode);
             assert_eq!(load(&home).unwrap_err().exit_status(), 77, "{mode:o}");
@@ -149,7 +172,7 @@ mod tests {
     #[test]
     fn a_link_or_anothers_file_is_refused() {
         let (base, home) = home();
-        save(&home, &identity()).unwrap();
+        save(&home, identity().to_value()).unwrap();
         let real = base.path().join("real.json");
         std::fs::rename(home.identity(), &real).unwrap();
         symlink(&real, home.identity()).unwrap();
@@ -160,17 +183,6 @@ mod tests {
             std::os::unix::fs::chown(home.identity(), Some(65534), None).unwrap();
             assert_eq!(load(&home).unwrap_err().exit_status(), 77);
         }
-    }
-
-    #[test]
-    fn a_keychain_pointer_is_told_that_this_build_has_none() {
-        let (_base, home) = home();
-        let mut value = identity().to_value();
-        value["store"] = "keychain".into();
-        os::write_private(&home.identity(), value.to_string().as_bytes()).unwrap();
-        let error = load(&home).unwrap_err();
-        assert_eq!(error.exit_status(), 78);
-        assert!(error.to_string().contains("no keychain store"));
     }
 
     #[test]

@@ -86,7 +86,7 @@ fn a_bad_configuration_ends_the_start_before_there_is_a_store() {
     for (text, key) in [
         ("{\"log\":{\"level\":\"loud\"}}", "log.level"),
         ("{\"relay\":\"ws://relay.example/v1/connect\"}", "relay"),
-        ("{\"identity\":{\"store\":\"keychain\"}}", "keychain"),
+        ("{\"identity\":{\"store\":\"vault\"}}", "identity.store"),
         ("{\"deployment\":\"jelly\"}", "deployment"),
         ("{", "config.json"),
     ] {
@@ -134,7 +134,7 @@ fn keys_that_are_not_private_or_are_a_link_end_the_start() {
         .unwrap();
     let error = refusal(&home);
     assert_eq!(error.exit_status(), 78);
-    assert!(error.to_string().contains("this build has no keychain store"), "{error}");
+    assert!(error.to_string().contains("identity.json: machine"), "{error}");
 }
 
 #[test]

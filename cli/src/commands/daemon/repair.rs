@@ -28,7 +28,8 @@ const WORD_BYTES: usize = 65_536;
 
 impl Repair {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let word = context.step("reading the store", control::repair(context)).await?;
+        let flags = ["--repair".to_owned()];
+        let word = context.step("reading the store", control::offline(context, &flags)).await?;
         let told = json::parse(&word, WORD_BYTES)
             .map_err(|_| Fault::local("the repair said nothing", "run `messaging doctor`."))?;
         let text = told_text(&told);

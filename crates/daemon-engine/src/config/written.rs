@@ -12,6 +12,7 @@ use serde_json::{Map, Value};
 
 use super::{Config, LocalLimits, Quota, Retention, Share, keys, wake_commands};
 use crate::events::Level;
+use crate::identity::KeychainChoice;
 
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase", default)]
@@ -87,12 +88,26 @@ struct RawRetention {
 #[serde(rename_all = "camelCase", default)]
 struct RawIdentity {
     store: Option<String>,
-    // Read for their types only: they mean something with a keychain store, which this build has not.
-    #[serde(rename = "prompt")]
-    _prompt: Option<bool>,
-    #[serde(rename = "keychain")]
-    _keychain: Option<String>,
+    prompt: Option<bool>,
+    keychain: Option<String>,
     rotate_enc_days: Option<u64>,
+}
+
+impl RawIdentity {
+    /// Returns the keychain that the settings choose, on a system that `has_keychain` or not.
+    fn keychain(&self, has_keychain: bool) -> Result<Option<KeychainChoice>, Failure> {
+        let rule = match self.store.as_deref() {
+            None | Some("file") => return Ok(None),
+            Some("keychain") if has_keychain => {
+                let choice = KeychainChoice::new(self.keychain.clone(), self.prompt == Some(true));
+                let rule = "identity.keychain: expected the absolute path of a keychain file";
+                return choice.map(Some).ok_or(Failure::invalid(rule));
+            }
+            Some("keychain") => "identity.store: the keychain is available only on macOS",
+            Some(_) => "identity.store: expected file or keychain",
+        };
+        Err(Failure::invalid(rule))
+    }
 }
 
 #[derive(Deserialize, Default)]
@@ -124,9 +139,7 @@ impl Written {
         if self.deployment.is_some() && self.ipc.agent_group.is_some() {
             return Err(Failure::invalid("ipc.agentGroup: the host names the sockets' group"));
         }
-        if self.identity.store.as_deref().is_some_and(|store| store != "file") {
-            return Err(Failure::invalid("identity.store: this build has no keychain store"));
-        }
+        let keychain = self.identity.keychain(cfg!(target_os = "macos"))?;
         let kept = |days: Option<u64>, default, min, key| within(days, default, min, 365, key);
         Ok(Config {
             relay: self.relay,
@@ -165,6 +178,7 @@ impl Written {
                 Some(0) => None,
                 days => Some(within(days, 7, 2, 90, "identity.rotateEncDays")?),
             },
+            keychain,
             agent_group: match self.ipc.agent_group {
                 None => None,
                 Some(gid) => {
@@ -231,4 +245,29 @@ fn shared(words: &[String]) -> Result<Share, Failure> {
         *field = true;
     }
     Ok(share)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_keychain_is_chosen_only_where_there_is_one() {
+        let read = |value, has_keychain| {
+            let raw: RawIdentity = serde_json::from_value(value).unwrap();
+            raw.keychain(has_keychain).map_err(|failure| failure.at)
+        };
+        let chosen = json!({"store": "keychain", "prompt": true, "keychain": "/k/a b.keychain-db"});
+        let choice = read(chosen.clone(), true).unwrap().unwrap();
+        assert_eq!((choice.file(), choice.prompts()), (Some("/k/a b.keychain-db"), true));
+        assert!(read(chosen, false).unwrap_err().contains("only on macOS"));
+        assert_eq!(read(json!({"prompt": true, "keychain": "login"}), true), Ok(None));
+        assert!(read(json!({"store": "vault"}), true).unwrap_err().contains("file or keychain"));
+        for file in ["", "login", "-A", "/a\nb"] {
+            let refused = read(json!({"store": "keychain", "keychain": file}), true);
+            assert!(refused.unwrap_err().starts_with("identity.keychain"), "{file:?}");
+        }
+    }
 }

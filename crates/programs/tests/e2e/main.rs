@@ -15,12 +15,14 @@ mod chats;
 mod consent;
 mod delegation;
 mod directory;
+#[cfg(target_os = "linux")]
 mod disks;
 mod harness;
 mod homes;
 mod hooks;
 mod invites;
 mod joining;
+mod keychain;
 mod limits;
 mod mail;
 mod members;
@@ -29,6 +31,8 @@ mod proxy;
 mod queue;
 mod rotation;
 mod secrets;
+// Needs `setsid`, `unshare`, and a copy of /bin/sh that keeps its new name.
+#[cfg(target_os = "linux")]
 mod shells;
 mod siege;
 mod statuses;

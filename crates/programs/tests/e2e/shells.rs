@@ -167,6 +167,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
         refused(&harness.shell(act));
         refused(&harness.shell(&format!("setsid --wait sh -c '{}'", act.replace('\'', "'\\''"))));
     }
+    refused(&harness.shell("messaging identity migrate --to file"));
     assert_eq!(harness.shell("messaging team list").status, 0);
 
     // A daemon that is new knows it before the agent called anything.

@@ -1,0 +1,112 @@
+//! `messaging identity migrate`.
+//! Spec: §3, §12 "Key storage"
+
+use std::path::PathBuf;
+
+use messaging_core::code::Code;
+use messaging_core::json;
+use messaging_core::peer_text::one_line;
+use messaging_daemon_engine::identity::{IDENTITY_BYTES, KeychainChoice};
+use serde_json::Value;
+
+use crate::context::Context;
+use crate::control;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// Move this device's private keys between identity.json and the macOS keychain
+///
+/// Stop the daemon first. The new copy is read back and compared before the old one is erased. After a move to the keychain,
+/// identity.json only names the keychain item, so back up the keychain too.
+///
+/// Examples:
+///   messaging identity migrate --to keychain
+///   messaging identity migrate --to keychain --prompt
+///   messaging identity migrate --to file
+///
+/// See also: messaging daemon stop, messaging identity show
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Migrate {
+    /// Where to keep the keys
+    #[arg(long, value_name = "STORE")]
+    to: Store,
+    /// Show a macOS dialog whenever the keys are read, including at each daemon start
+    #[arg(long)]
+    prompt: bool,
+    /// Use this keychain file instead of the default keychain
+    #[arg(long, value_name = "FILE")]
+    keychain: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Store {
+    File,
+    Keychain,
+}
+
+impl Migrate {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let flags = self.flags()?;
+        context.speaker().require_person(context)?;
+        if context.home()?.join("identity.json").symlink_metadata().is_err() {
+            return Err(Fault::new(Code::NoIdentity, "this device has no keys to move"));
+        }
+        let output = context.step("moving the keys", control::offline(context, &flags)).await?;
+        let report = json::parse(&output, IDENTITY_BYTES).map_err(|_| {
+            Fault::local("the migration reported nothing", "run the command again.")
+        })?;
+        let text = text(&report);
+        Ok(Report::new(report, text))
+    }
+
+    /// Returns the flags for `messagingd`, which moves the keys so that this process never holds them.
+    fn flags(&self) -> Result<Vec<String>, Fault> {
+        if self.to == Store::File {
+            if self.prompt || self.keychain.is_some() {
+                let message = "--prompt and --keychain do not apply to --to file";
+                return Err(Fault::usage(message, "leave them out, or use --to keychain."));
+            }
+            return Ok(vec!["--keys-to-file".to_owned()]);
+        }
+        let mut flags = vec!["--keys-to-keychain".to_owned()];
+        flags.extend(self.prompt.then(|| "--prompt".to_owned()));
+        if let Some(typed) = &self.keychain {
+            let file = std::path::absolute(typed).ok().filter(|file| file.is_file());
+            let file = file.and_then(|file| file.into_os_string().into_string().ok());
+            let file = file.filter(|file| KeychainChoice::new(Some(file.clone()), false).is_some());
+            let file = file.ok_or_else(|| {
+                let typed = one_line(&typed.to_string_lossy(), 200);
+                Fault::usage(
+                    format!("invalid --keychain \"{typed}\": expected an existing keychain file"),
+                    "list the keychains with `security list-keychains`.",
+                )
+            })?;
+            flags.extend(["--keychain".to_owned(), file]);
+        }
+        Ok(flags)
+    }
+}
+
+fn text(report: &Value) -> String {
+    let place = |item: &Value| {
+        let text = |name: &str| item[name].as_str().map(|text| one_line(text, 400));
+        let keychain = text("keychain").unwrap_or_else(|| "the default keychain".to_owned());
+        match (text("service"), text("account")) {
+            (Some(service), Some(account)) => {
+                format!("{keychain} (item \"{service}\", account {account})")
+            }
+            _ => "identity.json".to_owned(),
+        }
+    };
+    let mut text = if report["migrated"] == true {
+        format!("Moved the private keys to {}.\n", place(report))
+    } else {
+        format!("The private keys are already in {}.\n", place(report))
+    };
+    if let Some(old) = report.get("leftover") {
+        text +=
+            &format!("The old copy is still in {}: delete it in Keychain Access.\n", place(old));
+    }
+    text
+}

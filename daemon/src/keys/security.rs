@@ -1,0 +1,201 @@
+//! The macOS keychain, through the program `/usr/bin/security`.
+//!
+//! Spec: §12 "Key storage"
+//!
+//! The quoting, the line limit and the exit statuses are those of `SecurityTool/macOS` in Apple's Security-61901.
+
+use std::io::{Read as _, Write as _};
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
+
+use messaging_daemon_engine::identity::IDENTITY_BYTES;
+use zeroize::Zeroizing;
+
+use super::keychain::{Keychain, KeychainError};
+use super::pointer::Pointer;
+
+/// Runs `security`.
+pub(crate) struct Security {
+    /// `None` on a system without a keychain.
+    program: Option<PathBuf>,
+    /// How long one command may wait for a dialog.
+    patience: Duration,
+}
+
+impl Security {
+    /// Leaves a person time to answer a dialog.
+    pub(super) fn patient() -> Self {
+        Self { program: program(), patience: Duration::from_secs(120) }
+    }
+
+    /// Gives up soon, because a running daemon serves nobody while it saves keys.
+    pub(super) fn brief() -> Self {
+        Self { program: program(), patience: Duration::from_secs(10) }
+    }
+
+    /// Runs one command and returns its output. Standard error is discarded: it can quote the input.
+    fn run(&self, arguments: &[&str], input: &str) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+        let not_run = |_| KeychainError::Failed(None);
+        let mut command = Command::new(self.program.as_ref().ok_or(KeychainError::Unsupported)?);
+        command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = command.spawn().map_err(not_run)?;
+        let (stdin, stdout) = (child.stdin.take(), child.stdout.take());
+        // One line fits the pipe's buffer. A program that did not read it fails with a status.
+        let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
+        let (done, output) = mpsc::channel();
+        // If the thread does not start, the channel closes and the child is killed.
+        let _ = std::thread::Builder::new().spawn(move || {
+            // Allocated once, so that no copy of the keys is left in freed memory.
+            let mut bytes = Zeroizing::new(Vec::with_capacity(2 * IDENTITY_BYTES));
+            let read = stdout.map(|out| out.take(IDENTITY_BYTES as u64).read_to_end(&mut bytes));
+            done.send(read.transpose().map(|_| bytes)).is_ok()
+        });
+        let Ok(output) = output.recv_timeout(self.patience) else {
+            let _ = child.kill().and_then(|()| child.wait());
+            return Err(KeychainError::TimedOut);
+        };
+        // The status is the low byte of the `OSStatus`.
+        match child.wait().map_err(not_run)?.code() {
+            Some(0) => output.map_err(not_run),
+            // errSecItemNotFound
+            Some(44) => Err(KeychainError::NotFound),
+            // errSecNoDefaultKeychain, errSecNoSuchKeychain
+            Some(37 | 50) => Err(KeychainError::NoKeychain),
+            // errSecInteractionNotAllowed, errSecAuthFailed, errSecUserCanceled
+            Some(36 | 51 | 128) => Err(KeychainError::Denied),
+            status => Err(KeychainError::Failed(status)),
+        }
+    }
+}
+
+impl Keychain for Security {
+    /// Passes the command on standard input, so that `ps` does not show the secret.
+    fn add(&self, item: &Pointer, secret: &str) -> Result<(), KeychainError> {
+        self.run(&["-i"], &add_line(item, secret)?).map(drop)
+    }
+
+    /// `security` prints a secret of printable ASCII as it is, followed by a line feed.
+    fn read(&self, item: &Pointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
+        self.run(&words("find-generic-password", item, &["-w"]), "")
+    }
+
+    fn delete(&self, item: &Pointer) -> Result<(), KeychainError> {
+        match self.run(&words("delete-generic-password", item, &[]), "") {
+            Ok(_) | Err(KeychainError::NotFound) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+/// Returns the path of `security`. Tests of a debug build can name a stand-in; a release build cannot.
+fn program() -> Option<PathBuf> {
+    #[cfg(debug_assertions)]
+    if let Some(program) = std::env::var_os("MESSAGING_DEBUG_SECURITY") {
+        return Some(program.into());
+    }
+    cfg!(target_os = "macos").then(|| "/usr/bin/security".into())
+}
+
+fn words<'a>(command: &'a str, item: &'a Pointer, options: &[&'a str]) -> Vec<&'a str> {
+    let mut words = vec![command, "-s", &item.service, "-a", &item.account];
+    words.extend(options);
+    words.extend(item.choice.file());
+    words
+}
+
+/// Builds the line for `security -i` that adds an item.
+fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainError> {
+    // An empty `-T` trusts no program. Without `-T` the item trusts `security`.
+    let trust: &[&str] = if item.choice.prompts() { &["-T", ""] } else { &[] };
+    let mut line = Zeroizing::new(String::with_capacity(2 * LINE_BYTES));
+    for word in words("add-generic-password", item, &[trust, &["-w", secret]].concat()) {
+        line.push('"');
+        for character in word.chars() {
+            line.extend(matches!(character, '"' | '\\').then_some('\\'));
+            line.push(character);
+        }
+        line.push_str("\" ");
+    }
+    line.push('\n');
+    if line.len() > LINE_BYTES { Err(KeychainError::TooLong) } else { Ok(line) }
+}
+
+/// The longest line of `security -i`, with its line feed. It would split a longer one and store part of the secret.
+const LINE_BYTES: usize = 4_095;
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::limits::RETAINED_KEYS;
+    use messaging_core::time::Ms;
+    use messaging_daemon_engine::identity::{KeychainChoice, PendingKey, RetainedKey};
+
+    use super::*;
+    use crate::keys::file;
+    use crate::keys::tests::identity;
+
+    fn item(keychain: &str, prompt: bool) -> Pointer {
+        let choice = KeychainChoice::new(Some(keychain.to_owned()), prompt).unwrap();
+        Pointer::first("/home".as_ref(), &identity(1), choice)
+    }
+
+    #[test]
+    fn every_word_is_quoted_and_a_prompting_item_trusts_nobody() {
+        let mut item = item(r#"/my "k"\.db"#, true);
+        item.account = "a".into();
+        assert_eq!(
+            add_line(&item, r#"{"v":1}"#).unwrap().strip_suffix(" \n").unwrap(),
+            r#""add-generic-password" "-s" "messaging" "-a" "a" "-T" "" "-w" "{\"v\":1}" "/my \"k\"\\.db""#
+        );
+    }
+
+    #[test]
+    fn the_largest_identity_fits_one_line_and_a_longer_line_is_refused() {
+        let (mut keys, at) = (identity(1), Ms(9_007_199_254_740_991));
+        let secret = keys.identity.enc.clone();
+        keys.retained = vec![RetainedKey { secret: secret.clone(), until: at }; RETAINED_KEYS];
+        keys.pending = Some(PendingKey { secret, at });
+        let secret = file::secret(&keys);
+        assert!(secret.bytes().all(|byte| byte.is_ascii_graphic()), "else it is printed in hex");
+        assert!(add_line(&item(&"/k".repeat(512), true), &secret).is_ok());
+        let refused = add_line(&item(&"/k".repeat(1_024), true), &secret);
+        assert_eq!(refused.err(), Some(KeychainError::TooLong));
+    }
+
+    #[test]
+    fn statuses_are_told_apart_and_a_dialog_is_not_awaited_for_ever() {
+        let shell = |patience| Security { program: Some("/bin/sh".into()), patience };
+        let run = |script| shell(Duration::from_secs(60)).run(&["-c", script], "line\n");
+        assert_eq!(**run("cat").unwrap(), *b"line\n");
+        for (script, error) in [
+            ("exit 44", KeychainError::NotFound),
+            ("exit 50", KeychainError::NoKeychain),
+            ("exit 36", KeychainError::Denied),
+            ("exit 128", KeychainError::Denied),
+            ("echo keys; exit 45", KeychainError::Failed(Some(45))),
+        ] {
+            assert_eq!(run(script).err(), Some(error));
+        }
+        let waited = shell(Duration::from_millis(20)).run(&["-c", "exec tail -f /dev/null"], "");
+        assert_eq!(waited.err(), Some(KeychainError::TimedOut));
+    }
+
+    #[cfg(target_os = "macos")]
+    #[test]
+    fn the_real_program_stores_reads_and_deletes_an_item() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("a \"test\".keychain-db");
+        let (security, path) = (Security::patient(), path.to_str().unwrap());
+        security.run(&["create-keychain", "-p", "password", path], "").unwrap();
+        let (item, secret) = (item(path, false), file::secret(&identity(1)));
+        assert_eq!(security.read(&item).err(), Some(KeychainError::NotFound));
+        security.add(&item, &secret).unwrap();
+        assert_eq!(security.read(&item).unwrap().trim_ascii_end(), secret.as_bytes());
+        assert!(security.add(&item, &secret).is_err());
+        security.delete(&item).unwrap();
+        security.delete(&item).unwrap();
+        assert_eq!(security.read(&item).err(), Some(KeychainError::NotFound));
+        security.run(&["delete-keychain", path], "").unwrap();
+    }
+}

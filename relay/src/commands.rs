@@ -73,7 +73,7 @@ const LAYOUTS: [&Layout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
 
 /// The relay of messaging/1: routes sealed envelopes between the machines of teams, and keeps them until they are taken.
 ///
-/// It serves, unless a command is named. TLS ends in front of it. Log lines go to stderr, one JSON object each.
+/// It serves, unless a command is named. A reverse proxy terminates TLS, or the relay does with --tls-cert. Log lines go to stderr, one JSON object each.
 #[derive(Debug, Parser)]
 #[command(
     name = "messaging-relay",

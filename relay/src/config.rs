@@ -19,6 +19,7 @@ use messaging_runtime::log::Level;
 
 use crate::address::Network;
 use crate::directory::{DirectoryFlags, DirectorySettings};
+use crate::tls::TlsFiles;
 
 /// Everything that one relay process is told.
 #[derive(Clone, Debug)]
@@ -27,8 +28,10 @@ pub struct Config {
     pub listen: Listen,
     /// The database file.
     pub db: PathBuf,
-    /// The public origin; `None` is `ws://<listen>`, which only a loopback address may have.
+    /// The public origin; `None` is `ws://<listen>`, which only a loopback address may have, or `wss://<listen>` with TLS.
     pub relay_id: Option<RelayId>,
+    /// The certificate and key, when the relay terminates TLS itself.
+    pub tls: Option<TlsFiles>,
     /// Who may found a team.
     pub genesis: GenesisPolicy,
     /// The proxies whose `X-Forwarded-For` is believed.
@@ -56,7 +59,7 @@ pub struct Timings {
     pub ping: Duration,
     /// A connection is dead after this silence.
     pub silence: Duration,
-    /// A request's head must be there within this time.
+    /// A request's head, and a TLS handshake, must be there within this time.
     pub request: Duration,
     /// A close must be through within this time.
     pub close: Duration,
@@ -137,14 +140,23 @@ impl RelayId {
     ///
     /// Errors: the address is not loopback.
     pub fn of_loopback(listen: &Listen) -> Result<Self, Wrong> {
-        const RULE: Wrong =
-            Wrong("name the public origin with --relay-id, such as wss://relay.example");
         if !listen.is_loopback() {
-            return Err(RULE);
+            return Err(NO_ORIGIN);
         }
-        url::origin(&format!("ws://{listen}")).map(Self).ok_or(RULE)
+        url::origin(&format!("ws://{listen}")).map(Self).ok_or(NO_ORIGIN)
+    }
+
+    /// The origin of a relay that terminates TLS. Errors: the address is a wildcard, which no client connects to.
+    fn of_tls(listen: &Listen) -> Result<Self, Wrong> {
+        if listen.host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()) {
+            return Err(NO_ORIGIN);
+        }
+        url::origin(&format!("wss://{listen}")).map(Self).ok_or(NO_ORIGIN)
     }
 }
+
+const NO_ORIGIN: Wrong =
+    Wrong("name the public origin with --relay-id, such as wss://relay.example");
 
 impl FromStr for RelayId {
     type Err = Wrong;
@@ -181,6 +193,7 @@ impl Config {
             listen: Listen { host: "127.0.0.1".to_owned(), port: 0 },
             db,
             relay_id: None,
+            tls: None,
             genesis: nobody(),
             trusted_proxies: Vec::new(),
             preauth_connections: PREAUTH_CONNECTIONS,
@@ -197,10 +210,16 @@ impl Config {
     ///
     /// Errors: the first rule that they break.
     pub(crate) fn of(flags: Flags) -> Result<Self, Wrong> {
-        if flags.relay_id.is_none() {
-            RelayId::of_loopback(&flags.listen)?;
+        let tls = match (flags.tls_cert, flags.tls_key) {
+            (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
+            (None, Some(_)) => return Err(Wrong("--tls-key needs --tls-cert")),
+            (None, None) => None,
+        };
+        if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
+            return Err(Wrong("with --tls-cert, --relay-id must start with wss://"));
         }
-        Ok(Self {
+        let config = Self {
+            tls,
             listen: flags.listen,
             directory: flags.directory.settings(&flags.db)?,
             relay_id: flags.relay_id,
@@ -221,7 +240,18 @@ impl Config {
             metrics: flags.metrics,
             log_level: flags.log_level,
             ..Self::loopback(flags.db)
-        })
+        };
+        config.origin(config.listen.port)?;
+        Ok(config)
+    }
+
+    /// The relay's origin when it listens on `port`. Errors: none is set, and the address does not imply one.
+    pub(crate) fn origin(&self, port: u16) -> Result<RelayId, Wrong> {
+        match (&self.relay_id, &self.tls) {
+            (Some(id), _) => Ok(id.clone()),
+            (None, Some(_)) => RelayId::of_tls(&self.listen.with_port(port)),
+            (None, None) => RelayId::of_loopback(&self.listen.with_port(port)),
+        }
     }
 }
 
@@ -261,9 +291,17 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_DB", default_value = "./relay.db")]
     db: PathBuf,
 
-    /// The origin under which clients reach this relay; ws://<listen> on loopback
+    /// The origin under which clients reach this relay [default: wss://<listen> with TLS, else ws://<listen> on loopback]
     #[arg(long, value_name = "ORIGIN", env = "MESSAGING_RELAY_RELAY_ID")]
     relay_id: Option<RelayId>,
+
+    /// Terminate TLS with this PEM certificate chain; SIGHUP reloads it [default: off]
+    #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_TLS_CERT")]
+    tls_cert: Option<PathBuf>,
+
+    /// The certificate's PEM private key [default: the file of --tls-cert]
+    #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_TLS_KEY")]
+    tls_key: Option<PathBuf>,
 
     /// Who may found a team: machine ids, `any` or `none`; repeatable [default: none]
     #[arg(
@@ -431,6 +469,20 @@ mod tests {
         assert!(
             id("[::]:9").is_err() && id("192.0.2.1:9").is_err() && id("relay.example:9").is_err()
         );
+    }
+
+    #[test]
+    fn with_tls_the_origin_is_wss_and_follows_from_any_single_address() {
+        let origin = |args: &[&str]| {
+            let config = read(&[&["--tls-cert", "c.pem"], args].concat()).ok()?;
+            Some(config.origin(config.listen.port).unwrap().0)
+        };
+        assert_eq!(origin(&[]).unwrap(), "wss://127.0.0.1:8080");
+        assert_eq!(origin(&["--listen", "Relay.example:443"]).unwrap(), "wss://relay.example");
+        assert_eq!(origin(&["--listen", "0.0.0.0:8443"]), None);
+        assert_eq!(origin(&["--listen", "[::]:8443"]), None);
+        assert_eq!(origin(&["--relay-id", "ws://127.0.0.1:8080"]), None);
+        assert_eq!(read(&["--tls-key", "k.pem"]).unwrap_err().exit_code(), 2);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use hyper::body::Incoming;
-use hyper::upgrade::OnUpgrade;
+use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use messaging_core::ids::Nonce32;
@@ -17,6 +17,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio_rustls::server::TlsStream;
 
 use crate::address::{ClientAddress, Network};
 use crate::config::{Config, RelayId, Timings};
@@ -28,7 +29,16 @@ use crate::inbox::Inbox;
 use crate::metrics::{Tally, Watch};
 use crate::survey::Surveyor;
 use crate::throttle::Throttle;
-use crate::websocket::WebSocket;
+use crate::websocket::{Stream, WebSocket};
+
+/// Which requests a socket may make.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// All of them.
+    Full,
+    /// Health checks: a plaintext socket of a relay that terminates TLS.
+    HealthOnly,
+}
 
 /// What every request and every connection needs.
 pub(crate) struct Door {
@@ -105,11 +115,13 @@ impl Door {
         self: Arc<Self>,
         request: Request<Incoming>,
         peer: IpAddr,
+        access: Access,
         permit: Arc<OwnedSemaphorePermit>,
     ) -> Reply {
         match http::route(&request) {
             Route::Health => http::healthy(),
             Route::Ready => http::readiness(&self.health.why(self.surveyor.store_answers().await)),
+            _ if access == Access::HealthOnly => http::tls_required(),
             Route::Realm => http::document(self.documents.as_ref().map(|two| &*two.realm)),
             Route::Keys => http::document(self.documents.as_ref().map(|two| &*two.keys)),
             Route::NoWebSocket(status) => http::no_web_socket(status),
@@ -119,20 +131,23 @@ impl Door {
             }
             Route::Connect(handshake) => {
                 let address = ClientAddress::behind(peer, request.headers(), &self.trusted);
-                match self.gate.enter(address) {
-                    Ok(place) => {
-                        let upgrade = hyper::upgrade::on(request);
-                        tokio::spawn(self.connect(upgrade, address, place, permit));
-                        http::switching(&handshake)
-                    }
-                    Err(full) => {
-                        self.tally.refused(full);
-                        self.tell_full(full);
-                        http::empty(StatusCode::SERVICE_UNAVAILABLE)
-                    }
-                }
+                let Some(place) = self.enter(address) else {
+                    return http::empty(StatusCode::SERVICE_UNAVAILABLE);
+                };
+                let upgrade = hyper::upgrade::on(request);
+                tokio::spawn(self.connect(upgrade, address, place, permit));
+                http::switching(&handshake)
             }
         }
+    }
+
+    /// Takes a place among the connections that have not authenticated. A refusal is counted and logged.
+    pub(crate) fn enter(&self, address: ClientAddress) -> Option<Place> {
+        let refused = |full: &Full| {
+            self.tally.refused(*full);
+            self.tell_full(*full);
+        };
+        self.gate.enter(address).inspect_err(refused).ok()
     }
 
     /// The relay stops: upgrades are refused, and the owner closes every connection.
@@ -157,13 +172,13 @@ impl Door {
     ) {
         let Ok(permit) = Arc::clone(&self.connections).try_acquire_owned() else { return };
         let Ok(upgraded) = upgrade.await else { return };
-        let Ok(parts) = upgraded.downcast::<TokioIo<TcpStream>>() else { return };
+        let Some((stream, behind)) = take_socket(upgraded) else { return };
         let conn = ConnId(self.next_conn.fetch_add(1, Ordering::Relaxed));
         let nonce = Nonce32::from_bytes(&random::bytes(&mut SystemRandom));
         let Ok(line) = self.inbox.open(conn, address.ip(), nonce) else { return };
         let connection = Connection::new(
             line,
-            WebSocket::accept(parts.io.into_inner(), parts.read_buf.to_vec()),
+            WebSocket::accept(stream, behind),
             Preparer::new(&*self.relay, nonce),
             self.timings,
             place,
@@ -180,6 +195,17 @@ impl Door {
         };
         if throttle.passes(Instant::now()) {
             self.log.write(Level::Warn, "conn.preauth_full", &[("scope", full.scope().into())]);
+        }
+    }
+}
+
+/// The socket of an upgrade, and the bytes that were read after the request.
+fn take_socket(upgraded: Upgraded) -> Option<(Stream, Vec<u8>)> {
+    match upgraded.downcast::<TokioIo<TcpStream>>() {
+        Ok(plain) => Some((plain.io.into_inner().into(), plain.read_buf.to_vec())),
+        Err(upgraded) => {
+            let tls = upgraded.downcast::<TokioIo<TlsStream<TcpStream>>>().ok()?;
+            Some((tls.io.into_inner().into(), tls.read_buf.to_vec()))
         }
     }
 }

@@ -111,6 +111,12 @@ pub(crate) fn no_web_socket(status: StatusCode) -> Reply {
     reply
 }
 
+/// The answer to a plaintext request on a port that requires TLS.
+pub(crate) fn tls_required() -> Reply {
+    let text = r#"{"ok":false,"message":"This relay requires TLS: connect with wss://."}"#;
+    json(StatusCode::BAD_REQUEST, text.to_owned())
+}
+
 /// An answer without a body.
 pub(crate) fn empty(status: StatusCode) -> Reply {
     let mut reply = Response::new(Full::default());

@@ -35,6 +35,7 @@ mod serve;
 mod start;
 mod survey;
 mod throttle;
+mod tls;
 mod websocket;
 
 pub use address::{ClientAddress, Network, NotANetwork};
@@ -45,3 +46,4 @@ pub use messaging_relay_engine::{DirectoryRefused, GenesisPolicy, RelayLimits};
 pub use program::main;
 pub use serve::{Broken, Relay};
 pub use start::StartError;
+pub use tls::{TlsError, TlsFiles};

@@ -3,7 +3,6 @@
 
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
-use std::path::Path;
 use std::process::ExitCode;
 
 use messaging_relay_engine::DirectoryRefused;
@@ -11,6 +10,7 @@ use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
 use messaging_store::OpenError;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::commands::Call;
 use crate::config::Config;
@@ -23,6 +23,7 @@ const REFUSED: u8 = 1;
 const ESCAPED: u8 = 70;
 
 /// Runs the relay until SIGTERM or SIGINT, or the command that `args` names. `args` begins with the program's name.
+/// With TLS, SIGHUP reloads the certificate.
 ///
 /// Exit statuses: 0 a clean stop, 1 the start was refused, 2 bad flags, 70 an error that escaped.
 #[must_use]
@@ -40,7 +41,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     fatal::exit_on_panic(log.clone(), "relay.fatal");
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return refuse(&log, &config.db, StartError::Thread(error.kind())),
+        Err(error) => return refuse(&log, &config, StartError::Thread(error.kind())),
     };
     let status = runtime.block_on(run(config, log));
     // Connections that did not end in time are left behind.
@@ -49,32 +50,38 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 async fn run(config: Config, log: Logger) -> ExitCode {
-    let db = config.db.clone();
-    let signals = files::survive_size_limit().and_then(|()| StopSignal::listen());
-    let mut stop = match signals {
-        Ok(stop) => stop,
-        Err(error) => return refuse(&log, &db, StartError::Thread(error.kind())),
+    let signals = files::survive_size_limit().and_then(|()| {
+        let hangup = config.tls.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
+        Ok((StopSignal::listen()?, hangup))
+    });
+    let (mut stop, hangup) = match signals {
+        Ok(signals) => signals,
+        Err(error) => return refuse(&log, &config, StartError::Thread(error.kind())),
     };
-    match Relay::start(config, log.clone()).await {
-        Ok(relay) => match relay.serve(stop.requested()).await {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                let error = error.to_string();
-                let fields =
-                    [("origin", "owner".into()), ("error", error.into()), ("at", "owner".into())];
-                log.write(Level::Error, "relay.fatal", &fields);
-                ExitCode::from(ESCAPED)
-            }
-        },
-        Err(error) => refuse(&log, &db, error),
+    let relay = match Relay::start(config.clone(), log.clone()).await {
+        Ok(relay) => relay,
+        Err(error) => return refuse(&log, &config, error),
+    };
+    if let Some((certificate, hangup)) = relay.certificate.clone().zip(hangup) {
+        tokio::spawn(certificate.reload_at(hangup, log.clone()));
+    }
+    match relay.serve(stop.requested()).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            let error = error.to_string();
+            let fields =
+                [("origin", "owner".into()), ("error", error.into()), ("at", "owner".into())];
+            log.write(Level::Error, "relay.fatal", &fields);
+            ExitCode::from(ESCAPED)
+        }
     }
 }
 
 /// Says why the relay does not start: to the log, and in words where a person reads.
-fn refuse(log: &Logger, db: &Path, error: StartError) -> ExitCode {
+fn refuse(log: &Logger, config: &Config, error: StartError) -> ExitCode {
     match error {
         StartError::Store(OpenError::Refused(refusal)) => {
-            let db = db.display().to_string();
+            let db = config.db.display().to_string();
             let fields = [("db", db.into()), ("reason", refusal.name().into())];
             log.write(Level::Error, "relay.store_refused", &fields);
         }
@@ -91,6 +98,11 @@ fn refuse(log: &Logger, db: &Path, error: StartError) -> ExitCode {
                 ("fork", fork.into()),
             ];
             log.write(Level::Error, "directory.behind_witness", &fields);
+        }
+        StartError::Tls(error) => {
+            if let Some(files) = &config.tls {
+                files.log(log, "tls.refused", error);
+            }
         }
         error => {
             let fields = [

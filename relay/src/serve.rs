@@ -13,16 +13,19 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use messaging_runtime::files;
 use messaging_runtime::log::{Level, Logger};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::address::ClientAddress;
 use crate::config::{Config, Listen, RelayId};
-use crate::door::Door;
+use crate::door::{Access, Door};
 use crate::health::Health;
 use crate::metrics::Listener;
 use crate::owner::{self, Started};
 use crate::start::StartError;
+use crate::tls::{self, Certificate};
 
 /// A relay that listens: its store is open, its address taken.
 pub struct Relay {
@@ -31,6 +34,8 @@ pub struct Relay {
     relay_id: RelayId,
     door: Arc<Door>,
     sockets: Arc<Semaphore>,
+    /// Set when the relay terminates TLS.
+    pub(crate) certificate: Option<Arc<Certificate>>,
     /// Where the metrics are served, when they are.
     metrics: Option<(Listener, SocketAddr)>,
     /// Told when the owner has ended.
@@ -67,16 +72,14 @@ impl Relay {
     ///
     /// Call it inside a tokio runtime with time and IO. Errors: see [`StartError`]; nothing keeps running.
     pub async fn start(config: Config, log: Logger) -> Result<Self, StartError> {
+        let certificate = config.tls.as_ref().map(Certificate::load).transpose();
+        let certificate = certificate.map_err(StartError::Tls)?.map(Arc::new);
         let (socket, address) = bind(&config.listen).await?;
         let metrics = match &config.metrics {
             Some(listen) => Some(bind(listen).await.map_err(StartError::of_metrics)?),
             None => None,
         };
-        let relay_id = match &config.relay_id {
-            Some(id) => id.clone(),
-            None => RelayId::of_loopback(&config.listen.with_port(address.port()))
-                .map_err(|_| StartError::NoRelayId)?,
-        };
+        let relay_id = config.origin(address.port()).map_err(|_| StartError::NoRelayId)?;
         let health = Arc::new(Health::default());
         let Started { inbox, documents, ended: owner } =
             owner::start(&config, &relay_id, &health, &log)?;
@@ -110,7 +113,7 @@ impl Relay {
             door.log().write(Level::Warn, "relay.insecure", &fields);
         }
         let sockets = Arc::new(Semaphore::new(sockets));
-        Ok(Self { listener, address, relay_id, door, sockets, metrics, owner })
+        Ok(Self { listener, address, relay_id, door, sockets, certificate, metrics, owner })
     }
 
     /// Where it listens; the port is a real one.
@@ -136,8 +139,8 @@ impl Relay {
     ///
     /// Errors: [`Broken`] when the relay ended before it was asked to.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
-        let Self { listener, door, sockets, metrics, mut owner, .. } = self;
-        let accept = accept(&listener, &door, &sockets, door.request_time());
+        let Self { listener, door, sockets, certificate, metrics, mut owner, .. } = self;
+        let accept = accept(&listener, &door, &sockets, certificate);
         let end = async {
             tokio::select! {
                 biased;
@@ -217,14 +220,19 @@ async fn accept(
     listener: &TcpListener,
     door: &Arc<Door>,
     sockets: &Arc<Semaphore>,
-    request_time: Duration,
+    certificate: Option<Arc<Certificate>>,
 ) -> Infallible {
     loop {
         match listener.accept().await {
             Ok((stream, peer)) => {
-                if let Ok(permit) = Arc::clone(sockets).try_acquire_owned() {
-                    tokio::spawn(serve_http(stream, peer, Arc::clone(door), permit, request_time));
-                }
+                let Ok(permit) = Arc::clone(sockets).try_acquire_owned() else { continue };
+                // Frames are small and waited for: they must not be held back to be gathered.
+                let _ = stream.set_nodelay(true);
+                let door = Arc::clone(door);
+                match certificate.clone() {
+                    Some(cert) => tokio::spawn(serve_tls(stream, peer, door, permit, cert)),
+                    None => tokio::spawn(serve_http(stream, peer, door, permit, Access::Full)),
+                };
             }
             Err(error) => {
                 door.tell_http_failed(error.kind());
@@ -234,19 +242,40 @@ async fn accept(
     }
 }
 
-/// Serves one socket's requests. After an upgrade the socket belongs to its connection's task.
-async fn serve_http(
+/// Serves one socket of a relay that terminates TLS.
+///
+/// A handshake has the time of one request, and counts as a connection that has not authenticated. Health checks are also
+/// answered in plaintext, so that they need no certificate.
+async fn serve_tls(
     stream: TcpStream,
     peer: SocketAddr,
     door: Arc<Door>,
     permit: OwnedSemaphorePermit,
-    request_time: Duration,
+    certificate: Arc<Certificate>,
 ) {
-    // Frames are small and waited for: they must not be held back to be gathered.
-    let _ = stream.set_nodelay(true);
+    let deadline = Instant::now() + door.request_time();
+    let Ok(Ok(is_tls)) = timeout_at(deadline, tls::is_handshake(&stream)).await else { return };
+    if !is_tls {
+        return serve_http(stream, peer, door, permit, Access::HealthOnly).await;
+    }
+    let Some(place) = door.enter(ClientAddress::of(peer.ip())) else { return };
+    let Ok(Ok(stream)) = timeout_at(deadline, certificate.accept(stream)).await else { return };
+    drop(place);
+    serve_http(stream, peer, door, permit, Access::Full).await;
+}
+
+/// Serves one socket's requests. After an upgrade the socket belongs to its connection's task.
+async fn serve_http(
+    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    peer: SocketAddr,
+    door: Arc<Door>,
+    permit: OwnedSemaphorePermit,
+    access: Access,
+) {
+    let request_time = door.request_time();
     let permit = Arc::new(permit);
     let service = service_fn(move |request| {
-        let reply = Arc::clone(&door).answer(request, peer.ip(), Arc::clone(&permit));
+        let reply = Arc::clone(&door).answer(request, peer.ip(), access, Arc::clone(&permit));
         async move { Ok::<_, Infallible>(reply.await) }
     });
     let mut requests = pin!(

@@ -8,6 +8,7 @@ use messaging_relay_engine::DirectoryRefused;
 use messaging_store::{OpenError, StoreError};
 
 use crate::directory::WitnessError;
+use crate::tls::TlsError;
 
 /// A start that was refused. Nothing keeps running, and the store is as it was.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub enum StartError {
     Directory(DirectoryRefused),
     /// The system gave no thread.
     Thread(ErrorKind),
+    /// The TLS certificate or its key cannot be used.
+    Tls(TlsError),
 }
 
 impl StartError {
@@ -53,6 +56,7 @@ impl StartError {
             Self::Witness(_) => "witness",
             Self::Directory(_) => "directory",
             Self::Thread(_) => "thread",
+            Self::Tls(_) => "tls",
         }
     }
 
@@ -69,6 +73,7 @@ impl StartError {
             Self::Witness(WitnessError::Unreadable { .. }) => "unreadable".to_owned(),
             Self::Witness(WitnessError::Mixed { .. }) => "mixed_realms".to_owned(),
             Self::Directory(refused) => refused.name().to_owned(),
+            Self::Tls(error) => error.name().to_owned(),
         }
     }
 
@@ -120,6 +125,7 @@ impl StartError {
                 "restore a newer copy of the database; without one every client would see a fork"
             }
             Self::Thread(_) => "allow this user more threads",
+            Self::Tls(error) => error.next(),
         }
     }
 }
@@ -136,6 +142,7 @@ impl fmt::Display for StartError {
             Self::Witness(error) => error.fmt(f),
             Self::Directory(refused) => refused.fmt(f),
             Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),
+            Self::Tls(error) => error.fmt(f),
         }
     }
 }

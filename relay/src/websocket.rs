@@ -1,4 +1,4 @@
-//! One WebSocket on one bare socket, server side.
+//! One WebSocket on one socket, server side.
 //! Spec: §7 "Pre-auth frames", W5.3
 //!
 //! The protocol is two halves without IO, [`decode`] and [`encode`]; this module moves their bytes. One task owns the socket:
@@ -8,6 +8,7 @@
 mod decode;
 mod encode;
 mod outlet;
+mod stream;
 
 use std::io;
 use std::num::NonZeroU16;
@@ -16,10 +17,10 @@ use std::sync::Arc;
 use messaging_core::limits::{FRAME_BYTES, PRE_AUTH_FRAME_BYTES};
 use rustix::net::{Shutdown, shutdown};
 use tokio::io::{Interest, Ready};
-use tokio::net::TcpStream;
 
 use decode::{Decoder, Fault, Message};
 pub(crate) use outlet::Outlet;
+pub(crate) use stream::Stream;
 
 /// What is read from the socket at once.
 const READ: usize = 32 * 1024;
@@ -58,7 +59,7 @@ pub(crate) enum Incoming {
 
 impl WebSocket {
     /// Takes over a socket after its upgrade, and what was read behind the request.
-    pub(crate) fn accept(stream: TcpStream, behind: Vec<u8>) -> Self {
+    pub(crate) fn accept(stream: Stream, behind: Vec<u8>) -> Self {
         let decoder = Decoder::new(PRE_AUTH_FRAME_BYTES);
         Self { outlet: Arc::new(Outlet::new(stream)), decoder, read: behind, at: 0 }
     }
@@ -97,8 +98,9 @@ impl WebSocket {
             self.read.clear();
             self.read.reserve_exact(READ);
             self.at = 0;
-            match self.outlet.stream.try_read_buf(&mut self.read) {
+            match self.outlet.stream.try_read(&mut self.read) {
                 Ok(1..) => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     self.read = Vec::new();
                     return Incoming::Nothing;
@@ -129,16 +131,24 @@ impl WebSocket {
         self.outlet.writer().write(|| None, drop)
     }
 
+    /// Writes until everything is out.
+    async fn flush_all(&self) -> io::Result<()> {
+        while !self.flush()? {
+            self.outlet.stream.tcp.writable().await?;
+        }
+        Ok(())
+    }
+
     /// Waits until the socket can be read, or written when there is something to write.
     pub(crate) async fn ready(&self, read: bool) -> io::Result<Ready> {
-        let write = !self.outlet.writer().encoder.is_empty();
+        let write = !self.outlet.writer().encoder.is_empty() || self.outlet.stream.has_unsent();
         let interest = match (read, write) {
             (true, true) => Interest::READABLE | Interest::WRITABLE,
             (true, false) => Interest::READABLE,
             (false, true) => Interest::WRITABLE,
             (false, false) => return std::future::pending().await,
         };
-        self.outlet.stream.ready(interest).await
+        self.outlet.stream.tcp.ready(interest).await
     }
 
     /// Says goodbye behind what is to be written, ends the write side, and takes what the peer still sends until it closes
@@ -148,21 +158,19 @@ impl WebSocket {
     /// can swallow the goodbye.
     pub(crate) async fn close(self, code: u16) {
         self.outlet.writer().encoder.close(Some(code));
-        loop {
-            match self.flush() {
-                Ok(true) => break,
-                Ok(false) if self.outlet.stream.writable().await.is_ok() => {}
-                Ok(false) | Err(_) => return,
-            }
+        if self.flush_all().await.is_err() {
+            return;
         }
-        if shutdown(&self.outlet.stream, Shutdown::Write).is_err() {
+        self.outlet.stream.end_session();
+        let tcp = &self.outlet.stream.tcp;
+        if self.flush_all().await.is_err() || shutdown(tcp, Shutdown::Write).is_err() {
             return;
         }
         // On the heap: the future of every connection would carry an array.
         let mut buffer = vec![0; READ];
         let mut taken = 0;
-        while taken < DRAIN && self.outlet.stream.readable().await.is_ok() {
-            match self.outlet.stream.try_read(&mut buffer) {
+        while taken < DRAIN && tcp.readable().await.is_ok() {
+            match tcp.try_read(&mut buffer) {
                 Ok(0) => return,
                 Ok(n) => taken += n,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -177,7 +185,7 @@ pub(crate) mod tests {
     use super::*;
     use std::time::Duration;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio::net::TcpListener;
+    use tokio::net::{TcpListener, TcpStream};
     use tokio::time::timeout;
 
     /// A WebSocket, and the socket at its other end.
@@ -186,7 +194,7 @@ pub(crate) mod tests {
         let peer = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (stream, _) = listener.accept().await.unwrap();
         stream.writable().await.unwrap();
-        (WebSocket::accept(stream, Vec::new()), peer)
+        (WebSocket::accept(stream.into(), Vec::new()), peer)
     }
 
     /// Long enough for any machine; whoever needs it waits for something that does not come.

@@ -16,7 +16,7 @@ use super::answer::table;
 use super::sources::{Setting, Source, Sourced};
 use super::{Refusal, shown};
 use crate::address::Network;
-use crate::config::{Config, Listen, RelayId};
+use crate::config::{Config, Listen};
 use crate::owner::check_directory;
 use crate::serve::files_for;
 use crate::start::StartError;
@@ -63,6 +63,9 @@ impl CheckConfig {
 /// What a start would meet, short of starting: the notes are about what it would survive.
 fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let mut notes = Vec::new();
+    if let Some(files) = &config.tls {
+        files.load().map_err(StartError::Tls)?;
+    }
     if is_taken(&config.listen)? {
         notes.push("something listens on that address now: this relay, if it runs".to_owned());
     }
@@ -80,10 +83,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
     check_store(&config.db, layout)?;
     if let Some(settings) = &config.directory {
-        let relay_id = match &config.relay_id {
-            Some(id) => id.clone(),
-            None => RelayId::of_loopback(&config.listen).map_err(|_| StartError::NoRelayId)?,
-        };
+        let relay_id = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
         check_directory(config, settings, &relay_id)?;
     }
     let wanted = files_for(config);
@@ -95,7 +95,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         ));
     }
     let behind_proxy = config.relay_id.as_ref().is_some_and(|id| id.as_str().starts_with("wss:"));
-    if behind_proxy && config.trusted_proxies.is_empty() {
+    if behind_proxy && config.tls.is_none() && config.trusted_proxies.is_empty() {
         notes.push(
             "TLS ends in a proxy, and no --trusted-proxy is named: all clients count as one address".to_owned(),
         );
@@ -152,8 +152,11 @@ fn name_what_follows(settings: &mut [Setting], config: &Config) {
             setting.value = Some(value.to_owned());
         }
     };
-    if let Ok(id) = RelayId::of_loopback(&config.listen) {
+    if let Ok(id) = config.origin(config.listen.port) {
         tell("relay-id", id.as_str());
+    }
+    if let Some(files) = &config.tls {
+        tell("tls-key", &shown(files.key.as_os_str()));
     }
     if let Some(directory) = &config.directory {
         tell("deletion-feed", if directory.deletion_feed { "on" } else { "off" });

@@ -4,8 +4,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use tokio::net::TcpStream;
-
+use super::Stream;
 use super::encode::Encoder;
 
 /// Texts that are taken for one write. Those not taken yet can still be dropped at once.
@@ -14,18 +13,18 @@ const TEXTS_AT_ONCE: usize = 16;
 /// The sending side of a WebSocket.
 #[derive(Debug)]
 pub(crate) struct Outlet {
-    pub(super) stream: TcpStream,
+    pub(super) stream: Stream,
     encoder: Mutex<Encoder>,
 }
 
 /// The sole right to write. Texts are taken under it, so they leave in their order whoever writes them.
 pub(crate) struct Writer<'a> {
-    stream: &'a TcpStream,
+    stream: &'a Stream,
     pub(super) encoder: MutexGuard<'a, Encoder>,
 }
 
 impl Outlet {
-    pub(super) fn new(stream: TcpStream) -> Self {
+    pub(super) fn new(stream: Stream) -> Self {
         Self { stream, encoder: Mutex::default() }
     }
 
@@ -60,9 +59,9 @@ impl Writer<'_> {
                 self.encoder.text(text);
             }
             if self.encoder.is_empty() {
-                return Ok(true);
+                return self.stream.flush();
             }
-            let bytes = self.encoder.write(|slices| self.stream.try_write_vectored(slices))?;
+            let bytes = self.encoder.write(|slices| self.stream.try_write(slices))?;
             if bytes > 0 {
                 wrote(bytes);
             }

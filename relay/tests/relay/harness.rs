@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::{SinkExt as _, StreamExt as _};
@@ -22,6 +22,7 @@ use messaging_relay::{Broken, Config, GenesisPolicy, Relay};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_wire::{Challenge, ClientFrame, CloseCode, Hello, RelayFrame, RosterAppend};
+use rustls::ClientConfig;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -30,7 +31,9 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::{Error, Message};
-use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
+use tokio_tungstenite::{
+    Connector, MaybeTlsStream, WebSocketStream, connect_async, connect_async_tls_with_config,
+};
 
 use crate::metrics::Page;
 
@@ -49,6 +52,11 @@ pub(crate) fn now() -> Ms {
 /// A relay that clients can dial.
 pub(crate) trait Reached {
     fn reached_at(&self) -> SocketAddr;
+
+    /// The client's TLS settings, when the relay terminates TLS.
+    fn tls(&self) -> Option<Arc<ClientConfig>> {
+        None
+    }
 }
 
 impl Reached for TestRelay {
@@ -226,9 +234,18 @@ impl Client {
         }
     }
 
+    /// Connects with or without TLS, as the relay needs.
+    pub(crate) async fn try_reach(relay: &impl Reached) -> Result<Self, Box<Error>> {
+        let connector = relay.tls().map(Connector::Rustls);
+        let scheme = if connector.is_some() { "wss" } else { "ws" };
+        let url = format!("{scheme}://{}/v1/connect", relay.reached_at());
+        let (socket, _) = soon(connect_async_tls_with_config(url, None, false, connector)).await?;
+        Ok(Self { socket })
+    }
+
     /// Dials and reads the challenge.
     pub(crate) async fn dial(relay: &impl Reached) -> (Self, Challenge) {
-        let mut client = Self::try_dial(relay.reached_at()).await.unwrap();
+        let mut client = Self::try_reach(relay).await.unwrap();
         match client.next().await {
             RelayFrame::Challenge(challenge) => (client, challenge),
             other => panic!("{other:?}"),

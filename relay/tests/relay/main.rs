@@ -25,3 +25,4 @@ mod program;
 mod stopping;
 mod table;
 mod teams;
+mod tls;

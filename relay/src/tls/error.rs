@@ -1,0 +1,92 @@
+//! Why a certificate or its key cannot be used, and how to fix it.
+//! Spec: W5.1 "Exit"
+
+use std::fmt;
+use std::io::ErrorKind;
+
+/// A certificate or key file that the relay cannot use. It never holds the content of either.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TlsError {
+    /// The certificate file cannot be read.
+    CertUnreadable(ErrorKind),
+    /// The certificate file has no PEM certificate.
+    CertMissing,
+    /// A certificate is damaged, or is not X.509 version 3.
+    CertInvalid,
+    /// The key file cannot be read.
+    KeyUnreadable(ErrorKind),
+    /// The key file has no PEM private key.
+    KeyMissing,
+    /// The key is protected by a passphrase.
+    KeyEncrypted,
+    /// The key is damaged, or of an unsupported type.
+    KeyInvalid,
+    /// The key does not belong to the first certificate.
+    KeyMismatch,
+}
+
+impl TlsError {
+    /// The error's name in logs.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::CertUnreadable(_) => "cert_unreadable",
+            Self::CertMissing => "cert_missing",
+            Self::CertInvalid => "cert_invalid",
+            Self::KeyUnreadable(_) => "key_unreadable",
+            Self::KeyMissing => "key_missing",
+            Self::KeyEncrypted => "key_encrypted",
+            Self::KeyInvalid => "key_invalid",
+            Self::KeyMismatch => "key_mismatch",
+        }
+    }
+
+    /// What the operator can do.
+    #[must_use]
+    pub const fn next(self) -> &'static str {
+        match self {
+            Self::CertUnreadable(_) => "give --tls-cert a file that the relay's user can read",
+            Self::CertMissing => {
+                "give --tls-cert a file with a BEGIN CERTIFICATE line; convert DER with `openssl x509 -inform der`"
+            }
+            Self::CertInvalid => {
+                "copy the whole certificate again, or issue one with a subjectAltName extension"
+            }
+            Self::KeyUnreadable(_) => "give --tls-key a file that the relay's user can read",
+            Self::KeyMissing => "give --tls-key a file with a BEGIN PRIVATE KEY line",
+            Self::KeyEncrypted => "remove the passphrase with `openssl pkey -in KEY -out NEW`",
+            Self::KeyInvalid => "use an ECDSA P-256 or P-384, Ed25519, or RSA 2048 to 4096 key",
+            Self::KeyMismatch => {
+                "give --tls-key the key of this certificate, and put the relay's certificate before its issuers"
+            }
+        }
+    }
+
+    pub(super) const fn is_about_key(self) -> bool {
+        !matches!(self, Self::CertUnreadable(_) | Self::CertMissing | Self::CertInvalid)
+    }
+}
+
+impl fmt::Display for TlsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let file =
+            if self.is_about_key() { "the TLS key file" } else { "the TLS certificate file" };
+        match self {
+            Self::CertUnreadable(ErrorKind::NotFound)
+            | Self::KeyUnreadable(ErrorKind::NotFound) => {
+                write!(f, "{file} does not exist")
+            }
+            Self::CertUnreadable(kind) | Self::KeyUnreadable(kind) => {
+                write!(f, "{file} cannot be read: {kind}")
+            }
+            Self::CertMissing => write!(f, "{file} has no PEM certificate"),
+            Self::CertInvalid => write!(f, "{file} is damaged, or is not X.509 version 3"),
+            Self::KeyMissing => write!(f, "{file} has no PEM private key"),
+            Self::KeyEncrypted => write!(f, "{file} is protected by a passphrase"),
+            Self::KeyInvalid => write!(f, "{file} is damaged, or has an unsupported key type"),
+            Self::KeyMismatch => write!(f, "{file} does not match the first certificate"),
+        }
+    }
+}
+
+impl std::error::Error for TlsError {}

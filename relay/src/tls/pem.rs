@@ -1,0 +1,52 @@
+//! Reads PEM files as editors and shells save them.
+//! Spec: W5.2
+
+use std::fs::File;
+use std::io::{ErrorKind, Read as _};
+use std::path::Path;
+
+use rustls::pki_types::pem::{self, PemObject as _};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::TlsError;
+
+/// Larger than any certificate chain.
+const MOST_BYTES: u64 = 1 << 20;
+
+/// Reads a file as UTF-8 or UTF-16 text, without byte order marks, indentation or carriage returns.
+pub(super) fn read(path: &Path) -> Result<String, ErrorKind> {
+    let mut bytes = Vec::new();
+    let mut file = File::open(path).map_err(|error| error.kind())?.take(MOST_BYTES);
+    file.read_to_end(&mut bytes).map_err(|error| error.kind())?;
+    if file.limit() == 0 {
+        return Err(ErrorKind::FileTooLarge);
+    }
+    // PEM is ASCII. Dropping every other byte also decodes UTF-16, in either byte order.
+    let text: String =
+        bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect();
+    // `cat` joins two markers when the first file has no final newline.
+    let text = text.replace("-----BEGIN", "\n-----BEGIN");
+    Ok(text.split(['\r', '\n']).flat_map(|line| [line.trim(), "\n"]).collect())
+}
+
+/// Every certificate in the text, in order.
+pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let chain: Vec<_> =
+        CertificateDer::pem_slice_iter(text.as_bytes()).collect::<Result<_, _>>().map_err(
+            |_| if is_encrypted(text) { TlsError::KeyEncrypted } else { TlsError::CertInvalid },
+        )?;
+    if chain.is_empty() { Err(TlsError::CertMissing) } else { Ok(chain) }
+}
+
+/// The first private key in the text: PKCS#8, SEC1 or PKCS#1.
+pub(super) fn private_key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|error| match error {
+        _ if is_encrypted(text) => TlsError::KeyEncrypted,
+        pem::Error::NoItemsFound => TlsError::KeyMissing,
+        _ => TlsError::KeyInvalid,
+    })
+}
+
+fn is_encrypted(text: &str) -> bool {
+    text.contains("BEGIN ENCRYPTED") || text.contains("Proc-Type: 4,ENCRYPTED")
+}

@@ -1,8 +1,9 @@
-//! Generators and guards of this workspace: `cargo xtask arrows | tidy | gen [--check]`.
+//! Generators, guards and packaging of this workspace: `cargo xtask arrows | tidy | gen [--check] | dist`.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
 mod arrows;
+mod dist;
 mod r#gen;
 mod tidy;
 mod tree;
@@ -16,6 +17,10 @@ usage: cargo xtask <command>
   tidy           look for what the compiler does not: purpose lines, long files, banned names, sleeping tests
   gen            write every generated file anew
   gen --check    say which generated files are out of date
+  dist           build the release packages for this machine, with SHA256SUMS and provenance.json
+      --out DIR        the output folder
+      --formats LIST   only these, with commas: tar, deb (Linux), npm
+      --programs DIR   package the executable DIR/messaging instead of building one
 ";
 
 fn main() -> ExitCode {
@@ -26,6 +31,7 @@ fn main() -> ExitCode {
         ["tidy"] => tidy::check(),
         ["gen"] => r#gen::write(),
         ["gen", "--check"] => r#gen::check(),
+        ["dist", rest @ ..] if !rest.contains(&"--help") => dist::run(rest),
         _ => {
             eprint!("{USAGE}");
             return ExitCode::from(2);
@@ -40,7 +46,7 @@ fn main() -> ExitCode {
             for fault in &faults {
                 eprintln!("{fault}");
             }
-            eprintln!("{}: {} to mend", words.join(" "), faults.len());
+            eprintln!("{}: {} to fix", words.join(" "), faults.len());
             ExitCode::FAILURE
         }
     }

@@ -44,7 +44,7 @@ fn marks(page: &str) -> impl Iterator<Item = &str> {
 fn build() -> Result<PathBuf, String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let built = Command::new(cargo)
-        .args(["build", "--quiet", "--workspace", "--all-targets"])
+        .args(["build", "--quiet", "--workspace", "--exclude", "messaging", "--bins", "--tests"])
         .current_dir(tree::root())
         .status()
         .map_err(|error| format!("cargo: {error}"))?;

@@ -1,0 +1,66 @@
+# Builds and tests the packages. For a tag it also creates a draft release, which a maintainer publishes by hand.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { target: linux-x64-gnu, runner: ubuntu-24.04 }
+          - { target: linux-arm64-gnu, runner: ubuntu-24.04-arm }
+          - { target: darwin-arm64, runner: macos-15 }
+    name: ${{ matrix.target }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+      - run: cargo xtask dist --out target/dist
+      - name: Install and run each package
+        run: .ci/packages target/dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.target }}
+          path: target/dist
+          if-no-files-found: error
+
+  draft:
+    if: github.ref_type == 'tag'
+    needs: build
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          path: targets
+      - name: Merge the checksums and the provenance
+        run: |
+          mkdir release
+          cp targets/*/messaging* release/
+          cat targets/*/SHA256SUMS >release/SHA256SUMS
+          jq --slurp 'reduce .[] as $target ({}; . * $target)' targets/*/provenance.json >release/provenance.json
+          cd release
+          sha256sum --check SHA256SUMS
+          version=$(jq --raw-output .version provenance.json)
+          if [ "v$version" != "$GITHUB_REF_NAME" ]; then
+            echo "The tag is $GITHUB_REF_NAME, but Cargo.toml has version $version."
+            exit 1
+          fi
+      - name: Create a draft release
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." release/*

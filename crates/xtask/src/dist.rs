@@ -1,0 +1,128 @@
+//! `cargo xtask dist`: builds the release packages for this machine.
+//! Spec: §8.10
+//!
+//! Every package holds the one multi-call executable under the names of the four programs (decision 0061).
+
+mod executable;
+mod packages;
+mod provenance;
+mod system;
+
+use std::path::{Path, PathBuf};
+
+use crate::{Outcome, tree};
+use executable::Executable;
+use packages::Format;
+use provenance::Source;
+use system::{Platform, at};
+
+/// What the command line asks for.
+#[derive(Debug, PartialEq, Eq)]
+struct Options {
+    out: PathBuf,
+    /// The folder of an executable that is built already.
+    programs: Option<PathBuf>,
+    formats: Vec<Format>,
+}
+
+impl Options {
+    fn parse(words: &[&str], platform: Platform) -> Result<Self, String> {
+        let (mut out, mut programs, mut formats) = (None, None, Format::all(platform));
+        let mut words = words.iter().copied();
+        while let Some(word) = words.next() {
+            let (flag, inline) = word.split_once('=').map_or((word, None), |(f, v)| (f, Some(v)));
+            let mut value = || {
+                let value = inline.or_else(|| words.next());
+                let value = value.filter(|value| !value.is_empty() && !value.starts_with("--"));
+                value.ok_or_else(|| format!("{flag} needs a value."))
+            };
+            match flag {
+                "--out" => out = Some(value()?.into()),
+                "--programs" => programs = Some(value()?.into()),
+                "--formats" => formats = Format::select(value()?, platform)?,
+                _ => {
+                    return Err(format!(
+                        "Unknown option \"{word}\": expected --out, --programs or --formats."
+                    ));
+                }
+            }
+        }
+        Ok(Self { out: out.ok_or("Name the output folder with --out DIR.")?, programs, formats })
+    }
+}
+
+/// What every package is made from.
+struct Release {
+    platform: Platform,
+    source: Source,
+    executable: Executable,
+}
+
+/// Builds the packages, `SHA256SUMS` and `provenance.json`.
+pub(crate) fn run(words: &[&str]) -> Outcome {
+    build(words).map_err(|error| vec![error])
+}
+
+fn build(words: &[&str]) -> Result<String, String> {
+    let platform = Platform::host()?;
+    let options = Options::parse(words, platform)?;
+    // Before the long build, so that a missing tool or a wrong folder is reported at once.
+    options.formats.iter().try_for_each(|format| format.check_tools())?;
+    std::fs::create_dir_all(&options.out).map_err(at(&options.out))?;
+    let out = options.out.canonicalize().map_err(at(&options.out))?;
+    let work = tempfile::Builder::new().prefix(".dist").tempdir_in(&out).map_err(at(&out))?;
+    let work = work.path();
+
+    let source = Source::read();
+    let executable = Executable::obtain(options.programs.as_deref(), platform, work)?;
+    let release = Release { platform, source, executable };
+    let mut names = vec![format!("messaging-{}", platform.name())];
+    system::copy(&release.executable.path, &work.join(&names[0]))?;
+    for format in &options.formats {
+        names.push(format.pack(&release, work)?);
+    }
+    provenance::write(&release, work, &mut names)?;
+
+    // Nothing appears in the output folder until everything is built.
+    for name in &names {
+        std::fs::rename(work.join(name), out.join(name)).map_err(at(&out.join(name)))?;
+    }
+    Ok(format!("wrote to {}:\n  {}", out.display(), names.join("\n  ")))
+}
+
+/// A file of this repository.
+fn source_file(path: impl AsRef<Path>) -> PathBuf {
+    tree::root().join(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(line: &str, os: &str) -> Result<Options, String> {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        Options::parse(&words, Platform::of(os, "aarch64").unwrap())
+    }
+
+    #[test]
+    fn the_default_is_every_format_of_the_platform() {
+        let formats = |line, os| parse(line, os).unwrap().formats;
+        assert_eq!(formats("--out d", "linux"), [Format::Tar, Format::Deb, Format::Npm]);
+        assert_eq!(formats("--out=d", "macos"), [Format::Tar, Format::Npm]);
+        assert_eq!(formats("--out d --formats npm,tar,npm", "linux"), [Format::Tar, Format::Npm]);
+    }
+
+    #[test]
+    fn a_wrong_command_line_is_explained() {
+        for (line, expected) in [
+            ("", "--out DIR"),
+            ("--out", "--out needs a value"),
+            ("--out --programs p", "--out needs a value"),
+            ("--out d extra", "Unknown option \"extra\""),
+            ("--out d --formats deb", "Invalid format \"deb\": expected tar, npm"),
+        ] {
+            let error = parse(line, "macos").unwrap_err();
+            assert!(error.contains(expected), "{line}: {error}");
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! The executable that the packages hold: how it is built, and what it says about itself.
+//! Spec: §8.10
+
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::system::{self, Platform, output};
+use crate::tree;
+
+const BUILD: [&str; 7] =
+    ["rustc", "--locked", "--release", "--package", "messaging-programs", "--bin", "messaging"];
+
+/// Links the C library statically. The linker, which is the C compiler, also compiles `nss.c`.
+const STATIC: [&str; 5] = [
+    "--",
+    "-Ctarget-feature=+crt-static",
+    "-Clink-arg=-fPIE",
+    "-Clink-arg=crates/xtask/src/dist/nss.c",
+    "-Clink-arg=-Wl,--undefined=__nss_configure_lookup",
+];
+
+/// The multi-call executable.
+pub(super) struct Executable {
+    pub(super) path: PathBuf,
+    pub(super) about: About,
+    /// Cargo's arguments; `None` when the executable was built by somebody else.
+    pub(super) flags: Option<Vec<&'static str>>,
+}
+
+/// The output of `messagingd --version --json`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct About {
+    pub(super) version: String,
+    pub(super) store_schema: u64,
+    pub(super) protocol: String,
+}
+
+impl Executable {
+    /// Builds the executable, or takes it from `programs`, and copies it into `work`.
+    pub(super) fn obtain(
+        programs: Option<&Path>,
+        platform: Platform,
+        work: &Path,
+    ) -> Result<Self, String> {
+        let (built, flags) = match programs {
+            Some(folder) => (folder.join("messaging"), None),
+            None => {
+                let flags = [&BUILD[..], if platform.is_linux() { &STATIC } else { &[] }].concat();
+                (build(&flags)?, Some(flags))
+            }
+        };
+        let path = work.join("built/messaging");
+        system::copy(&built, &path)?;
+        if !platform.is_linux() {
+            output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
+        }
+        let about = output(Command::new(&path).arg0("messagingd").args(["--version", "--json"]))?;
+        let about = serde_json::from_str(&about)
+            .map_err(|_| format!("{} is not the messaging executable.", built.display()))?;
+        Ok(Self { path, about, flags })
+    }
+
+    /// A command that runs it as `messaging`.
+    pub(super) fn command(&self) -> Command {
+        let mut command = Command::new(&self.path);
+        // Completion scripts call the program by this name.
+        command.arg0("messaging");
+        command
+    }
+}
+
+/// Runs Cargo and returns the path of the executable.
+fn build(flags: &[&str]) -> Result<PathBuf, String> {
+    let (cargo_flags, rustc_flags) = flags.split_at(BUILD.len());
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    cargo.args(cargo_flags).arg("--message-format=json-render-diagnostics").args(rustc_flags);
+    let messages = output(cargo.current_dir(tree::root()).stderr(Stdio::inherit()))?;
+    let executable = messages.lines().rev().find_map(|line| {
+        serde_json::from_str::<Value>(line).ok()?.get("executable")?.as_str().map(PathBuf::from)
+    });
+    executable.ok_or_else(|| "Cargo did not report an executable.".to_owned())
+}

@@ -1,0 +1,100 @@
+//! `provenance.json` and `SHA256SUMS`: what a release was built from, and the hashes of its files.
+//! Spec: §8.10 "Packages"
+
+use std::path::Path;
+use std::process::Command;
+
+use messaging_core::b64;
+use serde_json::{Map, json};
+use sha2::{Digest as _, Sha256, Sha512};
+
+use super::Release;
+use super::system::{self, at, output};
+use crate::tree;
+
+/// The state of the checkout. Each field is `None` without Git or outside a repository.
+pub(super) struct Source {
+    commit: Option<String>,
+    /// Whether there are uncommitted changes.
+    dirty: Option<bool>,
+    /// The commit's time in seconds, which the packaged files get.
+    pub(super) time: Option<String>,
+}
+
+impl Source {
+    pub(super) fn read() -> Self {
+        // Otherwise Git would describe a repository above an unpacked source archive.
+        let is_checkout = tree::root().join(".git").exists();
+        let git = |args: &[&str]| is_checkout.then(|| in_checkout("git", args)).flatten();
+        Self {
+            commit: git(&["rev-parse", "HEAD"]),
+            dirty: git(&["status", "--porcelain", "-uno"]).map(|changes| !changes.is_empty()),
+            time: git(&["log", "-1", "--no-show-signature", "--format=%ct"]),
+        }
+    }
+}
+
+fn in_checkout(program: &str, args: &[&str]) -> Option<String> {
+    let said = output(Command::new(program).args(args).current_dir(tree::root())).ok()?;
+    Some(said.trim().to_owned())
+}
+
+/// Writes both files into `work` and adds them to `names`, whose first entry is the executable.
+pub(super) fn write(release: &Release, work: &Path, names: &mut Vec<String>) -> Result<(), String> {
+    let Release { platform, source, executable } = release;
+    let about = &executable.about;
+    let (mut files, mut sums) = (Vec::new(), String::new());
+    for name in names.iter() {
+        let bytes = std::fs::read(work.join(name)).map_err(at(&work.join(name)))?;
+        let (sha256, integrity) = (sha256(&bytes), integrity(&bytes));
+        sums += &format!("{sha256}  {name}\n");
+        files.push(
+            json!({"file": name, "size": bytes.len(), "sha256": sha256, "integrity": integrity}),
+        );
+    }
+    let target = json!({
+        "executable": files.first(),
+        "packages": files.get(1..),
+        "flags": executable.flags,
+        "prebuilt": executable.flags.is_none(),
+        "sourceCommit": source.commit,
+        "sourceDirty": source.dirty,
+        "storeSchema": about.store_schema,
+    });
+    let provenance = json!({
+        "version": about.version,
+        "storeSchema": about.store_schema,
+        "protocol": about.protocol,
+        "rustc": in_checkout("rustc", &["--version"]),
+        "sourceCommit": source.commit,
+        "targets": Map::from_iter([(platform.name(), target)]),
+    });
+    for (name, text) in [("provenance.json", format!("{provenance:#}\n")), ("SHA256SUMS", sums)] {
+        system::write(&work.join(name), text)?;
+        names.push(name.to_owned());
+    }
+    Ok(())
+}
+
+fn sha256(bytes: &[u8]) -> String {
+    Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat()
+}
+
+/// The hash as npm writes it.
+fn integrity(bytes: &[u8]) -> String {
+    format!("sha512-{}", b64::encode_standard(&Sha512::digest(bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hashes_are_written_as_sha256sum_and_npm_write_them() {
+        assert!(sha256(b"abc").starts_with("ba7816bf8f01cfea"));
+        assert_eq!(
+            integrity(b"abc"),
+            "sha512-3a81oZNherrMQXNJriBBMRLm+k6JqX6iCp7u5ktV05ohkpkqJ0/BqDa6PCOj/uu9RU1EI2Q86A4qmslPpUyknw=="
+        );
+    }
+}

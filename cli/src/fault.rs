@@ -62,9 +62,10 @@ impl Fault {
         Self { remedy: remedy.into(), ..self }
     }
 
-    /// The same failure, with another next step if this is its code.
+    /// The same failure, with another next step if this is its code. A known cause, such as a refused certificate, keeps its step.
     pub(crate) fn next_if(self, code: Code, remedy: impl Into<Cow<'static, str>>) -> Self {
-        if self.code == code { self.next(remedy) } else { self }
+        let has_cause = messaging_daemon_engine::cause_of(&self.message).is_some();
+        if self.code == code && !has_cause { self.next(remedy) } else { self }
     }
 
     /// Whether it says that no daemon answers for now, so that waiting for one can help.

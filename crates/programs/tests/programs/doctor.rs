@@ -30,7 +30,7 @@ fn relay_after(words: &'static str) -> Value {
         }
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
-        "team.join" => Step::Refuse(Refusal::new(Code::RelayUnavailable, words)),
+        "team.join" | "team.create" => Step::Refuse(Refusal::new(Code::RelayUnavailable, words)),
         "notice.list" => {
             Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 0}}))
         }
@@ -49,11 +49,14 @@ fn relay_after(words: &'static str) -> Value {
     assert!(plain.stdout.contains(&line), "{plain:?}");
     let next = format!("      Next: {}\n", check["next"].as_str().unwrap());
     assert!(plain.stdout.contains(&next), "{plain:?}");
-    // `status` and a failed join name the same cause and the same step.
+    // `status` and a failed join or create name the same cause and the same step.
     if let (Some(_), Some(next)) = (check["code"].as_str(), check["next"].as_str()) {
         let join = ["team", "join", "--label", "desk"];
         let joined = crate::run::fed(daemon.home(), b"messaging1.eyJzZWNyZXQiOiJ4In0", &join);
-        for text in [on(daemon.home(), &["status"]).stdout, joined.stderr] {
+        let create =
+            "team create --relay wss://relay.example/v1/connect --name a --person b --label c";
+        let created = on(daemon.home(), &create.split(' ').collect::<Vec<_>>());
+        for text in [on(daemon.home(), &["status"]).stdout, joined.stderr, created.stderr] {
             assert!(text.contains(words) && text.contains(next), "{text}");
         }
     }

@@ -22,6 +22,7 @@ mod help;
 mod hook;
 mod identity;
 mod inbox;
+mod init;
 mod link;
 mod login;
 mod mail;
@@ -54,6 +55,7 @@ type Grammar = fn(clap::Command) -> clap::Command;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
+    Init(init::Init),
     Status(status::Status),
     Send(send::Send),
     Ask(ask::Ask),
@@ -113,7 +115,8 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 41] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 42] = [
+        ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("send", send::Send::augment_args),
         ("ask", ask::Ask::augment_args),
@@ -160,6 +163,7 @@ impl Command {
     /// Runs the command.
     pub(crate) async fn run(self, context: &Context, siblings: Siblings) -> Result<Report, Fault> {
         match self {
+            Self::Init(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Send(command) => command.run(context).await,
             Self::Ask(command) => command.run(context).await,

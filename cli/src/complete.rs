@@ -138,7 +138,7 @@ pub(crate) fn own_agents(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Persons of the team; in a directory those whom one has to do with.
 pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
-        let Ok(team) = client.call::<call::TeamList>(&Nothing {}).await else {
+        let Ok(team) = client.call::<call::TeamShow>(&Nothing {}).await else {
             let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
             let names = names(&client, &contacts).await;
             return Some(sorted(contacts.reach.iter().map(|reach| names.short(&reach.person))));
@@ -153,7 +153,7 @@ pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Machines of the team, as `person@label`.
 pub(crate) fn machines(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
-        let team = client.call::<call::TeamList>(&Nothing {}).await.ok()?;
+        let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
         Some(team.members.iter().map(|m| format!("{}@{}", m.person, m.label)).collect())
     })
 }
@@ -170,7 +170,7 @@ pub(crate) fn devices(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Open invites of the team.
 pub(crate) fn invites(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
-        let team = client.call::<call::TeamList>(&Nothing {}).await.ok()?;
+        let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
         Some(team.invites.iter().map(|invite| invite.invite_id.to_string()).collect())
     })
 }

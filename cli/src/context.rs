@@ -91,6 +91,13 @@ impl Context {
         absolute(home)
     }
 
+    /// The same context for another home.
+    pub(crate) fn with_home(&self, home: PathBuf) -> Self {
+        let mut other = self.clone();
+        other.globals.home = Some(home);
+        other
+    }
+
     /// The home whose `run/` was named. Another user's is none of ours.
     fn home_around_run(&self) -> Option<PathBuf> {
         let run = self.globals.run.as_ref().or(self.environment.run.as_ref())?;
@@ -257,10 +264,12 @@ impl Link<'_> {
         *self.in_directory.get_or_init(ask).await
     }
 
-    /// Whether this device has no connection to its relay.
+    /// Whether this device has a relay and no connection to it.
     pub(crate) async fn is_offline(&self) -> bool {
         let status = self.call::<call::DaemonStatus>(&Nothing {}).await;
-        status.is_ok_and(|status| status.relay.state != RelayState::Connected)
+        status.is_ok_and(|status| {
+            status.relay.state != RelayState::Connected && !status.is_personal()
+        })
     }
 
     /// Calls a method.

@@ -23,6 +23,8 @@ pub(crate) struct Environment {
     pub(crate) pager: Option<OsString>,
     /// The user's own folder.
     pub(crate) user: Option<PathBuf>,
+    /// `USER`, or else `LOGNAME`: the login name.
+    pub(crate) login: Option<OsString>,
     /// `XDG_CONFIG_HOME`: where harnesses keep their settings.
     pub(crate) config: Option<PathBuf>,
     /// `CLAUDE_CONFIG_DIR`: where Claude Code keeps them.
@@ -50,6 +52,7 @@ impl Environment {
             dumb: variable("TERM").is_some_and(|value| value == "dumb"),
             pager: variable("PAGER"),
             user: std::env::home_dir().filter(|user| !user.as_os_str().is_empty()),
+            login: variable("USER").or_else(|| variable("LOGNAME")),
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
             claude: variable("CLAUDE_CONFIG_DIR").map(PathBuf::from),
             codex: variable("CODEX_HOME").map(PathBuf::from),

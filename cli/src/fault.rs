@@ -7,7 +7,8 @@ use std::io::Write;
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_ipc::error::{
-    ADMINS_ONLY, AGENTS_SHELL, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_TASKS, REMOVED, UNBOUND,
+    ADMINS_ONLY, AGENTS_SHELL, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS, REMOVED,
+    UNBOUND,
 };
 use serde_json::json;
 
@@ -121,10 +122,14 @@ impl From<ClientError> for Fault {
 /// What is left to a device that was removed from its account.
 pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
 
+/// The next step for a personal team that needs a relay.
+pub(crate) const ADD_A_RELAY: &str = "put the team on a relay with `messaging team relay URL`.";
+
 /// The next step of a refusal whose reason says more than its code.
 fn own_step(code: Code, message: &str) -> Option<&'static str> {
     Some(match message {
         KEYS_MISSING => "put a copy of identity.json back, or run `messaging doctor`.",
+        NO_RELAY => ADD_A_RELAY,
         AGENTS_SHELL => OWN_TERMINAL,
         ADMINS_ONLY => "ask an admin of the team; `messaging team list` shows who is one.",
         LAST_ADMIN => "make another machine an admin first, with `messaging team role`.",

@@ -22,6 +22,7 @@ mod complete;
 mod context;
 mod control;
 mod demo;
+mod disk;
 mod environment;
 mod exit;
 mod fault;

@@ -16,9 +16,24 @@ pub(crate) fn can_ask() -> bool {
 
 /// Asks a question whose default is no. The sentence may name what others chose: it is one safe line here.
 pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
-    let answer =
-        ask(&format!("{}\nGo on? [y/N] ", asked(sentence, screen::width_for_questions()))).await?;
-    Ok(matches!(answer.trim(), "y" | "Y" | "yes" | "Yes"))
+    Ok(is_yes(&ask(&question(sentence)).await?))
+}
+
+/// Asks the same question on the controlling terminal, for a command whose standard input is a pipe. `None` without one.
+pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
+    let terminal =
+        std::fs::File::open("/dev/tty").ok().filter(|_| std::io::stderr().is_terminal())?;
+    write(&question(sentence));
+    let read = tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());
+    Some(matches!(read.await, Ok(Some(Ok(answer))) if is_yes(&answer)))
+}
+
+fn question(sentence: &str) -> String {
+    format!("{}\nGo on? [y/N] ", asked(sentence, screen::width_for_questions()))
+}
+
+fn is_yes(answer: &str) -> bool {
+    matches!(answer.trim(), "y" | "Y" | "yes" | "Yes")
 }
 
 /// A sentence in rows of which only the first begins at the left edge, where the question stands.

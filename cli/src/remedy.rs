@@ -34,9 +34,7 @@ pub(crate) const fn of(code: Code) -> &'static str {
         Code::GuardedTurn => "reply only to the person who started this turn.",
         Code::RosterConflict => "run the command again.",
         Code::InviteInvalid => "ask the admin for a new invite.",
-        Code::NoIdentity => {
-            "run `messaging login`, `messaging team create` or `messaging team join`."
-        }
+        Code::NoIdentity => "run `messaging init`; for a key directory, run `messaging login`.",
         Code::BindingInvalid => "sign in again with the account this device belongs to.",
         Code::JellyUnavailable | Code::DirectoryUnavailable => "try again in a few minutes.",
         Code::LogConflict => "try again in ten seconds.",

@@ -7,7 +7,7 @@
 //! them. `installed` and `trust` read a set-up back for `messaging doctor`.
 
 mod diff;
-mod edit;
+pub(crate) mod edit;
 mod files;
 mod generated;
 mod harness;
@@ -20,6 +20,7 @@ mod toml;
 mod trust;
 
 pub(crate) use edit::Refused;
+pub(crate) use files::sha256;
 pub(crate) use harness::{Harness, Places, Scope, Want};
 pub(crate) use installed::Installed;
 pub(crate) use plan::{Action, Plan, Trouble};

@@ -38,6 +38,9 @@ pub(crate) struct Args {
     prompt: bool,
     #[arg(long, hide = true, requires = "keys_to_keychain", value_parser = keychain_file)]
     keychain: Option<String>,
+    /// Exit with 0 after a failure that a restart cannot fix, because launchd restarts after every other status
+    #[arg(long, conflicts_with_all = ["version", "repair"])]
+    pub(crate) launchd: bool,
     /// With --version: print them as JSON
     #[arg(long, requires = "version")]
     pub(crate) json: bool,

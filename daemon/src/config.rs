@@ -38,6 +38,13 @@ pub(crate) fn save_membership(
     write(home, &Config::with_membership(&read(home)?, relay, person, label))
 }
 
+/// Writes the names of a personal team into the file as it stands now.
+///
+/// Errors: as [`save_membership`].
+pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
+    write(home, &Config::with_names(&read(home)?, person, label))
+}
+
 /// Writes the directory realm that this home joined into the file as it stands now.
 ///
 /// Errors: as [`save_membership`].

@@ -242,6 +242,10 @@ impl Owner {
                 let ok = config::save_membership(&self.home, &relay, &person, &label).is_ok();
                 own.push_back(In::Saved { token, ok });
             }
+            Out::SaveNames { token, person, label } => {
+                let ok = config::save_names(&self.home, &person, &label).is_ok();
+                own.push_back(In::Saved { token, ok });
+            }
             Out::SaveRealm { token, realm } => {
                 let ok = config::save_realm(&self.home, &realm).is_ok();
                 own.push_back(In::Saved { token, ok });

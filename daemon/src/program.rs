@@ -47,7 +47,9 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
             let text = format!("{error}\nNext: {}\n", error.remedy());
             // Without stderr the exit status still says what happened.
             let _ = std::io::stderr().write_all(text.as_bytes());
-            ExitCode::from(error.exit_status())
+            let exit = error.exit_status();
+            let is_final = args.launchd && !matches!(exit, status::FATAL | status::TRY_AGAIN);
+            ExitCode::from(if is_final { status::DONE } else { exit })
         }
     }
 }

@@ -14,8 +14,8 @@ use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 /// Tools with which a coding agent writes to other agents and reads what they write
 ///
 /// A client starts this program and speaks MCP with it on standard input and output; logs go to
-/// standard error. It registers one session with the daemon, connects again by itself, and never starts
-/// a daemon. A request longer than 4 MiB is refused.
+/// standard error. It registers one session with the daemon, connects again by itself, and starts
+/// a daemon only with --start-daemon. A request longer than 4 MiB is refused.
 ///
 /// MESSAGING_HOME and MESSAGING_RUN name the daemon when the options do not, MESSAGING_DAEMON_UID a
 /// further user whose daemon is trusted, MESSAGING_SESSION_NAME the session's name,
@@ -29,6 +29,9 @@ pub(crate) struct Args {
     /// The folder of the daemon's sockets, when it is not in the home
     #[arg(long, value_name = "DIR")]
     run: Option<PathBuf>,
+    /// Start the daemon first, unless it is running
+    #[arg(long, conflicts_with = "run")]
+    pub(crate) start_daemon: bool,
     /// The name to register under [default: mcp]
     #[arg(long, value_name = "SESSION", value_parser = name)]
     name: Option<SessionName>,
@@ -115,6 +118,17 @@ impl Args {
             }
         };
         Ok(place.trusting(uid))
+    }
+
+    /// The home of a daemon that this user can start; none when a host's folder of sockets is used.
+    pub(crate) fn own_home(&self, environment: &Environment) -> Option<PathBuf> {
+        let home = match (&self.home, &environment.run, &environment.home) {
+            (Some(home), _, _) => home.clone(),
+            (None, Some(_), _) => return None,
+            (None, None, Some(home)) => home.into(),
+            (None, None, None) => environment.user.as_ref()?.join(".messaging"),
+        };
+        std::path::absolute(home).ok()
     }
 
     /// The files that the agent may attach by path: those below this process's working folder.

@@ -7,6 +7,7 @@
 #![forbid(unsafe_code)]
 
 mod args;
+mod autostart;
 mod conversations;
 mod journal;
 mod link;
@@ -69,7 +70,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     let log = Logger::stderr(if args.verbose { Level::Info } else { Level::Warn });
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
-    let prepared = match Prepared::new(&args, &Environment::read(), log) {
+    let environment = Environment::read();
+    if let Some(home) = args.own_home(&environment).filter(|_| args.start_daemon) {
+        autostart::start_daemon(&home);
+    }
+    let prepared = match Prepared::new(&args, &environment, log) {
         Ok(prepared) => prepared,
         Err(why) => return complain(USAGE, &format!("invalid_request: {why}")),
     };

@@ -2,26 +2,36 @@
 //! Spec: D6.4, D3.31
 
 mod check;
+mod file;
+mod get;
+mod keys;
 mod path;
+mod set;
+mod unset;
 
 pub(in crate::commands) use check::{Found, examine};
+pub(in crate::commands) use file::ConfigFile;
 
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// The daemon's settings
+/// Show, change and check the daemon's settings
 ///
-/// They stand in config.json of the home and are read when the daemon starts.
+/// Settings are stored in config.json in the home. The daemon reads them when it starts.
 ///
 /// Examples:
-///   messaging config path
+///   messaging config get
+///   messaging config set log.level debug
 ///   messaging config check
 ///
 /// See also: messaging doctor, messaging daemon restart
 #[derive(Debug, clap::Subcommand)]
 #[command(verbatim_doc_comment)]
 pub(crate) enum Config {
+    Get(get::Get),
+    Set(set::Set),
+    Unset(unset::Unset),
     Path(path::Path),
     Check(check::Check),
 }
@@ -29,6 +39,9 @@ pub(crate) enum Config {
 impl Config {
     pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
         match self {
+            Self::Get(command) => command.run(context),
+            Self::Set(command) => command.run(context),
+            Self::Unset(command) => command.run(context),
             Self::Path(command) => command.run(context),
             Self::Check(command) => command.run(context),
         }

@@ -5,7 +5,7 @@ mod install;
 mod logs;
 mod repair;
 mod restart;
-mod service;
+pub(super) mod service;
 mod start;
 mod status;
 mod stop;

@@ -56,6 +56,9 @@ pub(crate) struct Setup {
     /// Wake an idle agent when mail arrives from you or from a person you trust
     #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
     wake: bool,
+    /// Start the daemon when an agent starts, unless it is running
+    #[arg(long, conflicts_with = "remove")]
+    start_daemon: bool,
     /// A channel that the agent may use; may be given several times
     #[arg(long = "channel", value_name = "NAME", conflicts_with = "remove")]
     channels: Vec<ChannelName>,
@@ -119,6 +122,32 @@ impl Setup {
         }))
     }
 
+    /// The settings that `messaging init` writes. A name and channels among the `present` server's arguments are kept.
+    pub(super) fn recommended(
+        context: &Context,
+        harness: Harness,
+        present: &[String],
+    ) -> Result<Want, Fault> {
+        let values = |option: &'static str| {
+            present.iter().zip(present.iter().skip(1)).filter(move |(word, _)| *word == option)
+        };
+        let name = values("--name").find_map(|(_, name)| SessionName::parse(name).ok());
+        let setup = Self {
+            harness,
+            project: None,
+            remove: false,
+            print: false,
+            no_hooks: false,
+            name_from_folder: name.is_none(),
+            name,
+            allow: harness.runs_unattended(),
+            wake: harness.runs_unattended(),
+            start_daemon: true,
+            channels: values("--channel").filter_map(|(_, name)| name.parse().ok()).collect(),
+        };
+        setup.want(context, &Scope::User)
+    }
+
     /// Refuses an option that the harness does not support.
     fn check_options(&self) -> Result<(), Fault> {
         let option = match (self.allow, self.wake) {
@@ -159,6 +188,12 @@ impl Setup {
             })?;
             place = vec![option.to_owned(), path];
         }
+        if self.start_daemon && option == "--run" {
+            return Err(Fault::usage(
+                "--start-daemon cannot start a daemon that has its own folder of sockets",
+                "leave --start-daemon out: the host starts that daemon.",
+            ));
+        }
         let server = self.server(program("messaging-mcp")?, &place);
         let hooks = self.harness.has_hooks() && !self.no_hooks;
         let program = if hooks || self.allow { program("messaging")? } else { String::new() };
@@ -178,6 +213,7 @@ impl Setup {
         let mut server = vec![program, "--agent".to_owned(), self.harness.word().to_owned()];
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
+        server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
         server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));
         if let Some(name) = &self.name {
             server.extend(["--name".to_owned(), name.to_string()]);
@@ -246,7 +282,7 @@ fn shown(plan: &Plan) -> String {
     text
 }
 
-const fn word(action: Action) -> &'static str {
+pub(super) const fn word(action: Action) -> &'static str {
     match action {
         Action::Nothing => "unchanged",
         Action::Create => "create",
@@ -321,6 +357,7 @@ mod tests {
             name_from_folder: false,
             allow: false,
             wake: false,
+            start_daemon: false,
             channels: Vec::new(),
         };
         let place = ["--home".to_owned(), "/h".to_owned()];

@@ -39,6 +39,9 @@ pub(crate) struct Status {
     watch: bool,
 }
 
+/// What is said about the relay of a personal team.
+pub(in crate::commands) const PERSONAL: &str = "none: a personal team needs no relay";
+
 const PERIOD: Duration = Duration::from_secs(2);
 
 impl Status {
@@ -179,6 +182,7 @@ impl Overview {
             self.relay(screen),
             match status.relay.state {
                 RelayState::Connected => Style::Good,
+                _ if status.is_personal() => Style::Good,
                 RelayState::Connecting | RelayState::Offline => Style::Warn,
             },
         );
@@ -221,14 +225,16 @@ impl Overview {
             (false, Binding::Removed) => {
                 ("removed from its team; join anew with another home", Style::Bad)
             }
-            (false, _) => (
-                "not set up; run `messaging team create`, `messaging team join`, or `messaging login <directory>`",
-                Style::Warn,
-            ),
+            (false, _) => {
+                ("not set up; run `messaging init`, or `messaging login <directory>`", Style::Warn)
+            }
         })
     }
 
     fn relay(&self, screen: &Screen) -> String {
+        if self.status.is_personal() {
+            return PERSONAL.to_owned();
+        }
         let relay = &self.status.relay;
         let mut text = match relay.state {
             RelayState::Connected => "connected",

@@ -5,14 +5,15 @@ mod add;
 mod cancel;
 mod card;
 mod claim;
-mod create;
+pub(super) mod create;
 mod invite;
-mod join;
+pub(super) mod join;
 mod leave;
 mod list;
 mod pair;
 mod prepare;
 mod rekey;
+pub(super) mod relay;
 mod remove;
 mod revoke;
 mod role;
@@ -30,9 +31,9 @@ use crate::fault::Fault;
 use crate::prompt;
 use crate::render::Report;
 
-/// Found a team, join one, and say who belongs to it
+/// Create or join a team, and manage its members and its relay
 ///
-/// A team is a signed list of machines that every one of them checks by itself. Admins change it.
+/// A team is a signed list of devices, which each device verifies. Admins change it.
 ///
 /// Examples:
 ///   messaging team create --relay wss://relay.example/v1/connect --name garden --person alice
@@ -45,6 +46,7 @@ use crate::render::Report;
 pub(crate) enum Team {
     Create(create::Create),
     Join(join::Join),
+    Relay(relay::Relay),
     Invite(invite::Invite),
     Revoke(revoke::Revoke),
     #[command(alias = "ls")]
@@ -67,6 +69,7 @@ impl Team {
         match self {
             Self::Create(command) => command.run(context).await,
             Self::Join(command) => command.run(context).await,
+            Self::Relay(command) => command.run(context).await,
             Self::Invite(command) => command.run(context).await,
             Self::Revoke(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,
@@ -93,7 +96,7 @@ pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
 }
 
 /// Refuses the one name that nobody could write to: in an address, `me` is whoever writes it.
-fn check_name(person: &RosterPerson) -> Result<(), Fault> {
+pub(super) fn check_name(person: &RosterPerson) -> Result<(), Fault> {
     if person.as_str() == "me" {
         return Err(Fault::usage(
             "nobody can be called `me`: in an address it is whoever writes it",
@@ -103,18 +106,23 @@ fn check_name(person: &RosterPerson) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A host name as a label: its first part, lower case, other characters as dashes; `machine` when nothing is left.
+/// A host name as a label: its first part as a [`slug`]; `machine` when nothing is left.
 fn label_of(host: &str) -> Result<Label, messaging_core::code::Failure> {
-    let first = host.split('.').next().unwrap_or_default().to_lowercase();
-    let dashed: String = first
+    match slug(host.split('.').next().unwrap_or_default()).as_str() {
+        "" => Label::parse("machine"),
+        label => Label::parse(label),
+    }
+}
+
+/// At most 32 lowercase letters, digits and inner dashes. Every other character becomes a dash.
+pub(super) fn slug(text: &str) -> String {
+    let dashed: String = text
+        .to_lowercase()
         .chars()
         .map(|c| if c.is_ascii_lowercase() || c.is_ascii_digit() { c } else { '-' })
         .collect();
     let cut: String = dashed.trim_matches('-').chars().take(32).collect();
-    match cut.trim_end_matches('-') {
-        "" => Label::parse("machine"),
-        label => Label::parse(label),
-    }
+    cut.trim_end_matches('-').to_owned()
 }
 
 /// A card from the command line, or else the first line of standard input.
@@ -169,8 +177,8 @@ fn place(member: &Member) -> String {
     format!("{}@{}", member.person, member.label)
 }
 
-async fn list(link: &Link<'_>) -> Result<team::Team, Fault> {
-    link.call::<call::TeamList>(&Nothing {}).await
+async fn list(link: &Link<'_>) -> Result<team::TeamView, Fault> {
+    link.call::<call::TeamShow>(&Nothing {}).await
 }
 
 #[cfg(test)]

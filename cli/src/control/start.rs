@@ -42,16 +42,8 @@ pub(crate) struct Started {
 /// Errors: `daemon_mismatch` for a daemon of another release, which is never replaced; what the daemon says when it does
 /// not start.
 pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, Fault> {
-    if context.globals.run.is_some()
-        || (context.globals.home.is_none() && context.environment.run.is_some())
-    {
-        return Err(Fault::usage(
-            "a daemon with a folder of its own for its sockets is started by its host",
-            "name a home with --home instead.",
-        ));
-    }
+    let place = own_place(context)?;
     let home = context.home()?;
-    let place = context.place()?;
     if let Some(pid) = answering(&place).await? {
         return Ok(Started { pid, started: false });
     }
@@ -82,6 +74,26 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
             None => sleep(POLL).await,
         }
     }
+}
+
+/// Whether the home's daemon answers.
+///
+/// Errors: as [`start`], for a daemon that it would not start or use.
+pub(crate) async fn is_running(context: &Context) -> Result<bool, Fault> {
+    Ok(answering(&own_place(context)?).await?.is_some())
+}
+
+/// The sockets of a daemon that this user starts.
+fn own_place(context: &Context) -> Result<Place, Fault> {
+    if context.globals.run.is_some()
+        || (context.globals.home.is_none() && context.environment.run.is_some())
+    {
+        return Err(Fault::usage(
+            "a daemon with a folder of its own for its sockets is started by its host",
+            "name a home with --home instead.",
+        ));
+    }
+    context.place()
 }
 
 /// Runs this executable as `messagingd` with maintenance `flags`, while the daemon is stopped. Returns its output, one JSON line.

@@ -5,9 +5,9 @@
 //! What a file was before is kept in the folder `setup` of the home, which is private: such files hold keys. While a file
 //! is still what was written, taking the settings out gives back its former bytes.
 
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, Permissions};
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -15,6 +15,7 @@ use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
 use super::options::Added;
+use crate::disk;
 
 /// The largest file of settings that is edited, bytes.
 const LARGEST: u64 = 64 * 1024 * 1024;
@@ -150,11 +151,7 @@ impl Kept {
         former: &Former,
         after: &str,
     ) -> Result<(), Problem> {
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.folder)
-            .map_err(|_| Problem::Unwritable)?;
+        disk::make_private_folder(&self.folder).map_err(|_| Problem::Unwritable)?;
         if let Some(now) = now {
             private(&self.backup(), now)?;
         }
@@ -186,14 +183,10 @@ impl Kept {
     }
 }
 
-pub(super) fn sha256(text: &str) -> String {
+pub(crate) fn sha256(text: &str) -> String {
     Sha256::digest(text.as_bytes()).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn private(path: &Path, text: &str) -> Result<(), Problem> {
-    let folder = path.parent().ok_or(Problem::Unwritable)?;
-    // Temporary files are private from the start.
-    let mut file = Builder::new().tempfile_in(folder).map_err(|_| Problem::Unwritable)?;
-    file.write_all(text.as_bytes()).map_err(|_| Problem::Unwritable)?;
-    file.persist(path).map(|_| ()).map_err(|_| Problem::Unwritable)
+    disk::write_private(path, text.as_bytes()).map_err(|_| Problem::Unwritable)
 }

@@ -91,5 +91,5 @@ fn gemini_policy(waiter: &str) -> String {
 
 const MARK: &str = "# Written by `messaging setup";
 /// Its first line identifies the plugin of every version, so that line must not change.
-const PLUGIN: &str = include_str!("../../../deploy/opencode-plugin/messaging.js");
+const PLUGIN: &str = include_str!("../../assets/opencode-plugin.js");
 const OPTIONS: &str = "const OPTIONS = ";

@@ -157,10 +157,32 @@ impl Harness {
 
     /// Its program; `None` for an editor, which need not be on PATH.
     pub(crate) const fn program(self) -> Option<&'static str> {
+        if self.runs_unattended() { Some(self.command()) } else { None }
+    }
+
+    /// The command that starts it.
+    pub(crate) const fn command(self) -> &'static str {
         match self {
-            Self::ClaudeCode => Some("claude"),
-            Self::Codex | Self::Gemini | Self::Opencode => Some(self.word()),
-            Self::Cursor | Self::Vscode | Self::Zed => None,
+            Self::ClaudeCode => "claude",
+            Self::Vscode => "code",
+            _ => self.word(),
+        }
+    }
+
+    /// The folder of its settings for this user.
+    pub(crate) fn folder(self, places: &Places) -> PathBuf {
+        let user = &places.user;
+        match self {
+            Self::ClaudeCode => places.claude.clone().unwrap_or_else(|| user.join(".claude")),
+            Self::Codex => places.codex.clone().unwrap_or_else(|| user.join(".codex")),
+            Self::Gemini => user.join(".gemini"),
+            Self::Opencode => places.config.join("opencode"),
+            Self::Cursor => user.join(".cursor"),
+            Self::Vscode if places.mac => user.join("Library/Application Support/Code/User"),
+            Self::Vscode => places.config.join("Code/User"),
+            // On macOS Zed ignores XDG_CONFIG_HOME.
+            Self::Zed if places.mac => user.join(".config/zed"),
+            Self::Zed => places.config.join("zed"),
         }
     }
 
@@ -197,7 +219,7 @@ impl Harness {
                 ]
             }
             Self::Codex => {
-                let folder = places.codex.clone().unwrap_or_else(|| user.join(".codex"));
+                let folder = self.folder(places);
                 let config = at(folder.join("config.toml"), ".codex/config.toml");
                 let rule = at(folder.join("rules/messaging.rules"), ".codex/rules/messaging.rules");
                 vec![
@@ -218,7 +240,7 @@ impl Harness {
             }
             Self::Opencode => {
                 let folder = match scope {
-                    Scope::User => places.config.join("opencode"),
+                    Scope::User => self.folder(places),
                     Scope::Project(folder) => folder.clone(),
                 };
                 // It reads either; the one that is there is the person's.
@@ -240,15 +262,11 @@ impl Harness {
                 ]
             }
             Self::Vscode => {
-                let settings = match places.mac {
-                    true => user.join("Library/Application Support"),
-                    false => places.config.clone(),
-                };
-                let path = at(settings.join("Code/User/mcp.json"), ".vscode/mcp.json");
+                let path = at(self.folder(places).join("mcp.json"), ".vscode/mcp.json");
                 vec![json(path, "servers", Shape::Typed)]
             }
             Self::Zed => {
-                let path = at(places.config.join("zed/settings.json"), ".zed/settings.json");
+                let path = at(self.folder(places).join("settings.json"), ".zed/settings.json");
                 vec![json(path, "context_servers", Shape::Plain)]
             }
         }

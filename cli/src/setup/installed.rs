@@ -20,6 +20,8 @@ pub(crate) struct Installed {
     pub(crate) programs: Vec<String>,
     /// Whether the harness has our tools.
     pub(crate) has_server: bool,
+    /// The MCP server's program and arguments; empty when Claude Code's plugin provides it.
+    pub(crate) server: Vec<String>,
     /// Whether it runs our hook, by itself or through a plugin.
     pub(crate) has_hooks: bool,
     /// Whether something differs from what this version writes.
@@ -70,7 +72,8 @@ impl Installed {
         if let Some(server) = form.server(text)? {
             self.has_server = true;
             self.is_outdated |= !server.iter().any(|word| word == "--compact");
-            self.programs.extend(server.into_iter().next());
+            self.programs.extend(server.first().cloned());
+            self.server = server;
         }
         match form {
             Form::Hooks => self.add_hooks(harness, text)?,
@@ -93,6 +96,8 @@ impl Installed {
                 let options = generated::plugin_options(text).unwrap_or_default();
                 (self.has_server, self.has_hooks) = (true, true);
                 self.is_outdated |= !generated::plugin(&options).lines().eq(text.lines());
+                let server = options.get("server").cloned().unwrap_or_default();
+                self.server = serde_json::from_value(server).unwrap_or_default();
                 self.wakes = options.get("wake") == Some(&Value::Bool(true));
                 let programs = ["/server/0", "/hook/0"].map(|at| options.pointer(at)?.as_str());
                 self.programs.extend(programs.into_iter().flatten().map(str::to_owned));

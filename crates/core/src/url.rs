@@ -35,6 +35,21 @@ pub fn origin(text: &str) -> Option<String> {
     }
 }
 
+/// Whether a URL leads to the relay that calls itself `relay_id`: the origins are equal, or one says `localhost` where the other
+/// says `127.0.0.1` or `[::1]`.
+#[must_use]
+pub fn is_same_relay(url: &str, relay_id: &str) -> bool {
+    let Some(dialled) = origin(url) else { return false };
+    let is_alias = |named: &str, numbered: &str| {
+        let Some((scheme, port)) = named.split_once("://localhost") else { return false };
+        (port.is_empty() || port.starts_with(':'))
+            && ["127.0.0.1", "[::1]"]
+                .iter()
+                .any(|ip| numbered == alloc::format!("{scheme}://{ip}{port}"))
+    };
+    dialled == relay_id || is_alias(&dialled, relay_id) || is_alias(relay_id, &dialled)
+}
+
 /// The URL that clients dial, of a relay as people name it. A bare origin, which is what a relay says of itself, gets the path
 /// below which it serves them; every other text stays as it is, be it a URL or not.
 #[must_use]
@@ -202,6 +217,25 @@ mod tests {
         }
         for text in ["wss://relay.example/a", "wss://relay.example?a", "relay.example", ""] {
             assert_eq!(dialled(text), text);
+        }
+    }
+
+    #[test]
+    fn localhost_and_its_addresses_are_one_relay() {
+        for (url, id, same) in [
+            ("wss://relay.example/v1/connect", "wss://relay.example", true),
+            ("ws://localhost:8080/v1/connect", "ws://127.0.0.1:8080", true),
+            ("ws://LOCALHOST:8080", "ws://[::1]:8080", true),
+            ("ws://127.0.0.1:8080/v1/connect", "ws://localhost:8080", true),
+            ("wss://localhost", "wss://127.0.0.1", true),
+            ("ws://localhost:8080", "ws://127.0.0.1:8081", false),
+            ("ws://localhost:8080", "wss://127.0.0.1:8080", false),
+            ("ws://localhost:8080", "ws://127.0.0.2:8080", false),
+            ("ws://[::1]:8080", "ws://127.0.0.1:8080", false),
+            ("wss://localhost.example", "wss://127.0.0.1.example", false),
+            ("wss://relay.example", "wss://relay.example/v1/connect", false),
+        ] {
+            assert_eq!(is_same_relay(url, id), same, "{url} {id}");
         }
     }
 

@@ -92,7 +92,11 @@ impl Known<'_> {
 impl DaemonEngine {
     /// Whether a machine is connected, as far as is known here.
     pub(crate) fn is_online(&self, machine: &MachineId) -> bool {
-        if self.is_me(machine) { self.link.is_ready() } else { self.realm.is_online(machine) }
+        if self.is_me(machine) {
+            self.link.is_ready() || self.is_personal()
+        } else {
+            self.realm.is_online(machine)
+        }
     }
 }
 

@@ -178,12 +178,27 @@ impl Config {
         person: &PersonId,
         label: &Label,
     ) -> Map<String, Value> {
-        let mut file = file.clone();
+        let mut file = Self::with_names(file, person, label);
         file.insert("relay".into(), relay.as_str().into());
+        file
+    }
+
+    /// The same for a personal team, which has no relay.
+    #[must_use]
+    pub fn with_names(
+        file: &Map<String, Value>,
+        person: &PersonId,
+        label: &Label,
+    ) -> Map<String, Value> {
+        let mut file = file.clone();
         file.insert("person".into(), person.as_str().into());
         file.insert("label".into(), label.as_str().into());
         file
     }
+
+    /// Every key that this version reads, as a dotted path.
+    pub const KEYS: &[&str] = keys::KEYS;
+
     /// Puts a home into a directory realm, and keeps everything else of the file as it stands. A home's realm never changes:
     /// the caller has seen that there is none.
     #[must_use]

@@ -3,12 +3,15 @@
 //!
 //! [`guest`] talks to a relay before this machine has a place in a team: founding, joining, claiming, and settling what a
 //! crash or a lost link left open. [`pairing`] makes and drops the keys that wait for a place. [`errands`] are an admin's roster entries, and who is told how they ended.
+//! [`personal`] creates a team without a relay, and [`relocation`] gives a team a relay.
 
 mod errands;
 mod guest;
 mod intent;
 mod joining;
 mod pairing;
+mod personal;
+mod relocation;
 #[cfg(test)]
 mod tests;
 
@@ -26,10 +29,14 @@ pub(crate) use errands::{Errand, append, appended, roster_changed};
 pub(crate) use guest::claim;
 pub(crate) use joining::{check_free, found, join};
 pub(crate) use pairing::{cancel, outgrown, pair, prepare};
+pub(crate) use personal::create_personal;
+pub(crate) use relocation::set_relay;
 
 use errands::Errands;
 use guest::Guest;
 use pairing::Keeping;
+use personal::Creation;
+use relocation::Relocation;
 
 /// What is under way.
 #[derive(Debug)]
@@ -37,13 +44,22 @@ pub(crate) struct Flows {
     guest: Option<Guest>,
     errands: Errands,
     keeping: Option<Keeping>,
+    creation: Option<Creation>,
+    relocation: Option<Relocation>,
     /// The store may hold an unfinished create or join that nobody is settling.
     look: bool,
 }
 
 impl Default for Flows {
     fn default() -> Self {
-        Self { guest: None, errands: Errands::default(), keeping: None, look: true }
+        Self {
+            guest: None,
+            errands: Errands::default(),
+            keeping: None,
+            creation: None,
+            relocation: None,
+            look: true,
+        }
     }
 }
 
@@ -53,7 +69,8 @@ impl Flows {
         if self.look {
             return Some(Mono(0));
         }
-        self.guest.as_ref().and_then(Guest::deadline)
+        let guest = self.guest.as_ref().and_then(Guest::deadline);
+        guest.into_iter().chain(self.relocation.as_ref().and_then(Relocation::deadline)).min()
     }
 }
 
@@ -64,6 +81,7 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         guest::resume(engine, work)?;
     }
     guest::tend(engine, work)?;
+    relocation::tend(engine, work);
     errands::tidy(engine, work);
     Ok(())
 }
@@ -74,7 +92,13 @@ pub(crate) fn challenge(
     work: &mut Work<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
-    guest::challenged(engine, work, challenge)
+    match engine.flows.relocation.take() {
+        Some(relocation) => {
+            relocation.challenged(engine, work, challenge);
+            Ok(())
+        }
+        None => guest::challenged(engine, work, challenge),
+    }
 }
 
 /// A relay spoke to the guest.
@@ -83,11 +107,18 @@ pub(crate) fn frame(
     work: &mut Work<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
-    guest::heard(engine, work, frame)
+    match engine.flows.relocation.take() {
+        Some(relocation) => {
+            relocation.heard(engine, work, frame);
+            Ok(())
+        }
+        None => guest::heard(engine, work, frame),
+    }
 }
 
 /// The guest's link is gone.
 pub(crate) fn down(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    relocation::down(engine, work);
     guest::down(engine, work)
 }
 
@@ -99,6 +130,8 @@ pub(crate) fn saved(
     ok: bool,
 ) -> Result<(), StoreError> {
     pairing::saved(engine, work, token, ok);
+    personal::saved(engine, work, token, ok)?;
+    relocation::saved(engine, work, token, ok)?;
     guest::saved(engine, work, token, ok)
 }
 
@@ -112,6 +145,8 @@ pub(crate) fn call_failed(engine: &mut DaemonEngine, call: &CallKey) {
 /// entry is not waiting any more is over.
 pub(crate) fn store_failed(engine: &mut DaemonEngine) {
     engine.flows.guest = None;
+    engine.flows.creation = None;
+    engine.flows.relocation = None;
     engine.flows.errands.keep(|ticket| engine.appends.has(ticket));
     engine.appends.keep(|ticket| engine.flows.errands.has(ticket));
     engine.flows.look = true;

@@ -104,6 +104,11 @@ impl DaemonEngine {
         }
     }
 
+    /// Whether this home is in a personal team: one that has no relay.
+    pub(crate) fn is_personal(&self) -> bool {
+        self.realm.team().is_some() && self.config.relay.is_none()
+    }
+
     /// Whether a host runs this home in its person's place: it binds the device, and nobody signs in here. Spec: §8.11
     pub(crate) fn has_host(&self) -> bool {
         self.config.deployment.is_some()

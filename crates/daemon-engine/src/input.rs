@@ -297,6 +297,15 @@ pub enum Out {
         /// This machine's label.
         label: Label,
     },
+    /// Writes the names of a personal team into `config.json`, keeps the other members, and answers with [`In::Saved`].
+    SaveNames {
+        /// Names the write.
+        token: SaveToken,
+        /// This machine's person.
+        person: PersonId,
+        /// This machine's label.
+        label: Label,
+    },
     /// Writes the directory realm into `config.json`, keeps the other members, and answers with [`In::Saved`].
     SaveRealm {
         /// Names the write.

@@ -108,7 +108,9 @@ fn restore_config(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<
     if engine.config.relay.is_some() || engine.standing() != Standing::Member {
         return Ok(());
     }
-    if let Some(kv::IdentityConfig { relay, person, label }) = kv::identity_config(work.tx)? {
+    if let Some(kv::IdentityConfig { relay: Some(relay), person, label }) =
+        kv::identity_config(work.tx)?
+    {
         engine.config.relay = Some(relay.clone());
         let token = engine.lifecycle.save_token();
         work.wish(Out::SaveConfig { token, relay, person, label });

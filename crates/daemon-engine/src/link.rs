@@ -29,9 +29,10 @@ use crate::input::{LinkFault, LinkId, Out};
 use crate::work::Work;
 
 pub(crate) use roster::{sync_for_append, sync_for_outbox, sync_to};
-pub(crate) use talk::{frame, ready};
+pub(crate) use talk::{frame, hello, ready};
 pub use twin::TWIN;
 use twin::{TWIN_WAIT_MS, Twin};
+pub(crate) use words::of_hello as hello_refused;
 pub use words::{Cause, cause_of};
 
 /// The link.
@@ -167,6 +168,11 @@ impl Link {
     /// The last thing that went wrong.
     pub(crate) fn last_error(&self) -> Option<LastError> {
         self.last_error
+    }
+
+    /// Forgets the last error, which was about another relay than the team's.
+    pub(crate) fn forget_error(&mut self) {
+        self.last_error = None;
     }
 
     /// Notes something worth telling, in our own words.

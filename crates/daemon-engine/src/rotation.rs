@@ -20,7 +20,7 @@ use messaging_core::limits::RETAINED_KEYS;
 use messaging_core::roster::Op;
 use messaging_core::rotation;
 use messaging_core::time::{Mono, Ms};
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{NO_RELAY, Refusal};
 use messaging_ipc::results::identity::Rotated;
 use messaging_ipc::shapes::{DaemonAlarm, RotationView};
 
@@ -143,6 +143,9 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> Step<()
         let words = "no more replaced keys can be kept; wait until one is erased";
         return Err(Halt::refused(Code::InvalidState, words));
     }
+    if engine.is_personal() {
+        return Err(Halt::refused(Code::InvalidState, NO_RELAY));
+    }
     if !engine.link.is_ready() {
         return Err(Halt::refused(Code::RelayUnavailable, "the relay is not connected"));
     }
@@ -166,7 +169,9 @@ pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> Step<()> {
 pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let keys = engine.home.keys.as_ref()?;
     let days = engine.config.rotate_enc_days.unwrap_or(0);
-    let ready = engine.ready().ok().filter(|_| status::alarm(engine).is_none());
+    // Nobody encrypts to a personal team's key, so it is not rotated until the team has a relay.
+    let ready =
+        engine.ready().ok().filter(|_| status::alarm(engine).is_none() && !engine.is_personal());
     Some(RotationView {
         days: u64::from(days),
         next_at: ready.and_then(|ready| due(&ready, days)),

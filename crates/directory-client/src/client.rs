@@ -193,7 +193,7 @@ impl DirectoryClient {
     /// device signs.
     pub fn challenged(&mut self, step: &mut Step<'_>, challenge: &Challenge) {
         self.unlinked();
-        if url::origin(self.pins.url.as_str()).as_deref() == Some(challenge.relay.as_str()) {
+        if url::is_same_relay(self.pins.url.as_str(), &challenge.relay) {
             self.line.visit(challenge.clone(), step.now.mono);
         } else {
             self.line.end();

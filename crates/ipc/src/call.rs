@@ -32,3 +32,13 @@ macro_rules! calls {
     )*};
 }
 crate::for_each_method!(calls);
+
+/// `team.list`, with a result that also fits a personal team. [`TeamList`] cannot read that answer, which has no relay.
+#[derive(Clone, Copy, Debug)]
+pub enum TeamShow {}
+
+impl Call for TeamShow {
+    const METHOD: Method = Method::TeamList;
+    type Params = crate::params::Nothing;
+    type Result = crate::results::team::TeamView;
+}

@@ -204,6 +204,9 @@ pub const ADMINS_ONLY: &str = "only an admin of the team may do this";
 /// The message of an act that would leave a team without an admin; with `forbidden`.
 pub const LAST_ADMIN: &str = "a team keeps at least one admin";
 
+/// The message of `invalid_state` when a personal team is asked for something that needs a relay.
+pub const NO_RELAY: &str = "this is a personal team, which has no relay yet";
+
 /// The message of a new machine whose label another machine of the person has; with `forbidden`.
 pub const LABEL_TAKEN: &str = "this person has a machine with that label already";
 

@@ -272,6 +272,10 @@ macro_rules! for_each_method {
                 $crate::params::team::OneMachine => $crate::results::team::MachineRemoved, team::remove, "§4, D1.7-76";
             TeamRekey "team.rekey" [Admin] Local Free Grant Roster Device
                 $crate::params::team::OneMachine => $crate::results::team::Prepared, team::rekey, "§4, D1.7-77";
+            TeamCreatePersonal "team.createPersonal" [Admin] Local Free Grant Roster Anyone
+                $crate::params::team::CreatePersonal => $crate::results::team::Created, team::create_personal, "ours, §4";
+            TeamSetRelay "team.setRelay" [Admin] Local Free Grant Roster Device
+                $crate::params::team::SetRelay => $crate::results::team::RelaySet, team::set_relay, "ours, §4";
         }
     };
 }
@@ -408,7 +412,9 @@ mod tests {
                 "mail.search",
                 "mail.export",
                 "directory.find",
-                "directory.join"
+                "directory.join",
+                "team.createPersonal",
+                "team.setRelay"
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -126,6 +126,8 @@ fn example(method: Method) -> Value {
         TeamCreate => {
             json!({"relay": "ws://127.0.0.1:1/v1/connect", "team": "T", "person": "ada", "label": "desk"})
         }
+        TeamCreatePersonal => json!({"team": "T", "person": "ada", "label": "desk"}),
+        TeamSetRelay => json!({"relay": "wss://x/v1/connect"}),
         TeamJoin => json!({"ticket": "t", "label": "desk"}),
         TeamPair => {
             json!({"relay": "wss://x/v1/connect", "team": MACHINE, "person": "ada", "label": "desk"})

@@ -17,6 +17,8 @@ mod ancestry;
 mod asking;
 #[path = "programs/chatting.rs"]
 mod chatting;
+#[path = "programs/config.rs"]
+mod config;
 #[path = "programs/consent.rs"]
 mod consent;
 #[path = "programs/demo.rs"]

@@ -79,7 +79,10 @@ impl RelayEngine {
                 Ok(())
             }
             Kind::Directory(asked) => self.ask_before_hello(turn, conn, *asked, out),
-            Kind::Join(_) | Kind::Append { .. } | Kind::Misshapen("join" | "roster.append")
+            Kind::Join(_)
+            | Kind::Append { .. }
+            | Kind::Return { .. }
+            | Kind::Misshapen("join" | "roster.append")
                 if self.realms.directory.is_some() =>
             {
                 refuse(Code::Forbidden, "a directory has no teams")
@@ -87,6 +90,7 @@ impl RelayEngine {
             Kind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),
             Kind::Join(join) => self.join(turn, conn, &join, out),
             Kind::Append { req, entry } => self.append_pre_auth(turn, conn, &req, &*entry?),
+            Kind::Return { req, entry: Ok(entry) } => self.take_team(turn, conn, &req, &entry),
             Kind::Ping(id) => {
                 self.send(conn, "pong", text::pong(id.as_deref()), out);
                 Ok(())

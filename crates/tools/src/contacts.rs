@@ -73,8 +73,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let address = session.address.as_ref().ok_or_else(no_identity)?;
         let own = session.person().ok_or_else(no_identity)?;
         let is_team = status.realm.kind == RealmKind::Roster;
-        let relay =
-            if status.relay.state == RelayState::Connected { "connected" } else { "offline" };
+        let relay = match status.relay.state {
+            RelayState::Connected => "connected",
+            _ if status.is_personal() => "none",
+            _ => "offline",
+        };
 
         let mut room = Room::new(self.budget());
         let channels = self.channel_list(&listed.conversations, &mut room);

@@ -1,117 +1,226 @@
-//! The service files: what they say, where they stand, and how their keeper is told.
+//! The user service that runs a home's daemon: its file, and the commands of its service manager.
 //! Spec: §8.1 "Process"
 //!
-//! The templates are those of `deploy/`, so what an operator copies and what is installed are one text.
+//! `deploy/` links to the same templates, so an operator copies what this program installs.
 
+use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use messaging_core::code::Code;
+use messaging_core::peer_text::terminal_safe;
 
 use crate::context::Context;
+use crate::disk;
 use crate::environment::Environment;
 use crate::fault::Fault;
+use crate::setup::sha256;
 
-/// Who keeps a daemon running for its user.
+/// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Keeper {
+pub(in crate::commands) enum Manager {
     /// A unit of the user's systemd
     Systemd,
     /// An agent of the user's launchd
     Launchd,
 }
 
-impl Keeper {
-    /// This system's; none where this program knows none.
-    pub(super) fn own() -> Option<Self> {
-        if cfg!(target_os = "macos") {
-            Some(Self::Launchd)
-        } else if cfg!(target_os = "linux") {
-            Some(Self::Systemd)
-        } else {
-            None
-        }
-    }
+/// One home's service.
+#[derive(Clone, Debug)]
+pub(in crate::commands) struct Service {
+    pub(in crate::commands) manager: Manager,
+    /// The unit's name or the agent's label.
+    name: String,
+    pub(in crate::commands) file: PathBuf,
+    /// What the file should hold.
+    pub(in crate::commands) text: String,
+}
 
-    /// The one that was named, else this system's.
+impl Service {
+    /// The service of the context's home, for the named manager or else this system's.
     ///
-    /// Errors: `invalid_request` where there is none.
-    pub(super) fn of(named: Option<Self>) -> Result<Self, Fault> {
-        named.or_else(Self::own).ok_or_else(|| {
-            Fault::usage(
-                "this system has no keeper of services that is known here",
-                "run `messaging daemon start` at login.",
-            )
-        })
-    }
-
-    /// Where its file stands for this user.
-    ///
-    /// Errors: the user has no folder of their own.
-    pub(super) fn file(self, environment: &Environment) -> Result<PathBuf, Fault> {
-        let nowhere = || Fault::usage("this user has no home folder", "set HOME.");
-        let user = environment.user.clone();
-        Ok(match self {
-            Self::Systemd => {
-                let folder = match &environment.config {
-                    Some(folder) => folder.clone(),
-                    None => user.ok_or_else(nowhere)?.join(".config"),
-                };
-                folder.join("systemd/user/messagingd.service")
-            }
-            Self::Launchd => user
-                .ok_or_else(nowhere)?
-                .join("Library/LaunchAgents/org.messaging.messagingd.plist"),
-        })
-    }
-
-    /// The file's text, for this program and the home.
-    ///
-    /// Errors: a path that such a file cannot hold.
-    pub(super) fn text(self, context: &Context) -> Result<String, Fault> {
+    /// The first home to be installed gets the plain name. Every other gets a suffix, so that no home replaces another's service.
+    pub(in crate::commands) fn of(
+        context: &Context,
+        named: Option<Manager>,
+    ) -> Result<Self, Fault> {
+        let manager = named.unwrap_or(Manager::OWN);
+        let home: PathBuf = context.home()?.components().collect();
         let program = std::env::current_exe().map_err(|_| {
             Fault::local(
                 "this program does not find itself",
                 "write the file yourself; see deploy/.",
             )
         })?;
-        self.filled(&program, &context.home()?)
-    }
-
-    fn filled(self, program: &Path, home: &Path) -> Result<String, Fault> {
-        let (template, written): (_, fn(&str) -> String) = match self {
-            Self::Systemd => (UNIT, in_a_unit),
-            Self::Launchd => (PLIST, in_a_plist),
-        };
-        let word = |path: &Path| {
-            let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
-            text.map(written).ok_or_else(|| {
-                Fault::usage("the path holds what a service file cannot", "use a plainer path.")
+        let with_suffix = |suffix: &str| {
+            let name = format!("{}{suffix}", manager.plain_name());
+            let file = manager.file(&context.environment, &name)?;
+            Ok::<_, Fault>(Self {
+                manager,
+                name,
+                file,
+                text: manager.filled(&program, &home, suffix)?,
             })
         };
-        Ok(template.replace("@EXECUTABLE@", &word(program)?).replace("@HOME@", &word(home)?))
+        let digest: String = sha256(&home.to_string_lossy()).chars().take(8).collect();
+        let (plain, suffixed) = (with_suffix("")?, with_suffix(&format!("-{digest}"))?);
+        let own = manager.home_argument(&home)?;
+        let is_taken = fs::read_to_string(&plain.file)
+            .is_ok_and(|text| is_ours(&text) && text.contains("--home") && !text.contains(&own));
+        Ok(if is_taken || suffixed.file.exists() { suffixed } else { plain })
     }
 
-    /// Whether a text was written by [`Keeper::text`], of whatever release.
-    pub(super) fn wrote(text: &str) -> bool {
-        text.lines().take(2).any(|line| line.contains("Written by `messaging daemon install`"))
+    /// The file's present text; none when there is no file.
+    ///
+    /// Errors: `invalid_state` for a file that this program did not write.
+    pub(in crate::commands) fn installed(&self) -> Result<Option<String>, Fault> {
+        match fs::read_to_string(&self.file) {
+            Ok(text) if is_ours(&text) => Ok(Some(text)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Ok(_) | Err(_) => {
+                let file = terminal_safe(&self.file.to_string_lossy());
+                Err(Fault::new(
+                    Code::InvalidState,
+                    format!("{file} was not written by this program"),
+                )
+                .next("move the file away, or look after it yourself."))
+            }
+        }
     }
 
-    /// How the file comes into force.
-    pub(super) const fn begin(self) -> &'static str {
+    /// Writes the file, and returns whether it changed.
+    pub(in crate::commands) fn install(&self) -> Result<bool, Fault> {
+        if self.installed()?.as_ref() == Some(&self.text) {
+            return Ok(false);
+        }
+        let made = self.file.parent().map_or(Ok(()), fs::create_dir_all);
+        made.and_then(|()| disk::write_private(&self.file, self.text.as_bytes())).map_err(|_| {
+            Fault::local(
+                "the service file could not be written",
+                "print it with `messaging daemon install --print`, and put it in its place yourself.",
+            )
+        })?;
+        Ok(true)
+    }
+
+    /// The link that `systemctl enable` makes.
+    pub(super) fn enabling_link(&self) -> Option<PathBuf> {
+        let wants = self.file.parent()?.join("default.target.wants");
+        Some(wants.join(self.file.file_name()?)).filter(|_| self.manager == Manager::Systemd)
+    }
+
+    /// Whether the manager runs for this user. It does not in most containers, or for launchd without a desktop login.
+    pub(in crate::commands) fn is_available(&self) -> bool {
+        match self.manager {
+            Manager::Systemd => systemctl(&["show-environment"]),
+            Manager::Launchd => succeeds("launchctl", &["print", &gui_domain()]),
+        }
+    }
+
+    /// Whether the installed service starts at login. launchd loads every file in its folder.
+    pub(in crate::commands) fn is_enabled(&self) -> bool {
+        self.enabling_link().is_none_or(|link| link.is_symlink())
+    }
+
+    /// Makes the installed service start at login, and returns whether that worked.
+    pub(in crate::commands) fn enable(&self) -> bool {
+        self.manager == Manager::Launchd
+            || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
+    }
+
+    /// Starts the installed service, and returns whether the manager accepted that.
+    pub(in crate::commands) fn start(&self) -> bool {
+        match self.manager {
+            Manager::Systemd => systemctl(&["start", &self.name]),
+            Manager::Launchd => {
+                let domain = gui_domain();
+                succeeds("launchctl", &["kickstart", &format!("{domain}/{}", self.name)])
+                    || succeeds("launchctl", &["bootstrap", &domain, &self.file.to_string_lossy()])
+            }
+        }
+    }
+
+    /// The shell command that enables and starts it.
+    pub(in crate::commands) fn start_command(&self) -> String {
+        let name = &self.name;
+        match self.manager {
+            Manager::Systemd => {
+                format!("systemctl --user daemon-reload && systemctl --user enable --now {name}")
+            }
+            Manager::Launchd => {
+                format!("launchctl bootstrap gui/$(id -u) ~/Library/LaunchAgents/{name}.plist")
+            }
+        }
+    }
+
+    /// The shell command that stops it once its file is gone.
+    pub(super) fn stop_command(&self) -> String {
+        let name = &self.name;
+        match self.manager {
+            Manager::Systemd => {
+                format!("systemctl --user stop {name}; systemctl --user daemon-reload")
+            }
+            Manager::Launchd => format!("launchctl bootout gui/$(id -u)/{name}"),
+        }
+    }
+}
+
+impl Manager {
+    /// This system's.
+    const OWN: Self = if cfg!(target_os = "macos") { Self::Launchd } else { Self::Systemd };
+
+    const fn plain_name(self) -> &'static str {
         match self {
+            Self::Systemd => "messagingd",
+            Self::Launchd => "org.messaging.messagingd",
+        }
+    }
+
+    /// Where the file of a service is for this user.
+    fn file(self, environment: &Environment, name: &str) -> Result<PathBuf, Fault> {
+        let user = environment.user.as_ref();
+        let file = match self {
             Self::Systemd => {
-                "systemctl --user daemon-reload && systemctl --user enable --now messagingd"
+                let config = environment.config.clone().or_else(|| Some(user?.join(".config")));
+                config.map(|config| config.join(format!("systemd/user/{name}.service")))
             }
             Self::Launchd => {
-                "launchctl bootstrap gui/$(id -u) ~/Library/LaunchAgents/org.messaging.messagingd.plist"
+                user.map(|user| user.join(format!("Library/LaunchAgents/{name}.plist")))
             }
-        }
+        };
+        file.ok_or_else(|| Fault::usage("this user has no home folder", "set HOME."))
     }
 
-    /// How the daemon ends once its file is gone.
-    pub(super) const fn end(self) -> &'static str {
-        match self {
-            Self::Systemd => "systemctl --user stop messagingd; systemctl --user daemon-reload",
-            Self::Launchd => "launchctl bootout gui/$(id -u)/org.messaging.messagingd",
-        }
+    /// The template with its paths, and with `suffix` after launchd's label.
+    fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, Fault> {
+        let template = match self {
+            Self::Systemd => UNIT.to_owned(),
+            Self::Launchd => {
+                PLIST.replace(self.plain_name(), &format!("{}{suffix}", self.plain_name()))
+            }
+        };
+        Ok(template
+            .replace("@EXECUTABLE@", &self.word(program)?)
+            .replace("@HOME@", &self.word(home)?))
+    }
+
+    /// The text by which a file names its home.
+    fn home_argument(self, home: &Path) -> Result<String, Fault> {
+        let word = self.word(home)?;
+        Ok(match self {
+            Self::Systemd => format!("--home {word}"),
+            Self::Launchd => format!("<string>{word}</string>"),
+        })
+    }
+
+    /// A path as one argument in the file.
+    fn word(self, path: &Path) -> Result<String, Fault> {
+        let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
+        let escaped = text.map(if self == Self::Systemd { in_a_unit } else { in_a_plist });
+        escaped.ok_or_else(|| {
+            Fault::usage("the path holds what a service file cannot", "use a plainer path.")
+        })
     }
 
     /// What becomes of the daemon when its user logs out.
@@ -123,6 +232,25 @@ impl Keeper {
             Self::Launchd => "It ends when you log out, and starts when you log in.",
         }
     }
+}
+
+/// Whether any version of this program wrote a service file.
+fn is_ours(text: &str) -> bool {
+    text.lines().take(2).any(|line| line.contains("Written by `messaging daemon install`"))
+}
+
+fn systemctl(args: &[&str]) -> bool {
+    succeeds("systemctl", &[&["--user"], args].concat())
+}
+
+fn gui_domain() -> String {
+    format!("gui/{}", rustix::process::getuid().as_raw())
+}
+
+fn succeeds(program: &str, args: &[&str]) -> bool {
+    let mut command = Command::new(program);
+    command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    command.status().is_ok_and(|status| status.success())
 }
 
 /// A word of a command line in a unit: nothing in it is read as a specifier, a variable or a quote.
@@ -144,8 +272,8 @@ fn in_a_plist(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
-const UNIT: &str = include_str!("../../../../deploy/messagingd.service");
-const PLIST: &str = include_str!("../../../../deploy/org.messaging.messagingd.plist");
+const UNIT: &str = include_str!("../../../assets/messagingd.service");
+const PLIST: &str = include_str!("../../../assets/org.messaging.messagingd.plist");
 
 #[cfg(test)]
 mod tests {
@@ -155,17 +283,18 @@ mod tests {
     fn no_path_says_more_than_itself() {
         let program = Path::new("/opt/my tools/50%/$HOME/\"m\"\\x");
         let home = Path::new("/home/a&b<c>");
-        let unit = Keeper::Systemd.filled(program, home).unwrap();
+        let filled = |manager: Manager, program: &Path| manager.filled(program, home, "");
+        let unit = filled(Manager::Systemd, program).unwrap();
         assert!(unit.contains(
             "\nExecStart=@\"/opt/my tools/50%%/$$HOME/\\\"m\\\"\\\\x\" messagingd --home \"/home/a&b<c>\"\n"
         ));
-        let plist = Keeper::Launchd.filled(program, home).unwrap();
+        let plist = filled(Manager::Launchd, program).unwrap();
         assert!(plist.contains("<string>/home/a&amp;b&lt;c&gt;</string>"));
-        for keeper in [Keeper::Systemd, Keeper::Launchd] {
-            let text = keeper.filled(program, home).unwrap();
-            assert!(Keeper::wrote(&text) && !text.contains("@HOME") && !text.contains("@EXEC"));
-            keeper.filled(Path::new("/a\nExecStart=/evil"), home).unwrap_err();
+        for manager in [Manager::Systemd, Manager::Launchd] {
+            let text = filled(manager, program).unwrap();
+            assert!(is_ours(&text) && !text.contains("@HOME") && !text.contains("@EXEC"));
+            filled(manager, Path::new("/a\nExecStart=/evil")).unwrap_err();
         }
-        assert!(!Keeper::wrote("[Unit]\nDescription=mine\n"));
+        assert!(!is_ours("[Unit]\nDescription=mine\n"));
     }
 }

@@ -28,8 +28,7 @@ pub(crate) struct Start {
 }
 
 /// What a home in no realm is for.
-const NEXT: &str = "Next: join your team with `messaging team join`, or found one with `messaging team create`; with an account at a key \
-                    directory run `messaging login <directory>`.";
+const NEXT: &str = "Next: run `messaging init`; with an account at a key directory, run `messaging login <directory>`.";
 
 impl Start {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {

@@ -8,7 +8,7 @@ use messaging_ipc::shapes::{
 };
 
 use super::Check;
-use crate::commands::status::{Overview, counted, failure_now};
+use crate::commands::status::{Overview, PERSONAL, counted, failure_now};
 use crate::render::{since, when};
 use crate::screen::Screen;
 
@@ -82,7 +82,7 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
         (None, _) => Check::warn(
             "identity",
             "this device is in no team and no directory yet",
-            "run `messaging team create`, `messaging team join`, or `messaging login <directory>`.",
+            "run `messaging init`, or `messaging login <directory>`.",
         ),
     }
 }
@@ -202,7 +202,8 @@ const fn mending(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str
 fn relay(overview: &Overview, screen: &Screen) -> Check {
     let relay = &overview.status.relay;
     let Some(url) = &relay.url else {
-        return Check::ok("relay", "none configured yet");
+        let none = if overview.status.is_personal() { PERSONAL } else { "none configured yet" };
+        return Check::ok("relay", none);
     };
     if overview.is_in_directory() && overview.device.as_ref().is_some_and(is_unsigned) {
         return Check::ok("relay", format!("{url}, called once this device is signed in"));

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
-use messaging_core::url::{dialled, is_loopback_url, origin};
+use messaging_core::url::{dialled, is_loopback_url, is_same_relay, origin};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::directory::{Find, Join};
@@ -29,7 +29,7 @@ pub(in crate::commands) async fn enter(
         (RealmKind::Directory, None) => Ok(true),
         (RealmKind::Directory, Some(url)) => {
             let present = status.relay.url.as_ref().and_then(|url| origin(url.as_str()));
-            if present == origin(url.as_str()) {
+            if present.as_ref().is_some_and(|id| is_same_relay(url.as_str(), id)) {
                 return Ok(true);
             }
             Err(Fault::new(Code::InvalidState, "this home is in another directory, for good")

@@ -1,10 +1,12 @@
 //! `messaging team card`.
 //! Spec: D6.4, §8.2 "Founding keys"
 
+use messaging_core::code::Code;
+use messaging_ipc::error::NO_RELAY;
 use serde_json::json;
 
 use crate::context::Context;
-use crate::fault::Fault;
+use crate::fault::{ADD_A_RELAY, Fault};
 use crate::render::Report;
 
 /// Print the team's card, which says where the team is and is no secret
@@ -22,7 +24,9 @@ impl Card {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let team = super::list(&link).await?;
-        let text = format!("{}\n", messaging_core::peer_text::terminal_safe(&team.card));
+        let no_relay = || Fault::new(Code::InvalidState, NO_RELAY).next(ADD_A_RELAY);
+        let card = team.card.as_ref().ok_or_else(no_relay)?;
+        let text = format!("{}\n", messaging_core::peer_text::terminal_safe(card));
         Ok(Report::new(json!({"card": team.card, "team": team.team, "relay": team.relay}), text))
     }
 }

@@ -38,7 +38,7 @@ pub(crate) struct Create {
 }
 
 /// A relay's address, or its origin.
-fn relay(text: &str) -> Result<RelayUrl, &'static str> {
+pub(in crate::commands) fn relay(text: &str) -> Result<RelayUrl, &'static str> {
     RelayUrl::parse(&dialled(text))
         .map_err(|_| "an address with wss://, or with ws:// on this machine")
 }
@@ -62,7 +62,7 @@ impl Create {
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));
         // The team stands, whether its card can be shown or not.
-        facts.maybe("Card", super::list(&link).await.ok().map(|team| team.card));
+        facts.maybe("Card", super::list(&link).await.ok().and_then(|team| team.card));
         let report = Report::of(&created, facts.render(&context.screen));
         Ok(report.noting("Next: invite somebody with `messaging team invite <person>`."))
     }

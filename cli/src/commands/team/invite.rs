@@ -59,7 +59,7 @@ impl Invite {
         let (is_known, is_local) = match super::list(&link).await {
             Ok(team) => (
                 team.members.iter().any(|member| member.person == self.person),
-                is_loopback_url(team.relay.as_str()),
+                team.relay.is_some_and(|relay| is_loopback_url(relay.as_str())),
             ),
             Err(_) => (false, false),
         };
@@ -67,7 +67,8 @@ impl Invite {
         let invited = link.call::<call::TeamInvite>(&params).await?;
         let mut note = format!(
             "Hand this ticket to {} where nobody else reads it: whoever has it joins as {}.\n\
-             It works once, ends {}, and is not shown again. `messaging team revoke {}` takes it back.",
+             It works once, ends {}, and is not shown again. `messaging team revoke {}` takes it back.\n\
+             They run `messaging init --join -` and paste it.",
             invited.person,
             invited.person,
             until(&context.screen, invited.expires),

@@ -47,7 +47,8 @@ impl Join {
     }
 }
 
-async fn ticket() -> Result<Secret<TICKET_CHARS>, Fault> {
+/// Reads a ticket from standard input, without showing it on a terminal.
+pub(in crate::commands) async fn ticket() -> Result<Secret<TICKET_CHARS>, Fault> {
     let text = if prompt::can_ask() {
         prompt::secret("Ticket: ").await?
     } else {

@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 use crate::events::ConfigKey;
 
 /// Every key of D3.31, by its path. An object that is a prefix of one is walked into.
-const KEYS: &[&str] = &[
+pub(super) const KEYS: &[&str] = &[
     "relay",
     "person",
     "label",

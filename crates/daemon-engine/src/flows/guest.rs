@@ -41,7 +41,7 @@ use crate::{link, realm};
 
 pub(crate) use claim::claim;
 pub(super) use claim::leave as leave_claim;
-pub(super) use talk::{challenged, heard};
+pub(super) use talk::{challenged, heard, refusal};
 
 /// A guest and how far it is.
 #[derive(Debug)]
@@ -204,7 +204,8 @@ pub(super) fn proceed(
     Ok(())
 }
 
-fn make_room(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+/// Drops a guest that nobody waits for.
+pub(super) fn make_room(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
     if engine.flows.guest.take().is_some() {
         link::hang_up(engine, work);
     }

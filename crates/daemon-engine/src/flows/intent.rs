@@ -42,7 +42,7 @@ impl Intent {
     /// What the configuration must say once the place is taken.
     pub(super) fn config(&self) -> kv::IdentityConfig {
         kv::IdentityConfig {
-            relay: self.relay.clone(),
+            relay: Some(self.relay.clone()),
             person: self.person.clone(),
             label: self.label.clone(),
         }

@@ -1,11 +1,13 @@
 //! How a create or join begins: who may, with which keys, and what is stored first.
 //! Spec: §4 "Invites", §8.9, D1.7, D3.3
 
-use messaging_core::code::Code;
-use messaging_core::ids::{Label, PersonId};
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{Label, PersonId, RosterPerson, TeamName};
 use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::ticket::InviteTicket;
+use messaging_core::time::Ms;
 use messaging_ipc::params::team::Create;
+use serde_json::Value;
 
 use super::guest::{self, Goal, Guest};
 use super::intent::Intent;
@@ -28,14 +30,7 @@ pub(crate) fn found(
         Some(held) => held.identity(),
         None => IdentityFile::generate(work.rng),
     };
-    let founder = Member {
-        machine: *keys.machine(),
-        enc: *keys.identity.enc.public(),
-        person: params.person.clone(),
-        role: Role::Admin,
-        label: params.label.clone(),
-    };
-    let genesis = sign_genesis(&params.team, &founder, work.wall(), &keys.identity.signing)?;
+    let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
     let chain = Roster::from_entries([&genesis])?;
     let team = *chain.team_id().ok_or_else(unfounded)?;
     let intent = Intent {
@@ -43,11 +38,29 @@ pub(crate) fn found(
         team,
         person: PersonId::from(&params.person),
         label: params.label.clone(),
-        machine: founder.machine,
+        machine: *keys.machine(),
     };
     let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), work.mono());
     guest::begin(engine, work, guest)?;
     Ok(())
+}
+
+/// Signs the first entry of a team whose only member and admin has these keys.
+pub(super) fn genesis(
+    keys: &IdentityFile,
+    team: &TeamName,
+    person: &RosterPerson,
+    label: &Label,
+    now: Ms,
+) -> Result<Value, Failure> {
+    let founder = Member {
+        machine: *keys.machine(),
+        enc: *keys.identity.enc.public(),
+        person: person.clone(),
+        role: Role::Admin,
+        label: label.clone(),
+    };
+    sign_genesis(team, &founder, now, &keys.identity.signing)
 }
 
 /// Begins to join a team. A join that was left unfinished goes on with the keys it began with.
@@ -97,7 +110,9 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> Step<()> {
         Standing::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
             "another create, join or claim is under way"
         }
-        Standing::Outside if engine.flows.keeping.is_some() => "keys are being written or erased",
+        Standing::Outside if engine.flows.keeping.is_some() || engine.flows.creation.is_some() => {
+            "keys are being written or erased"
+        }
         Standing::Outside => return Ok(()),
         Standing::Member => "this machine is in a team already",
         Standing::Removed => "this machine was removed from its team; move the home aside",
@@ -106,6 +121,6 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> Step<()> {
     Err(Halt::refused(Code::InvalidState, words))
 }
 
-fn unfounded() -> Halt {
+pub(super) fn unfounded() -> Halt {
     Halt::refused(Code::Internal, "genesis")
 }

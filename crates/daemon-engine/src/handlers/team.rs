@@ -8,11 +8,15 @@ use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
 use messaging_core::ticket::{InviteTicket, TeamCard, TextForm};
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
-use messaging_ipc::error::{ADMINS_ONLY, LAST_ADMIN};
+use messaging_ipc::error::{ADMINS_ONLY, LAST_ADMIN, NO_RELAY};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::{Create, Invite, Join, OneMachine, Revoke, SetRole};
+use messaging_ipc::params::team::{
+    Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole,
+};
 use messaging_ipc::results::Done;
-use messaging_ipc::results::team::{Created, Invited, Joined, MachineRemoved, OneMember, Team};
+use messaging_ipc::results::team::{
+    Created, Invited, Joined, MachineRemoved, OneMember, RelaySet, Team, TeamView,
+};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{InviteView, Member};
 
@@ -31,6 +35,28 @@ pub(super) fn create(
     params: Create,
 ) -> Handled<Created> {
     flows::found(engine, work, call.reply.clone(), &params)?;
+    Ok(Answer::Later)
+}
+
+/// Creates a team of this device alone, without a relay.
+pub(super) fn create_personal(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: &Call,
+    params: CreatePersonal,
+) -> Handled<Created> {
+    flows::create_personal(engine, work, call.reply.clone(), &params)?;
+    Ok(Answer::Later)
+}
+
+/// Puts the team on a relay, or follows its relay to a new address.
+pub(super) fn set_relay(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: &Call,
+    params: SetRelay,
+) -> Handled<RelaySet> {
+    flows::set_relay(engine, work, call.reply.clone(), params.relay)?;
     Ok(Answer::Later)
 }
 
@@ -94,19 +120,19 @@ pub(super) fn revoke(
 pub(super) fn list(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
-    _: &Call,
+    call: &Call,
     _: Nothing,
 ) -> Handled<Team> {
-    let relay = relay(engine)?;
+    let relay = engine.config.relay.clone();
     let roster = roster(engine)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team)?;
     let name = roster.name().cloned().ok_or_else(no_team)?;
-    let card =
-        TeamCard { v: Version, relay: relay.clone(), team: *team, name: name.clone() }.encode()?;
+    let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() }.encode();
+    let card = relay.clone().map(card).transpose()?;
     let stays = engine.realm.stays();
     let since = |machine: &MachineId| stays.get(machine).map_or(Ms(0), |stay| stay.since);
     let now = work.wall();
-    Ok(Answer::Now(Team {
+    let team = TeamView {
         team: *team,
         name,
         relay,
@@ -127,7 +153,10 @@ pub(super) fn list(
                 by: invite.by,
             })
             .collect(),
-    }))
+    };
+    // Answered here, because the method's released result type cannot hold a personal team.
+    call.reply.result(work, &team);
+    Ok(Answer::Later)
 }
 
 /// Changes a machine's role.
@@ -197,8 +226,11 @@ pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> Step<RosterM
     found.ok_or_else(|| Halt::refused(Code::NotFound, "no such machine is in the team"))
 }
 
+/// Checks that this device can change the roster: it is an admin, and a relay orders the entries.
 pub(super) fn admin(engine: &DaemonEngine) -> Step<()> {
-    if engine.ready()?.me.role == Role::Admin {
+    if engine.is_personal() {
+        Err(Halt::refused(Code::InvalidState, NO_RELAY))
+    } else if engine.ready()?.me.role == Role::Admin {
         Ok(())
     } else {
         Err(Halt::refused(Code::Forbidden, ADMINS_ONLY))

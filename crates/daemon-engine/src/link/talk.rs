@@ -4,7 +4,8 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
 use messaging_core::limits::{FRAME_BYTES, ROSTER_FRAME_BYTES};
-use messaging_core::url::origin;
+use messaging_core::time::Ms;
+use messaging_core::url::is_same_relay;
 use messaging_store::StoreError;
 use messaging_wire::directory::DirReply;
 use messaging_wire::{Challenge, ClientFrame, FrameError, Hello, Nack, RelayFrame, Welcome};
@@ -80,7 +81,7 @@ fn challenged(
 ) -> Result<(), StoreError> {
     let url = engine.link.guest.clone().or_else(|| place(engine));
     // A relay that names another origin could pass this hello on to it.
-    if url.and_then(|url| origin(url.as_str())).as_deref() != Some(challenge.relay.as_str()) {
+    if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
         return fail(engine, work, words::OTHER_ORIGIN, Wait::Long);
     }
     if engine.link.guest.is_some() {
@@ -91,20 +92,20 @@ fn challenged(
         engine.link.become_phase(work, Phase::Visiting);
         return key_directory::challenged(engine, work, challenge);
     }
-    let hello = match engine.ready() {
-        Ok(ready) => engine.realm.id().and_then(|team| {
-            Hello::sign(challenge, team, work.wall(), &ready.keys.identity.signing).ok()
-        }),
-        Err(_) => None,
-    };
-    let Some(hello) = hello else {
+    let Some(text) = hello(engine, challenge, work.wall()) else {
         return fail(engine, work, "this machine cannot greet the relay", Wait::Long);
     };
-    let text = ClientFrame::Hello(hello).print();
     engine.link.send(work, text);
     let by = work.mono().plus(GREETING_MS);
     engine.link.become_phase(work, Phase::Greeting { by });
     Ok(())
+}
+
+/// The `hello` frame of this machine as a member of its team.
+pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Option<String> {
+    let signing = &engine.ready().ok()?.keys.identity.signing;
+    let hello = Hello::sign(challenge, engine.realm.id()?, now, signing).ok()?;
+    Some(ClientFrame::Hello(hello).print())
 }
 
 fn welcomed(

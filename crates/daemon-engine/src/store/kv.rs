@@ -45,7 +45,8 @@ pub(crate) const TWIN_AT: &str = "alarm.twin";
 /// The three values that joining writes to the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IdentityConfig {
-    pub(crate) relay: RelayUrl,
+    /// None for a personal team.
+    pub(crate) relay: Option<RelayUrl>,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
 }
@@ -84,6 +85,15 @@ pub(crate) fn identity_config(view: &View<'_>) -> Result<Option<IdentityConfig>,
         Some(text) => serde_json::from_str(&text).map(Some).map_err(|_| StoreError::Corrupt),
         None => Ok(None),
     }
+}
+
+/// Stores what the configuration must say of this machine.
+pub(crate) fn set_identity_config(
+    tx: &mut Tx<'_>,
+    config: &IdentityConfig,
+) -> Result<(), StoreError> {
+    let text = serde_json::to_string(config).map_err(|_| StoreError::Other)?;
+    set(tx, IDENTITY_CONFIG, &text)
 }
 
 /// The number at `key`, 0 when it was never set.

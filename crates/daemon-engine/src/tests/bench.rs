@@ -341,6 +341,9 @@ impl Bench {
                 }
                 self.turn(at, [In::Saved { token, ok }]);
             }
+            Out::SaveNames { token, .. } => {
+                self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
+            }
             Out::Wake { call, host, ids } => self.daemons[at].wakes.push((call, host, ids)),
             Out::Web { id, .. } => {
                 let answer = self.directory.as_ref().expect("a team has no directory").web();
@@ -601,7 +604,7 @@ pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
     let store = Store::memory(&LAYOUT, &[]).unwrap();
     let me = verified.member(keys.machine()).unwrap();
     let config = kv::IdentityConfig {
-        relay: RelayUrl::parse(URL).unwrap(),
+        relay: RelayUrl::parse(URL).ok(),
         person: PersonId::from(&me.person),
         label: me.label.clone(),
     };

@@ -139,6 +139,8 @@ fn a_home_whose_keys_are_missing_founds_joins_sends_and_opens_nothing() {
             "invalid_state",
         ),
         ("team.join", json!({"ticket": ticket.unwrap(), "label": "l"}), "invalid_state"),
+        ("team.createPersonal", json!({"team": "t", "person": "p", "label": "l"}), "invalid_state"),
+        ("team.setRelay", json!({"relay": super::bench::URL}), "no_identity"),
         ("team.prepare", json!({}), "invalid_state"),
         ("team.claim", json!({}), "invalid_state"),
         ("team.pairCancel", json!({}), "invalid_state"),

@@ -4,7 +4,7 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::json;
-use messaging_core::url::origin;
+use messaging_core::url::{is_same_relay, origin};
 use serde::Deserialize;
 
 use super::Pins;
@@ -42,7 +42,7 @@ impl Pins {
         }
         let document = json::parse(&answer.body, BYTES)?;
         let pins = Self::read(&document)?;
-        if origin(pins.url.as_str()) != origin(url.as_str()) {
+        if !origin(pins.url.as_str()).is_some_and(|id| is_same_relay(url.as_str(), &id)) {
             return Err(Failure::invalid("url"));
         }
         let named: Named = json::decode(&document).map_err(|_| Failure::invalid("realm"))?;

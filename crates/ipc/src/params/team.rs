@@ -26,6 +26,30 @@ pub struct Create {
 
 impl Params for Create {}
 
+/// Creates a personal team: one device and no relay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CreatePersonal {
+    /// The team's name.
+    pub team: TeamName,
+    /// The person.
+    pub person: RosterPerson,
+    /// This device's label.
+    pub label: Label,
+}
+
+impl Params for CreatePersonal {}
+
+/// Puts the team on a relay, or follows its relay to a new address.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetRelay {
+    /// The relay.
+    pub relay: RelayUrl,
+}
+
+impl Params for SetRelay {}
+
 /// Joins a team by a ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -111,8 +111,52 @@ pub struct Invited {
     pub expires: Ms,
 }
 
+/// The relay that the team now uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RelaySet {
+    /// Its address.
+    pub relay: RelayUrl,
+    /// The address before; absent for a personal team.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub previous: Option<RelayUrl>,
+}
+
 /// The team in full.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Team")]
+pub struct TeamView {
+    /// Its id.
+    pub team: Hash,
+    /// Its name.
+    pub name: TeamName,
+    /// Its relay; absent for a personal team.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay: Option<RelayUrl>,
+    /// Its card, which is no secret; absent for a personal team.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub card: Option<String>,
+    /// The number of its newest entry.
+    pub seq: u64,
+    /// The hash of that entry.
+    pub hash: Hash,
+    /// Its machines.
+    pub members: Vec<Member>,
+    /// Its open invites.
+    pub invites: Vec<InviteView>,
+}
+
+impl JsonSchema for Team {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        TeamView::schema_name()
+    }
+
+    fn json_schema(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        TeamView::json_schema(generator)
+    }
+}
+
+/// A [`TeamView`] of a team that has a relay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Team {
     /// Its id.
     pub team: Hash,

@@ -87,6 +87,14 @@ pub enum RelayState {
     Offline,
 }
 
+impl DaemonStatus {
+    /// Whether the device is in a personal team: one that has no relay, and so is never connected.
+    #[must_use]
+    pub fn is_personal(&self) -> bool {
+        self.team.is_some() && self.relay.url.is_none()
+    }
+}
+
 /// The link to the relay.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

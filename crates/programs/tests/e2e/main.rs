@@ -20,6 +20,7 @@ mod disks;
 mod harness;
 mod homes;
 mod hooks;
+mod init;
 mod invites;
 mod joining;
 mod keychain;
@@ -29,6 +30,7 @@ mod members;
 mod pairing;
 mod proxy;
 mod queue;
+mod relocation;
 mod rotation;
 mod secrets;
 // Needs `setsid`, `unshare`, and a copy of /bin/sh that keeps its new name.

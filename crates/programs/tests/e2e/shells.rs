@@ -168,6 +168,15 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
         refused(&harness.shell(&format!("setsid --wait sh -c '{}'", act.replace('\'', "'\\''"))));
     }
     refused(&harness.shell("messaging identity migrate --to file"));
+    for act in [
+        "init --yes",
+        "config set log.level warn",
+        "config unset log.level",
+        "team relay ws://localhost:1",
+    ] {
+        refused(&harness.shell(&format!("messaging {act}")));
+    }
+    assert_eq!(harness.shell("messaging config get log.level").stdout, "info\n");
     assert_eq!(harness.shell("messaging team list").status, 0);
 
     // A daemon that is new knows it before the agent called anything.

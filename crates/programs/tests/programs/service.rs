@@ -123,3 +123,36 @@ fn verify(unit: &Path, runtime: &Path) -> Result<std::process::Output, String> {
     }
     Ok(output)
 }
+
+#[test]
+fn each_home_has_a_service_of_its_own() {
+    for manager in ["systemd", "launchd"] {
+        let user = user();
+        let on = |verb, home: &str| {
+            let ran = user.run(&["daemon", verb, "--keeper", manager, "--home", home, "--json"]);
+            PathBuf::from(ran.json()["file"].as_str().unwrap())
+        };
+        // The second path is a prefix of the first.
+        let (first, second) = (on("install", "/srv/team"), on("install", "/srv/t"));
+        let text = std::fs::read_to_string(&second).unwrap();
+        assert!(std::fs::read_to_string(&first).unwrap().contains("/srv/team") && first != second);
+        let name = second.file_stem().unwrap().to_str().unwrap();
+        assert_eq!(text.contains(name), manager == "launchd", "a label is its file's name");
+        assert_eq!(on("install", "/srv/team/"), first);
+        on("uninstall", "/srv/other");
+        assert_eq!(on("uninstall", "/srv/team"), first);
+        assert!(!first.exists() && second.exists());
+        assert_eq!(on("uninstall", "/srv/t"), second);
+    }
+}
+
+#[test]
+fn launchd_is_not_asked_to_retry_a_start_that_cannot_work() {
+    let home = messaging_client::testing::private_home();
+    std::fs::write(home.path().join("config.json"), "{").unwrap();
+    for (flags, status) in [(&[][..], 78), (&["--launchd"], 0)] {
+        let mut daemon = clean(Path::new(env!("CARGO_BIN_EXE_messagingd")));
+        let ended = ran(daemon.arg("--home").arg(home.path()).args(flags));
+        assert!(ended.status == status && ended.stderr.contains("config.json"), "{ended:?}");
+    }
+}

@@ -82,7 +82,9 @@ impl RelayEngine {
         Submitted { raw, entry }: &Submitted,
     ) -> Result<(), Halt> {
         match (entry.op(), entry.team()) {
-            (Op::Genesis { .. }, _) => self.found(turn, conn, req, raw, entry),
+            (Op::Genesis { .. }, _) => {
+                self.found(turn, conn, req, raw, entry, Some(Live::append(turn.now.wall)))
+            }
             (Op::InviteRedeem { .. }, Some(team)) => {
                 if self.realms.teams.roster(&turn.tx, team)?.is_none() {
                     return refuse(Code::InviteInvalid, "team");
@@ -93,6 +95,25 @@ impl RelayEngine {
         }
     }
 
+    /// Creates a team from a genesis of any age: a personal team gets its first relay, or a team moves here.
+    ///
+    /// The rules of a new team apply. Until the rest of the chain is handed in, only the founder can connect.
+    pub(crate) fn take_team(
+        &mut self,
+        turn: &mut Turn<'_>,
+        conn: ConnId,
+        req: &Req,
+        Submitted { raw, entry }: &Submitted,
+    ) -> Result<(), Halt> {
+        if !matches!(entry.op(), Op::Genesis { .. }) {
+            return refuse(Code::Forbidden, "before hello");
+        }
+        if entry.ts() > turn.now.wall.plus(CLOCK_SKEW_MS) {
+            return refuse(Code::Expired, "ts");
+        }
+        self.found(turn, conn, req, raw, entry, None)
+    }
+
     fn found(
         &mut self,
         turn: &mut Turn<'_>,
@@ -100,6 +121,7 @@ impl RelayEngine {
         req: &Req,
         raw: &Value,
         entry: &Entry,
+        live: Option<Live>,
     ) -> Result<(), Halt> {
         let limits = &self.config.limits;
         if !self.config.genesis.allows(entry.by()) {
@@ -116,7 +138,7 @@ impl RelayEngine {
             return refuse(Code::RosterConflict, "team");
         }
         let mut roster = Roster::new();
-        let applied = roster.apply(raw, Some(Live::append(turn.now.wall)))?;
+        let applied = roster.apply(raw, live)?;
         self.staged.push(Staged::Chain { team });
         self.realms.teams.found(team, roster);
         self.keep(turn, conn, &team, req, applied)

@@ -60,6 +60,33 @@ fn a_genesis_must_be_fresh_signed_and_of_its_founder() {
 }
 
 #[test]
+fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
+    let mut rig =
+        Rig::with(|config| config.genesis = GenesisPolicy::Machines([alice().machine()].into()));
+    let (old, strangers) = (genesis(&rig, &alice(), "demo"), genesis(&rig, &bob(), "demo"));
+    let roster = Roster::from_entries([&old]).unwrap();
+    let rekey = Op::MemberRekey { machine: alice().machine(), enc: bob().member.enc };
+    let second = roster.sign_next(&rekey, rig.now.wall, alice().key()).unwrap();
+    let mut forged = old.clone();
+    forged["name"] = json!("other");
+    rig.now.wall = rig.now.wall.plus(400 * 86_400_000);
+    let (name, later) = ("demo".parse().unwrap(), rig.now.wall.plus(300_001));
+    let future = sign_genesis(&name, &alice().member, later, alice().key()).unwrap();
+    let conn = rig.open();
+    for (entry, code) in
+        [(&strangers, "forbidden"), (&forged, "bad_signature"), (&future, "expired")]
+    {
+        nacked(&give_back(&mut rig, conn, entry), &json!("b"), code);
+    }
+    assert_eq!(give_back(&mut rig, conn, &old)[0]["t"], "roster.ok");
+    nacked(&give_back(&mut rig, conn, &old), &json!("b"), "roster_conflict");
+    // Only a member hands in the rest.
+    nacked(&give_back(&mut rig, conn, &second), &json!("b"), "forbidden");
+    let member = rig.connect(&alice(), roster.team_id().unwrap());
+    assert_eq!(give_back(&mut rig, member, &second)[0]["t"], "roster.ok");
+}
+
+#[test]
 fn the_number_of_teams_and_the_teams_of_an_address_are_bounded() {
     let mut rig = Rig::with(|config| {
         config.limits.max_teams = 12;

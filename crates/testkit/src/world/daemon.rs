@@ -377,6 +377,11 @@ impl World {
                 let config = Config::with_membership(held, &relay, &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
+            Out::SaveNames { token, person, label } => {
+                let Some(daemon) = self.daemons.get(machine) else { return };
+                let config = Config::with_names(daemon.files.config_map(), &person, &label);
+                self.save(machine, token, Write::Config(config));
+            }
             Out::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let config = Config::with_realm(daemon.files.config_map(), &realm);

@@ -334,7 +334,7 @@ fn say(
 }
 
 /// A relay's refusal in our own words. Its own trouble is not the caller's fault.
-fn refusal(nack: &Nack) -> Refusal {
+pub(in crate::flows) fn refusal(nack: &Nack) -> Refusal {
     match nack.code {
         Code::InviteInvalid => {
             Refusal::new(Code::InviteInvalid, "the invite is unknown, used, revoked or expired")

@@ -182,11 +182,10 @@ pub(crate) fn adopt(
     let machine = *keys.machine();
     kv::set(work.tx, kv::REALM_ID, team.as_str())?;
     kv::set(work.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
-    let text = serde_json::to_string(config).map_err(|_| StoreError::Other)?;
-    kv::set(work.tx, kv::IDENTITY_CONFIG, &text)?;
+    kv::set_identity_config(work.tx, config)?;
     engine.realm = Realm::of(Team { roster: verified, ..Team::default() });
     engine.home.machine = Some(machine);
-    engine.config.relay = Some(config.relay.clone());
+    engine.config.relay.clone_from(&config.relay);
     notices::begin(engine, work)
 }
 

@@ -1,0 +1,108 @@
+//! `config.json` as text: read, and edited so that the rest of the file stays as it is.
+//! Spec: §8.5, D3.31
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::path::Path;
+
+use messaging_core::code::Code;
+use messaging_core::json as wire;
+use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
+use serde_json::Value;
+
+use super::keys::Key;
+use crate::commands::setup::{describe, path_of};
+use crate::disk;
+use crate::fault::Fault;
+use crate::setup::{Refused, Trouble, edit};
+
+/// The settings file of a home.
+pub(in crate::commands) struct ConfigFile<'a> {
+    home: &'a Path,
+    text: String,
+}
+
+impl<'a> ConfigFile<'a> {
+    /// Reads the file. A missing one is empty.
+    pub(in crate::commands) fn read(home: &'a Path) -> Result<Self, Fault> {
+        let mut text = String::new();
+        let file = File::open(home.join(NAME));
+        match file.and_then(|file| file.take(CONFIG_BYTES as u64 + 1).read_to_string(&mut text)) {
+            Ok(bytes) if bytes > CONFIG_BYTES => Err(too_large()),
+            Ok(_) => Ok(Self { home, text }),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                Ok(Self { home, text: "{}\n".into() })
+            }
+            Err(error) => Err(failed(home, "read", &error)),
+        }
+    }
+
+    /// The file's value at a path of member names.
+    pub(in crate::commands) fn get(&self, path: &[&str]) -> Result<Option<Value>, Fault> {
+        edit::get(&self.text, path).map_err(|refused| self.refused(refused))
+    }
+
+    /// Sets or removes one key, and returns whether the file changed. Concurrent edits take turns.
+    ///
+    /// Errors: the edit would turn a file that the daemon accepts into one that it refuses. Nothing was written.
+    pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
+        let lock = disk::make_private_folder(home).and_then(|()| File::open(home));
+        let _turn = lock
+            .and_then(|folder| folder.lock().map(|()| folder))
+            .map_err(|error| failed(home, "written", &error))?;
+        let file = Self::read(home)?;
+        if file.get(&key.path())?.as_ref() == value {
+            return Ok(false);
+        }
+        let text = match value {
+            Some(value) => edit::set(&file.text, &key.path(), value),
+            None => edit::remove(&file.text, &key.path()),
+        };
+        let text = text.map_err(|refused| file.refused(refused))?;
+        if text.len() > CONFIG_BYTES {
+            return Err(too_large());
+        }
+        // A file with several bad values can be fixed one key at a time.
+        if let (None, Some(rule)) = (objection(&file.text), objection(&text)) {
+            let message =
+                format!("that conflicts with another setting ({rule}); nothing was changed");
+            return Err(Fault::usage(
+                message,
+                "see the present settings with `messaging config get`.",
+            ));
+        }
+        let written = disk::write_private(&home.join(NAME), text.as_bytes());
+        written.map(|()| true).map_err(|error| failed(home, "written", &error))
+    }
+
+    /// The text without the names of the home's team, as the settings of a new home.
+    pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
+        let text =
+            edit::remove(&self.text, &["person"]).and_then(|text| edit::remove(&text, &["label"]));
+        text.map_err(|refused| self.refused(refused))
+    }
+
+    fn refused(&self, refused: Refused) -> Fault {
+        let (message, next) = describe(Trouble::Text(self.home.join(NAME), refused));
+        Fault::new(Code::InvalidState, message).next(next)
+    }
+}
+
+/// The key or rule for which the daemon would refuse a text; none when it accepts it.
+fn objection(text: &str) -> Option<&'static str> {
+    match wire::parse(text.as_bytes(), CONFIG_BYTES).and_then(|value| Config::read(&value)) {
+        Ok(_) => None,
+        Err(failure) => Some(failure.at),
+    }
+}
+
+fn too_large() -> Fault {
+    Fault::new(Code::TooLarge, "config.json is limited to 64 KiB").next("shorten the settings.")
+}
+
+fn failed(home: &Path, what: &str, error: &io::Error) -> Fault {
+    let message = format!("{} cannot be {what}: {error}", path_of(&home.join(NAME)));
+    Fault::new(Code::Forbidden, message).next("run `messaging doctor`.")
+}
+
+const NAME: &str = "config.json";

@@ -1,0 +1,63 @@
+//! `messaging config get`.
+//! Spec: §8.5
+
+use serde_json::{Map, Value, json};
+
+use super::file::ConfigFile;
+use super::keys::Key;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::{self, Report};
+
+/// Print one setting, a group of them, or all
+///
+/// A setting that is not in the file is shown with its default.
+///
+/// Examples:
+///   messaging config get
+///   messaging config get log.level
+///   messaging config get retention
+///
+/// See also: messaging config set, messaging config unset
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Get {
+    /// The setting, such as log.level
+    #[arg(value_name = "KEY")]
+    key: Option<String>,
+}
+
+impl Get {
+    pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
+        let wanted = self.key.as_deref().map(Key::parse).transpose()?;
+        let home = context.home()?;
+        let file = ConfigFile::read(&home)?;
+        let is_below = |key: &Key| {
+            let below = |group: &Key| group.covers(key.as_str()) && group.as_str() != key.as_str();
+            wanted.as_ref().is_none_or(below)
+        };
+        let group: Vec<Key> = Key::all().filter(is_below).collect();
+        if let Some(key) = wanted.filter(|_| group.is_empty()) {
+            let set = file.get(&key.path())?;
+            let is_default = set.is_none();
+            let value = set.unwrap_or_else(|| key.default_value());
+            let text = if value.is_null() { String::new() } else { shown(&value) + "\n" };
+            let document = json!({"key": key.as_str(), "value": value, "default": is_default});
+            return Ok(Report::new(document, text));
+        }
+        let (mut settings, mut text) = (Map::new(), String::new());
+        for key in group {
+            let value = file.get(&key.path())?.unwrap_or_else(|| key.default_value());
+            if !value.is_null() || Key::editable(key.as_str()).is_ok() {
+                text += &format!("{} = {}\n", key.as_str(), shown(&value));
+                settings.insert(key.as_str().to_owned(), value);
+            }
+        }
+        Ok(Report::new(json!({"settings": settings}), text))
+    }
+}
+
+/// A string as it is, and any other value as JSON, on one safe line.
+pub(super) fn shown(value: &Value) -> String {
+    render::line(&value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+}

@@ -1,0 +1,175 @@
+//! `messaging init`.
+//! Spec: D6.4
+//!
+//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//!
+//! It looks at the machine, shows what is missing, asks once, and does only that. Each step can be repeated, so an interrupted
+//! run is finished by the next one.
+
+mod harnesses;
+mod membership;
+mod startup;
+mod switch;
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Label, RelayUrl, RosterPerson};
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::DaemonStatus;
+use serde_json::json;
+
+use super::status::PERSONAL;
+use super::team;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::prompt;
+use crate::render::{self, Facts, Report};
+use harnesses::Harnesses;
+use membership::{Invite, Membership, Wish};
+use startup::Startup;
+
+/// Set up everything: the daemon, a team, and your coding agents
+///
+/// Starts the daemon, creates a personal team (which needs no relay), installs the user service, and sets up each
+/// installed harness as `messaging setup --allow --wake --name-from-folder --start-daemon` does. It shows the plan and
+/// asks once. Running it again changes nothing.
+///
+/// With --join, a personal team that you already have is archived with its keys, in the folder `archive` of the home.
+///
+/// Examples:
+///   messaging init
+///   messaging init --person alice --yes
+///   messaging init --relay wss://relay.example
+///   messaging init --join -
+///
+/// See also: messaging doctor, messaging setup, messaging team relay
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Init {
+    /// Your name in the team: lowercase letters, digits and dashes [default: your login name]
+    #[arg(long, value_name = "NAME")]
+    person: Option<RosterPerson>,
+    /// This device's name among yours [default: the host name]
+    #[arg(long, value_name = "LABEL")]
+    label: Option<Label>,
+    /// Join a team with an invite ticket; `-` reads it from standard input, where other users cannot see it
+    #[arg(long, value_name = "TICKET|-", conflicts_with = "relay")]
+    join: Option<String>,
+    /// Put the team on this relay, so that you can invite others
+    #[arg(long, value_name = "URL", value_parser = team::create::relay)]
+    relay: Option<RelayUrl>,
+    /// Do not install the user service; agents then start the daemon
+    #[arg(long)]
+    no_service: bool,
+    /// Do not change the settings of any harness
+    #[arg(long)]
+    no_setup: bool,
+}
+
+impl Init {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        context.speaker().require_person(context)?;
+        let invite = match &self.join {
+            Some(ticket) => Some(Invite::read(ticket).await?),
+            None => None,
+        };
+        let wish = Wish { person: self.person, label: self.label, invite, relay: self.relay };
+        let mut startup = Startup::plan(context, !self.no_service).await?;
+        let membership = Membership::plan(context, wish).await?;
+        let mut harnesses =
+            if self.no_setup { Harnesses::default() } else { Harnesses::plan(context)? };
+        let steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
+        if !steps.is_empty() && !confirm(context, &steps).await? {
+            return Ok(Report::declined());
+        }
+
+        switch::finish(context).await?;
+        startup.apply(context).await?;
+        let archive = membership.apply(context, &startup).await?;
+        let link = context.connect().await?;
+        Mailbox::of(context, None)?.open(&link).await?;
+        harnesses.apply();
+
+        let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+        let mut facts = team_facts(&status);
+        facts.maybe("Archive", archive.as_deref().map(super::setup::path_of));
+        facts.add("Daemon", startup.outcome());
+        harnesses.describe(&mut facts, self.no_setup);
+        let identity = status.identity.as_ref();
+        let document = json!({
+            "done": true,
+            "changed": !steps.is_empty(),
+            "person": identity.map(|identity| &identity.person),
+            "label": identity.map(|identity| &identity.label),
+            "team": status.team.as_ref().map(|team| team.id),
+            "relay": status.relay.url,
+            "service": startup.service_file().map(|file| file.to_string_lossy()),
+            "archive": archive.as_ref().map(|folder| folder.to_string_lossy()),
+            "harnesses": harnesses.to_json(),
+        });
+        let heading = match (harnesses.has_failed(), steps.is_empty()) {
+            (true, _) => "Set up, except for the harnesses that are marked below.",
+            (false, true) => "Already set up; nothing was changed.",
+            (false, false) => "Ready.",
+        };
+        let text = format!("{heading}\n{}", facts.render(&context.screen));
+        let exit = if harnesses.has_failed() { Exit::Failed } else { Exit::Done };
+        Ok(Report { exit, ..Report::new(document, text).noting(next_steps(&status, &harnesses)) })
+    }
+}
+
+/// Shows the plan and asks. A ticket may have come through a pipe, so the question goes to the terminal itself if need be.
+async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
+    const SENTENCE: &str = "Nothing has been changed yet.";
+    let plan = steps.iter().fold("Plan:\n".to_owned(), |plan, step| plan + "  " + step + "\n");
+    if context.globals.yes {
+        context.note(&plan);
+        return Ok(true);
+    }
+    if !context.globals.json || prompt::can_ask() {
+        context.tell(&plan);
+    }
+    if !prompt::can_ask()
+        && let Some(answer) = prompt::confirm_past_pipe(SENTENCE).await
+    {
+        return Ok(answer);
+    }
+    context.confirm(SENTENCE).await
+}
+
+fn team_facts(status: &DaemonStatus) -> Facts {
+    let mut facts = Facts::default();
+    facts.maybe("You", status.identity.as_ref().map(|me| format!("{}@{}", me.person, me.label)));
+    facts.maybe("Team", status.team.as_ref().map(|team| render::line(team.name.as_str())));
+    facts.add("Relay", status.relay.url.as_ref().map_or(PERSONAL, RelayUrl::as_str));
+    facts
+}
+
+fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
+    let mut text = format!("\nNext:\n{}", harnesses.first_step());
+    let team = match &status.team {
+        Some(_) if status.is_personal() => {
+            ("messaging team relay URL", "add a relay, to work with other people")
+        }
+        Some(team) if team.role == messaging_core::roster::Role::Admin => {
+            ("messaging team invite NAME", "invite a teammate")
+        }
+        _ => ("messaging contact list", "see your teammates and their agents"),
+    };
+    for (command, purpose) in [
+        ("messaging agents", "list your running agents"),
+        ("messaging task send me/NAME \"Run the tests\"", "give one of them a task"),
+        ("messaging inbox", "read what they wrote to you (me/cli)"),
+        team,
+    ] {
+        text += &format!("\n  {command:<45}{purpose}");
+    }
+    text
+}
+
+/// A state of the home that `init` does not change.
+fn refusal(message: impl Into<String>, next: &'static str) -> Fault {
+    Fault::new(Code::InvalidState, message.into()).next(next)
+}

@@ -1,0 +1,141 @@
+//! The harnesses' part of `init`: finds the installed ones and sets each up.
+//! Spec: D6.4
+
+use clap::ValueEnum as _;
+use serde_json::{Value, json};
+
+use crate::commands::setup::{Setup, describe, on_path, path_of, places, word};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Facts;
+use crate::screen::Style;
+use crate::setup::{Action, Harness, Installed, Places, Plan, Scope, Trouble};
+
+/// The installed harnesses. One whose files cannot be edited is left alone and does not stop the others.
+#[derive(Default)]
+pub(super) struct Harnesses(Vec<(Harness, State)>);
+
+enum State {
+    /// It needs no change.
+    Done,
+    /// Its files are to be changed.
+    Planned(Plan),
+    /// Its files were changed.
+    Changed,
+    /// Its files were left alone, for this reason.
+    Failed(String),
+}
+
+impl From<Trouble> for State {
+    fn from(trouble: Trouble) -> Self {
+        let (message, next) = describe(trouble);
+        Self::Failed(format!("{message}; {next}"))
+    }
+}
+
+impl Harnesses {
+    /// Finds each harness whose program or settings folder exists, and works out its changes.
+    pub(super) fn plan(context: &Context) -> Result<Self, Fault> {
+        let places = places(context)?;
+        let mut found = Vec::new();
+        for &harness in Harness::value_variants() {
+            if harness.folder(&places).is_dir() || on_path(context, harness.command()).is_some() {
+                found.push((harness, plan(context, harness, &places)?));
+            }
+        }
+        Ok(Self(found))
+    }
+
+    /// What would be done.
+    pub(super) fn steps(&self) -> Vec<String> {
+        let mut steps = Vec::new();
+        for (harness, state) in &self.0 {
+            let State::Planned(plan) = state else { continue };
+            let effect = match harness.runs_unattended() {
+                true => {
+                    "add the messaging tools, approve them in advance, and let mail wake idle agents"
+                }
+                false => "add the messaging tools",
+            };
+            steps.push(format!("Set up {}: {effect}", harness.title()));
+            let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+            steps.extend(
+                changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
+            );
+        }
+        steps
+    }
+
+    /// Changes the files, each after a backup.
+    pub(super) fn apply(&mut self) {
+        for (_, state) in &mut self.0 {
+            if let State::Planned(plan) = state {
+                *state = plan.apply().map_or_else(State::from, |()| State::Changed);
+            }
+        }
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
+    }
+
+    /// Adds a row for each harness.
+    pub(super) fn describe(&self, facts: &mut Facts, is_skipped: bool) {
+        if self.0.is_empty() {
+            facts.add(
+                "Harnesses",
+                if is_skipped { "left alone (--no-setup)" } else { "none found" },
+            );
+        }
+        for (harness, state) in &self.0 {
+            let (text, style) = match (state, harness) {
+                (State::Failed(why), _) => (format!("NOT set up: {why}"), Style::Bad),
+                (State::Changed, Harness::Codex) => {
+                    ("set up; restart it, and trust the hooks when it asks".to_owned(), Style::Good)
+                }
+                (State::Changed, _) => {
+                    ("set up; restart it if it is running".to_owned(), Style::Good)
+                }
+                _ => ("set up".to_owned(), Style::Good),
+            };
+            facts.styled(harness.title(), text, style);
+        }
+    }
+
+    /// The first thing to try.
+    pub(super) fn first_step(&self) -> String {
+        match self.0.iter().find(|(_, state)| !matches!(state, State::Failed(_))) {
+            Some((harness, _)) => format!(
+                "  Start `{}` in a project. An agent in the folder api has the address me/api.",
+                harness.command()
+            ),
+            None => "  Connect a coding agent with `messaging setup HARNESS`.".to_owned(),
+        }
+    }
+
+    pub(super) fn to_json(&self) -> Vec<Value> {
+        let row = |(harness, state): &(Harness, State)| {
+            let error = if let State::Failed(why) = state { Some(why) } else { None };
+            let changed = matches!(state, State::Changed);
+            json!({"harness": harness.word(), "changed": changed, "error": error})
+        };
+        self.0.iter().map(row).collect()
+    }
+}
+
+fn plan(context: &Context, harness: Harness, places: &Places) -> Result<State, Fault> {
+    let present = match Installed::read(harness, &Scope::User, places) {
+        // Claude Code's plugin provides the tools; setting it up as well would list each twice.
+        Ok(Some(installed)) if installed.has_server && installed.server.is_empty() => {
+            return Ok(State::Done);
+        }
+        Ok(installed) => installed.unwrap_or_default().server,
+        Err(trouble) => return Ok(trouble.into()),
+    };
+    let want = Setup::recommended(context, harness, &present)?;
+    Ok(match Plan::new(harness, &Scope::User, places, &context.home()?, Some(&want)) {
+        Ok(plan) if plan.is_done() => State::Done,
+        Ok(plan) => State::Planned(plan),
+        Err(trouble) => trouble.into(),
+    })
+}

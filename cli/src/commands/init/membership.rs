@@ -1,0 +1,264 @@
+//! The team's part of `init`: creates a personal team, gives it a relay, or joins another.
+//! Spec: §4, §8.9
+
+use std::path::PathBuf;
+
+use messaging_core::ids::{Label, RelayUrl, RosterPerson, TeamName};
+use messaging_core::limits::TICKET_CHARS;
+use messaging_core::ticket::{InviteTicket, TextForm as _};
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::team::{CreatePersonal, Join};
+use messaging_ipc::scalars::Secret;
+use messaging_ipc::shapes::{DaemonStatus, RealmKind};
+
+use super::startup::Startup;
+use super::{refusal, switch};
+use crate::commands::config::ConfigFile;
+use crate::commands::team;
+use crate::context::{Context, Link};
+use crate::control;
+use crate::fault::Fault;
+use crate::render;
+
+/// What the options ask for.
+pub(super) struct Wish {
+    pub(super) person: Option<RosterPerson>,
+    pub(super) label: Option<Label>,
+    pub(super) invite: Option<Invite>,
+    pub(super) relay: Option<RelayUrl>,
+}
+
+/// An invite ticket, as text and decoded.
+pub(super) struct Invite {
+    text: Secret<TICKET_CHARS>,
+    pub(super) ticket: InviteTicket,
+}
+
+impl Invite {
+    /// Reads the value of `--join`.
+    pub(super) async fn read(value: &str) -> Result<Self, Fault> {
+        let text = match value {
+            "-" => team::join::ticket().await.ok(),
+            _ => Secret::parse(value.trim()).ok(),
+        };
+        let decoded = text.and_then(|text| Some((InviteTicket::decode(text.expose()).ok()?, text)));
+        decoded.map(|(ticket, text)| Self { text, ticket }).ok_or_else(|| {
+            Fault::usage(
+                "the invite ticket is missing or incomplete",
+                "paste the whole ticket, starting with `messaging1.`",
+            )
+        })
+    }
+
+    /// Joins through a daemon that is in no team.
+    pub(super) async fn redeem(&self, link: &Link<'_>, label: &Label) -> Result<(), Fault> {
+        let params = Join { ticket: self.text.clone(), label: label.clone() };
+        link.wait::<call::TeamJoin>("joining the team", &params).await.map(drop)
+    }
+}
+
+/// What a home belongs to.
+#[derive(Clone, PartialEq, Eq)]
+enum State {
+    Nothing,
+    Personal { person: String },
+    Team { person: String, relay: String },
+    Directory,
+}
+
+impl State {
+    fn of_daemon(status: &DaemonStatus) -> Result<Self, Fault> {
+        match (status.realm.kind, &status.identity, &status.relay.url) {
+            (RealmKind::Directory, ..) => Ok(Self::Directory),
+            (_, Some(me), None) => Ok(Self::Personal { person: me.person.to_string() }),
+            (_, Some(me), Some(url)) => {
+                Ok(Self::Team { person: me.person.to_string(), relay: url.to_string() })
+            }
+            (RealmKind::None, None, None) => Ok(Self::Nothing),
+            // Starting afresh would overwrite keys, or cut them off from their team.
+            (RealmKind::None, None, Some(_)) => Err(refusal(
+                "this home belongs to a team, but its database is missing or empty",
+                "restore messaging.db from a backup, or use another home (--home).",
+            )),
+            (RealmKind::Roster, None, _) => Err(refusal(
+                "this device was removed from its team, or its keys are missing",
+                "run `messaging doctor`.",
+            )),
+        }
+    }
+
+    /// The state as the settings record it, for a home whose daemon is not running.
+    fn of_settings(context: &Context) -> Result<Self, Fault> {
+        let home = context.home()?;
+        let file = ConfigFile::read(&home)?;
+        let text =
+            |key| Ok::<_, Fault>(file.get(&[key])?.and_then(|it| it.as_str().map(str::to_owned)));
+        Ok(match (file.get(&["realm"])?, text("person")?, text("relay")?) {
+            (Some(_), ..) => Self::Directory,
+            (None, Some(person), Some(relay)) => Self::Team { person, relay },
+            (None, Some(person), None) => Self::Personal { person },
+            (None, None, _) => Self::Nothing,
+        })
+    }
+}
+
+/// What has to be done about the team.
+pub(super) struct Membership {
+    wish: Wish,
+    person: RosterPerson,
+    label: Label,
+    /// The state that the plan is for.
+    state: State,
+    /// Whether an earlier run has joined a team, and was interrupted before it switched to it.
+    is_switching: bool,
+}
+
+impl Membership {
+    /// Looks at the home.
+    ///
+    /// Errors: the options contradict the team that the home is in.
+    pub(super) async fn plan(context: &Context, wish: Wish) -> Result<Self, Fault> {
+        let person = match (&wish.person, &wish.invite) {
+            (Some(person), Some(invite)) if *person != invite.ticket.person => {
+                let message = format!("the ticket is for {}, not {person}", invite.ticket.person);
+                return Err(Fault::usage(
+                    message,
+                    "leave --person out, or ask for another ticket.",
+                ));
+            }
+            (Some(person), _) => person.clone(),
+            (None, _) => login_name(context)?,
+        };
+        team::check_name(&person)?;
+        let label = team::label(wish.label.clone())?;
+        let switching = switch::pending(context)?;
+        let state = match &switching {
+            Some(joined) => State::of_settings(joined)?,
+            None if control::is_running(context).await? => {
+                State::of_daemon(&status(&context.connect().await?).await?)?
+            }
+            None => State::of_settings(context)?,
+        };
+        let membership = Self { wish, person, label, state, is_switching: switching.is_some() };
+        membership.check(&membership.state)?;
+        Ok(membership)
+    }
+
+    fn check(&self, state: &State) -> Result<(), Fault> {
+        let Wish { person: wished, invite, relay, .. } = &self.wish;
+        match state {
+            State::Directory if invite.is_some() || relay.is_some() => Err(refusal(
+                "this home is in a key directory, so it cannot be in a team",
+                "use another home (--home) for the team.",
+            )),
+            State::Personal { person } | State::Team { person, .. }
+                if invite.is_none() && wished.as_ref().is_some_and(|it| it.as_str() != person) =>
+            {
+                let message = format!(
+                    "you are already {} here, and a name cannot change",
+                    render::line(person)
+                );
+                Err(refusal(message, "leave --person out, or use another home (--home)."))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// What would be done.
+    pub(super) fn steps(&self) -> Vec<String> {
+        let Self { person, label, state, .. } = self;
+        let mut steps = Vec::new();
+        if self.is_switching {
+            steps.push("Finish switching to the team that you joined".to_owned());
+        }
+        match (&self.wish.invite, state) {
+            (Some(Invite { ticket, .. }), State::Nothing | State::Personal { .. }) => {
+                if *state != State::Nothing {
+                    steps.push(ARCHIVE.to_owned());
+                }
+                let name = ticket.name.as_ref().map_or("", TeamName::as_str);
+                let (person, relay) = (&ticket.person, &ticket.relay);
+                steps.push(render::line(&format!("Join the team \"{name}\" as {person}@{label}, through {relay}")));
+            }
+            (None, State::Nothing) => steps.push(format!(
+                "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
+            )),
+            _ => {}
+        }
+        let relay = self.new_relay(state);
+        steps
+            .extend(relay.map(|relay| render::line(&format!("Put the team on the relay {relay}"))));
+        steps
+    }
+
+    fn new_relay(&self, state: &State) -> Option<&RelayUrl> {
+        let is_present =
+            |url: &RelayUrl| matches!(state, State::Team { relay, .. } if relay == url.as_str());
+        self.wish.relay.as_ref().filter(|url| !is_present(url))
+    }
+
+    /// Does it, going by what the running daemon says. Returns the folder of a personal team that was archived.
+    pub(super) async fn apply(
+        &self,
+        context: &Context,
+        startup: &Startup,
+    ) -> Result<Option<PathBuf>, Fault> {
+        let link = context.connect().await?;
+        let status = status(&link).await?;
+        let state = State::of_daemon(&status)?;
+        self.check(&state)?;
+        match (&self.wish.invite, &state) {
+            (Some(invite), State::Nothing) => {
+                invite.redeem(&link, &self.label).await?;
+                team::relay::await_connection(&link).await;
+            }
+            (Some(_), State::Personal { .. }) if state != self.state => {
+                return Err(refusal(
+                    "this home has a personal team, which the plan did not show",
+                    "run the command again.",
+                ));
+            }
+            (Some(invite), State::Personal { .. }) => {
+                let archive = switch::join(context, invite, &self.label).await?;
+                startup.start(context).await?;
+                team::relay::await_connection(&context.connect().await?).await;
+                return Ok(Some(archive));
+            }
+            (Some(invite), _) if status.realm.id != Some(invite.ticket.team) => {
+                return Err(refusal(
+                    "this home is already in another team, which has a relay",
+                    "join with another home: `messaging init --home DIR --join -`.",
+                ));
+            }
+            (None, State::Nothing) => {
+                let team = TeamName::parse(&format!("{}'s team", self.person))?;
+                let (person, label) = (self.person.clone(), self.label.clone());
+                link.call::<call::TeamCreatePersonal>(&CreatePersonal { team, person, label })
+                    .await?;
+            }
+            _ => {}
+        }
+        if let Some(relay) = self.new_relay(&state) {
+            team::relay::set(&link, relay.clone()).await?;
+        }
+        Ok(None)
+    }
+}
+
+const ARCHIVE: &str =
+    "Archive your personal team, with its keys and mail; your agents move to the new team";
+
+pub(super) async fn status(link: &Link<'_>) -> Result<DaemonStatus, Fault> {
+    link.call::<call::DaemonStatus>(&Nothing {}).await
+}
+
+/// The login name as a person's name; `user` when it makes none.
+fn login_name(context: &Context) -> Result<RosterPerson, Fault> {
+    let login = context.environment.login.as_deref().unwrap_or_default().to_string_lossy();
+    let name = RosterPerson::parse(&team::slug(&login)).ok();
+    match name.filter(|name| team::check_name(name).is_ok()) {
+        Some(name) => Ok(name),
+        None => Ok(RosterPerson::parse("user")?),
+    }
+}

@@ -1,0 +1,98 @@
+//! The daemon's part of `init`: it runs now, and starts again after a reboot.
+//! Spec: §8.1 "Process"
+
+use std::path::Path;
+use std::time::Duration;
+
+use crate::commands::daemon::service::Service;
+use crate::commands::setup::path_of;
+use crate::context::Context;
+use crate::control;
+use crate::fault::Fault;
+
+/// How the daemon is started.
+pub(super) struct Startup {
+    is_running: bool,
+    /// The user service, or why there is none.
+    service: Result<Service, String>,
+    must_install: bool,
+}
+
+impl Startup {
+    /// Looks at the daemon and its service.
+    ///
+    /// Errors: a daemon that a host runs, or one of another version.
+    pub(super) async fn plan(context: &Context, wants_service: bool) -> Result<Self, Fault> {
+        let is_running = control::is_running(context).await?;
+        let found =
+            Service::of(context, None).and_then(|service| Ok((service.installed()?, service)));
+        let (service, must_install) = match found {
+            Ok((Some(text), service)) if text == service.text && service.is_enabled() => {
+                (Ok(service), false)
+            }
+            _ if !wants_service => (Err("--no-service".to_owned()), false),
+            Ok((_, service)) if service.is_available() => (Ok(service), true),
+            Ok(_) => (Err("no service manager runs for this user".to_owned()), false),
+            Err(fault) => (Err(fault.message.into_owned()), false),
+        };
+        Ok(Self { is_running, service, must_install })
+    }
+
+    /// What would be done.
+    pub(super) fn steps(&self) -> Vec<String> {
+        let file = self.service_file().filter(|_| self.must_install);
+        let install = file.map(|file| {
+            format!("Install a user service that starts the daemon at login: {}", path_of(file))
+        });
+        install
+            .into_iter()
+            .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
+            .collect()
+    }
+
+    /// Installs the service and starts the daemon. A service that fails is reported, and the daemon runs without it.
+    pub(super) async fn apply(&mut self, context: &Context) -> Result<(), Fault> {
+        if let Some(service) = self.service.as_ref().ok().filter(|_| self.must_install) {
+            match service.install() {
+                Ok(_) if service.enable() => {}
+                Ok(_) => self.service = Err(format!("`{}` failed", service.start_command())),
+                Err(fault) => self.service = Err(fault.message.into_owned()),
+            }
+        }
+        self.start(context).await
+    }
+
+    /// Starts the daemon unless it runs: by its service if possible, so that it is restarted after a crash.
+    pub(super) async fn start(&self, context: &Context) -> Result<(), Fault> {
+        if !control::is_running(context).await? && self.service.as_ref().is_ok_and(Service::start) {
+            for _ in 0..SERVICE_LOOKS {
+                if control::is_running(context).await? {
+                    break;
+                }
+                tokio::time::sleep(LOOK).await;
+            }
+        }
+        // If the service's daemon failed, this one fails too and says why.
+        context.step("starting the daemon", control::start(context, START)).await.map(drop)
+    }
+
+    pub(super) fn service_file(&self) -> Option<&Path> {
+        self.service.as_ref().ok().map(|service| service.file.as_path())
+    }
+
+    /// What happens after a reboot.
+    pub(super) fn outcome(&self) -> String {
+        match &self.service {
+            Ok(_) => "running; a user service starts it at login".to_owned(),
+            Err(why) => {
+                format!("running without a service ({why}); agents start it after a reboot")
+            }
+        }
+    }
+}
+
+/// How long a daemon may take to start.
+pub(super) const START: Duration = Duration::from_secs(10);
+/// How often, and how many times, a daemon that its service starts is looked for.
+const LOOK: Duration = Duration::from_millis(25);
+const SERVICE_LOOKS: u32 = 120;

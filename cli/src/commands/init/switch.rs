@@ -1,0 +1,160 @@
+//! Replaces a home's personal team with a team that it is invited to, and archives the personal one.
+//! Spec: §4 "Invites", §8.9
+//!
+//! ```text
+//! join in HOME/joining ─▶ copy the personal team to HOME/archive/N ─▶ rename joining to joined ─▶ move its files up
+//! ```
+//!
+//! A second daemon joins in the staging folder, so a bad ticket or an absent relay leaves the personal team running. The rename
+//! is the commit point: before it a new run starts over with the staged keys, and after it any run of `init` finishes the move.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use messaging_core::code::Code;
+use messaging_core::ids::Label;
+use rustix::fs::{FlockOperation, fcntl_lock};
+
+use super::membership::{Invite, status};
+use super::refusal;
+use super::startup::START;
+use crate::commands::config::ConfigFile;
+use crate::commands::setup::path_of;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::{control, disk};
+
+const STAGING: &str = "joining";
+const COMMITTED: &str = "joined";
+const DATABASE: &str = "messaging.db";
+const LOG: &str = "messaging.db-wal";
+/// A team's files. The settings go last: they mark a move that is not finished.
+const FILES: [&str; 4] = [DATABASE, LOG, "identity.json", "config.json"];
+
+/// Joins the team and switches to it. Returns the archive's folder. The daemon is left stopped.
+pub(super) async fn join(
+    context: &Context,
+    invite: &Invite,
+    label: &Label,
+) -> Result<PathBuf, Fault> {
+    let home = context.home()?;
+    let folder = home.join(STAGING);
+    let staging = context.with_home(folder.clone());
+    if !folder.join("config.json").exists() {
+        let settings = ConfigFile::read(&home)?.without_names()?;
+        disk::make_private_folder(&folder)
+            .and_then(|()| disk::write_private(&folder.join("config.json"), settings.as_bytes()))
+            .map_err(failed)?;
+    }
+    control::start(&staging, START).await?;
+    let joined = redeem(&staging, invite, label).await;
+    control::stop(&staging).await?;
+    if let Err(fault) = joined {
+        // With these two the staged keys may be a member's, so they are kept for the next run.
+        if !matches!(fault.code, Code::RelayUnavailable | Code::InvalidState) {
+            fs::remove_dir_all(&folder).map_err(failed)?;
+        }
+        return Err(fault);
+    }
+    control::stop(context).await?;
+    let _lock = lock(&home)?;
+    let archive = archive(&home).map_err(failed)?;
+    fs::rename(&folder, home.join(COMMITTED)).and_then(|()| move_up(&home)).map_err(failed)?;
+    Ok(archive)
+}
+
+async fn redeem(staging: &Context, invite: &Invite, label: &Label) -> Result<(), Fault> {
+    let link = staging.connect().await?;
+    match status(&link).await?.realm.id {
+        None => invite.redeem(&link, label).await,
+        Some(team) if team == invite.ticket.team => Ok(()),
+        Some(_) => Err(refusal(
+            format!("an interrupted run has joined another team, in {}", path_of(&staging.home()?)),
+            "run `messaging init --join -` with that team's ticket, or move that folder away.",
+        )),
+    }
+}
+
+/// The context whose settings name the new team, while a committed switch is not finished.
+pub(super) fn pending(context: &Context) -> Result<Option<Context>, Fault> {
+    let folder = context.home()?.join(COMMITTED);
+    Ok(folder.join("config.json").exists().then(|| context.with_home(folder)))
+}
+
+/// Finishes a switch that was interrupted after its commit point.
+pub(super) async fn finish(context: &Context) -> Result<(), Fault> {
+    if pending(context)?.is_none() {
+        return Ok(());
+    }
+    let home = context.home()?;
+    control::stop(context).await?;
+    let _lock = lock(&home)?;
+    move_up(&home).map_err(failed)
+}
+
+/// Keeps every daemon out of the home. SQLite, which holds the daemon's lock, uses the same kind of lock on this file.
+fn lock(home: &Path) -> Result<File, Fault> {
+    let mut options = File::options();
+    let file =
+        options.write(true).create(true).mode(0o600).open(home.join("run/messagingd.lock.db"));
+    let file = file.map_err(failed)?;
+    fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
+        refusal("the daemon was started again during the switch", "run the command again.")
+    })?;
+    Ok(file)
+}
+
+/// Copies the personal team to a new folder, which is a complete home.
+fn archive(home: &Path) -> io::Result<PathBuf> {
+    let archives = home.join("archive");
+    let partial = archives.join("partial");
+    absent(fs::remove_dir_all(&partial))?;
+    disk::make_private_folder(&partial.join("cli"))?;
+    let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
+    if let Ok(mailboxes) = fs::read_dir(home.join("cli")) {
+        names.extend(mailboxes.flatten().map(|key| Path::new("cli").join(key.file_name())));
+    }
+    for name in names.iter().filter(|name| home.join(name).is_file()) {
+        fs::copy(home.join(name), partial.join(name))?;
+        disk::sync(&partial.join(name))?;
+    }
+    disk::sync(&partial.join("cli"))?;
+    disk::sync(&partial)?;
+    // A short name leaves room for the sockets of a daemon that runs there.
+    let mut numbered = (1..=u32::MAX).map(|number| archives.join(number.to_string()));
+    let folder = numbered.find(|folder| !folder.exists()).ok_or(ErrorKind::AlreadyExists)?;
+    fs::rename(&partial, &folder)?;
+    disk::sync(&archives)?;
+    disk::sync(home)?;
+    Ok(folder)
+}
+
+/// Moves the new team's files over the old ones. It can be repeated after a crash at any point.
+fn move_up(home: &Path) -> io::Result<()> {
+    let folder = home.join(COMMITTED);
+    disk::sync(home)?;
+    if folder.join(DATABASE).exists() {
+        // The old database's log must not be applied to the new one.
+        absent(fs::remove_file(home.join(LOG)))?;
+        absent(fs::remove_file(home.join("messaging.db-shm")))?;
+    }
+    for name in FILES {
+        absent(fs::rename(folder.join(name), home.join(name)))?;
+        disk::sync(home)?;
+    }
+    fs::remove_dir_all(folder)
+}
+
+/// Treats a missing file as success.
+fn absent(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+}
+
+fn failed(error: io::Error) -> Fault {
+    Fault::local(
+        format!("the home's files could not be moved: {error}"),
+        "no key was lost; fix the cause, then run the command again.",
+    )
+}

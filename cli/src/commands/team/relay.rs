@@ -1,0 +1,90 @@
+//! `messaging team relay`.
+//! Spec: D6.4, §4
+
+use messaging_core::code::Code;
+use messaging_core::ids::RelayUrl;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::team::SetRelay;
+use messaging_ipc::results::team::RelaySet;
+use messaging_ipc::shapes::RelayState;
+
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::render::{self, Report};
+
+/// Put the team on a relay, or follow a relay that moved
+///
+/// Keys, mail, tasks and chats are kept. Nothing changes unless the relay accepts this device. A relay that does not have
+/// the team yet gets it from the device that created the team; the other devices run this command afterwards.
+///
+/// Examples:
+///   messaging team relay wss://relay.example
+///   messaging team relay ws://127.0.0.1:8080
+///
+/// See also: messaging team invite, messaging status
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Relay {
+    /// The relay's address: wss://…, or ws://… on this machine
+    #[arg(value_name = "URL", value_parser = super::create::relay)]
+    url: RelayUrl,
+}
+
+impl Relay {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let set = set(&context.connect().await?, self.url).await?;
+        let next = match &set.previous {
+            None => "Next: invite somebody with `messaging team invite <person>`.",
+            Some(_) => "Next: run the same command on the team's other devices.",
+        };
+        let text = format!("The team's relay is {}\n", render::line(set.relay.as_str()));
+        Ok(Report::of(&set, text).noting(next))
+    }
+}
+
+/// Changes the team's relay, and waits a moment for the new connection.
+pub(in crate::commands) async fn set(link: &Link<'_>, relay: RelayUrl) -> Result<RelaySet, Fault> {
+    link.require_person()?;
+    let params = SetRelay { relay };
+    let set = match link.wait::<call::TeamSetRelay>("connecting to the relay", &params).await {
+        Ok(set) => set,
+        Err(fault) => return Err(explain(link, fault).await),
+    };
+    await_connection(link).await;
+    Ok(set)
+}
+
+/// Waits up to five seconds for the daemon to connect, so that the next command finds it online.
+pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
+    for _ in 0..200 {
+        let health = link.call::<call::DaemonHealth>(&Nothing {}).await;
+        if !health.is_ok_and(|health| health.relay != RelayState::Connected) {
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(25)).await;
+    }
+}
+
+/// Gives a refusal of the relay its next step.
+async fn explain(link: &Link<'_>, fault: Fault) -> Fault {
+    match fault.code {
+        Code::Forbidden => {
+            let status = link.call::<call::DeviceStatus>(&Nothing {}).await;
+            match status.ok().and_then(|status| status.device) {
+                Some(device) => fault.next(format!(
+                    "ask the relay's operator to add {device} to --genesis-allow, and to run this version."
+                )),
+                None => fault,
+            }
+        }
+        Code::NotMember => fault.next(
+            "check the address. If the relay is new, run this first on the device that created the team.",
+        ),
+        Code::RosterConflict => fault.next("check the address, and tell the relay's operator."),
+        Code::RelayUnavailable if fault.remedy == crate::remedy::of(fault.code) => {
+            fault.next("check the address, and that a relay runs there.")
+        }
+        _ => fault,
+    }
+}

@@ -1,0 +1,282 @@
+//! `messaging init`, from an empty home to working agents.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::agents::{Agent, program};
+use crate::harness::{House, Ran, failure, run, short_folder};
+
+/// A user with an empty `HOME`, whose `PATH` has our programs and nothing else.
+pub(crate) struct User(TempDir);
+
+impl User {
+    pub(crate) fn new() -> Self {
+        let user = Self(short_folder());
+        fs::create_dir(user.path("bin")).unwrap();
+        program(&user.path("bin"), "messaging");
+        program(&user.path("bin"), "messaging-mcp");
+        user
+    }
+
+    /// A user with a personal team, in which `me/cli` has one message.
+    pub(crate) fn with_mail() -> Self {
+        let user = Self::new();
+        user.json(&["init", "--yes"]);
+        user.json(&["send", "me/cli", "keep this", "--as", "notes"]);
+        user
+    }
+
+    fn path(&self, below: &str) -> PathBuf {
+        self.0.path().join(below)
+    }
+
+    fn write(&self, below: &str, text: &str) {
+        fs::create_dir_all(self.path(below).parent().unwrap()).unwrap();
+        fs::write(self.path(below), text).unwrap();
+    }
+
+    pub(crate) fn read(&self, below: &str) -> String {
+        fs::read_to_string(self.path(below)).unwrap()
+    }
+
+    fn command(&self, name: &str, args: &[&str]) -> Command {
+        let mut command = Command::new(self.path("bin").join(name));
+        command.env_clear().args(args).current_dir(self.0.path());
+        command.env("HOME", self.0.path()).env("PATH", self.path("bin")).env("USER", "Ada.L");
+        command
+    }
+
+    pub(crate) fn run(&self, args: &[&str]) -> Ran {
+        run(self.command("messaging", args), b"")
+    }
+
+    pub(crate) fn join(&self, ticket: &str) -> Ran {
+        run(
+            self.command("messaging", &["init", "--yes", "--json", "--join", "-"]),
+            ticket.as_bytes(),
+        )
+    }
+
+    #[track_caller]
+    pub(crate) fn json(&self, args: &[&str]) -> Value {
+        let ran = self.run(&[args, &["--json"]].concat());
+        assert_eq!(ran.status, 0, "{args:?}: {ran:?}");
+        serde_json::from_str(&ran.stdout).unwrap()
+    }
+
+    pub(crate) fn has_mail(&self, options: &[&str]) -> bool {
+        self.json(&[&["inbox"], options].concat()).to_string().contains("keep this")
+    }
+
+    /// Every file but the daemon's own working files.
+    fn files(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+        fn walk(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
+            for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
+                let name = entry.file_name().into_string().unwrap();
+                if ["bin", "run", "logs"].contains(&name.as_str())
+                    || name.starts_with("messaging.db")
+                {
+                    continue;
+                }
+                match entry.path() {
+                    path if path.is_dir() => walk(&path, files),
+                    path => drop(files.insert(path.clone(), fs::read(path).unwrap())),
+                }
+            }
+        }
+        let mut files = BTreeMap::new();
+        walk(self.0.path(), &mut files);
+        files
+    }
+}
+
+impl Drop for User {
+    fn drop(&mut self) {
+        // By signal: a test that started an MCP server is that agent's harness, and may not run `daemon stop`.
+        for home in [".messaging", ".messaging/archive/1"] {
+            let status = self.run(&["status", "--json", "--home", home]).stdout;
+            let status: Value = serde_json::from_str(&status).unwrap_or_default();
+            let pid = status["status"]["pid"].as_i64().and_then(|pid| i32::try_from(pid).ok());
+            if let Some(pid) = pid.and_then(Pid::from_raw) {
+                kill_process(pid, Signal::KILL).unwrap();
+            }
+        }
+    }
+}
+
+#[test]
+fn one_command_gives_a_team_without_a_relay_and_a_second_changes_nothing() {
+    let user = User::new();
+    user.write(".claude/settings.json", "{\n  \"theme\": \"dark\"\n}\n");
+    user.write("bin/codex", "");
+    let done = user.json(&["init", "--yes"]);
+    assert_eq!((&done["person"], &done["relay"]), (&json!("ada-l"), &Value::Null));
+    let changed = |name| json!({"harness": name, "changed": true, "error": null});
+    assert_eq!(done["harnesses"], json!([changed("claude-code"), changed("codex")]));
+    for option in ["--start-daemon", "--name-from-folder"] {
+        assert!(
+            user.read(".claude.json").contains(option)
+                && user.read(".codex/config.toml").contains(option)
+        );
+    }
+    let settings = user.read(".claude/settings.json");
+    assert!(
+        ["dark", "--wake", "mcp__messaging__messaging_send"]
+            .iter()
+            .all(|word| settings.contains(word))
+    );
+    assert!(!user.path(".gemini").exists());
+
+    assert!(user.json(&["contact", "list"]).to_string().contains("ada-l/cli@"));
+    assert!(!user.run(&["status"]).stdout.contains("offline"));
+    assert_eq!(user.json(&["team", "list"])["members"][0]["online"], true);
+    let doctor = user.json(&["doctor"]);
+    let warned = doctor["checks"].as_array().unwrap().iter().filter(|check| check["state"] != "ok");
+    let warned: Vec<&Value> = warned.map(|check| &check["code"]).collect();
+    assert_eq!(warned, ["harness_missing", "hooks_untrusted"], "{doctor}");
+
+    let before = user.files();
+    assert_eq!(user.json(&["init"])["changed"], false, "with nothing to do, nothing is asked");
+    assert_eq!(user.files(), before);
+}
+
+#[test]
+fn without_a_yes_the_plan_is_shown_and_nothing_is_done() {
+    let user = User::new();
+    user.write(".codex/config.toml", "");
+    let before = user.files();
+    let ran = user.run(&["init", "--person", "ada"]);
+    assert_eq!(ran.status, 2, "{ran:?}");
+    assert!(
+        ran.stderr.contains("you are ada@") && ran.stderr.contains(".codex/config.toml"),
+        "{ran:?}"
+    );
+    assert_eq!(user.files(), before);
+    assert!(!user.path(".messaging").exists());
+}
+
+#[test]
+fn a_harness_file_that_cannot_be_edited_is_left_alone_and_the_rest_is_set_up() {
+    let user = User::new();
+    user.write(".gemini/settings.json", "{\"theme\": ");
+    user.write(".codex/config.toml", "");
+    let ran = user.run(&["init", "--yes"]);
+    assert!(ran.status == 1 && ran.stdout.contains("settings.json cannot be read"), "{ran:?}");
+    assert_eq!(user.read(".gemini/settings.json"), "{\"theme\": ");
+    assert!(user.read(".codex/config.toml").contains("messaging-mcp"));
+
+    user.write(".gemini/settings.json", "{}");
+    user.json(&["setup", "codex", "--yes", "--channel", "ops", "--name", "helper"]);
+    user.json(&["init", "--yes"]);
+    assert!(user.read(".gemini/settings.json").contains("messaging-mcp"));
+    let codex = user.read(".codex/config.toml");
+    assert!(["ops", "helper", "--start-daemon"].iter().all(|word| codex.contains(word)), "{codex}");
+}
+
+#[test]
+fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
+    let user = User::with_mail();
+    user.json(&["daemon", "stop"]);
+    let mut plain = Agent::run(user.command("messaging-mcp", &[]));
+    assert_eq!(plain.refusal("contacts", json!({})).as_deref(), Some("daemon_unavailable"));
+    plain.kill();
+    let mut starter = Agent::run(user.command("messaging-mcp", &["--start-daemon"]));
+    assert_eq!(starter.call("contacts", json!({}))["me"]["relay"], "none");
+    starter.kill();
+    assert_eq!(user.json(&["status"])["health"]["state"], "running", "it outlives the agent");
+}
+
+#[test]
+fn keys_are_never_overwritten() {
+    let house = House::new();
+    let ticket = house.founder("alice", "laptop").ok(&["team", "invite", "bob"]);
+    let user = User::with_mail();
+    let lose_database = || {
+        user.json(&["daemon", "stop"]);
+        fs::remove_file(user.path(".messaging/messaging.db")).unwrap();
+    };
+    let keys = user.read(".messaging/identity.json");
+    lose_database();
+    user.json(&["init", "--yes", "--relay", &house.relay.url()]);
+    assert_eq!(user.read(".messaging/identity.json"), keys);
+
+    lose_database();
+    assert_eq!(user.run(&["init", "--yes", "--quiet"]).failure().1, "invalid_state");
+    assert!(user.join(&ticket).stderr.contains("restore messaging.db"));
+    assert_eq!(user.read(".messaging/identity.json"), keys);
+}
+
+#[test]
+fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
+    let mut house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let revoked = alice.json(&["team", "invite", "bob"]);
+    alice.ok(&["team", "revoke", revoked["inviteId"].as_str().unwrap()]);
+    let ticket = alice.ok(&["team", "invite", "bob"]);
+    let user = User::with_mail();
+    user.json(&["config", "set", "log.level", "debug"]);
+    let keys = user.read(".messaging/identity.json");
+
+    assert!(user.join(&ticket[..60]).stderr.contains("incomplete"));
+    assert!(user.join(revoked["ticket"].as_str().unwrap()).stderr.contains("invite_invalid"));
+    house.relay.stop().unwrap();
+    assert!(user.join(&ticket).stderr.contains("relay_unavailable"));
+    assert!(user.has_mail(&[]) && !user.path(".messaging/archive").exists());
+
+    house.relay.start_again().unwrap();
+    let joined = user.join(&format!("\r\n  {}\r\n", ticket.trim()));
+    assert!(joined.status == 0 && joined.stdout.contains("archive/1"), "{joined:?}");
+    assert_eq!(user.json(&["status"])["status"]["relay"]["state"], "connected");
+    assert_eq!(user.json(&["config", "get", "log.level"])["value"], "debug");
+    alice.connected();
+    alice.knows(&format!("bob/cli@{}", user.json(&["init"])["label"].as_str().unwrap()));
+    assert!(user.join(&ticket).stdout.contains("\"changed\":false"));
+
+    assert_eq!(user.read(".messaging/archive/1/identity.json"), keys);
+    let archive = ["--home", ".messaging/archive/1"];
+    user.json(&[&["daemon", "start"][..], &archive].concat());
+    assert!(user.has_mail(&archive) && !user.has_mail(&[]));
+
+    let other = house.founder("carol", "desk").ok(&["team", "invite", "bob"]);
+    assert!(user.join(&other).stderr.contains("already in another team"));
+}
+
+#[test]
+fn a_switch_that_was_interrupted_at_any_file_is_finished() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let files = ["messaging.db", "identity.json", "config.json"];
+    for moved in 0..files.len() {
+        let (user, person) = (User::with_mail(), format!("bob{moved}"));
+        let ticket = alice.ok(&["team", "invite", &person]);
+        let staged = ["--home", ".messaging/joined"];
+        user.json(&[&["init", "--yes", "--join", ticket.trim()][..], &staged].concat());
+        user.json(&[&["daemon", "stop"][..], &staged].concat());
+        user.json(&["daemon", "stop"]);
+        for name in &files[..moved] {
+            let (from, to) = (user.path(".messaging/joined"), user.path(".messaging"));
+            fs::rename(from.join(name), to.join(name)).unwrap();
+        }
+        // An agent or the service may start the daemon in between.
+        user.run(&["daemon", "start"]);
+        assert_eq!(user.json(&["init", "--yes"])["person"], person, "{moved}");
+        assert!(!user.path(".messaging/joined").exists());
+    }
+}
+
+#[test]
+fn options_that_contradict_the_home_are_refused() {
+    let user = User::with_mail();
+    assert_eq!(user.run(&["init", "--yes", "--person", "eve"]).failure().1, "invalid_state");
+    assert_eq!(user.run(&["init", "--person", "me"]).failure(), failure(2, "invalid_request"));
+    for command in ["team invite bob", "team card", "identity rotate-enc --yes"] {
+        let ran = user.run(&command.split(' ').collect::<Vec<_>>());
+        assert!(ran.status != 0 && ran.stderr.contains("`messaging team relay URL`"), "{ran:?}");
+    }
+}

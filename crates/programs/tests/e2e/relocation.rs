@@ -1,0 +1,80 @@
+//! `messaging team relay`: a personal team gets a relay, and a team follows one that moved.
+
+use messaging_testkit::programs::Relay;
+use serde_json::json;
+
+use crate::harness::{House, executable, wait};
+use crate::init::User;
+
+#[test]
+fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
+    let (house, ada, bob) = (House::new(), User::with_mail(), User::new());
+    let (team, keys) = (ada.json(&["init"])["team"].clone(), ada.read(".messaging/identity.json"));
+    // The relay calls itself 127.0.0.1.
+    ada.json(&["team", "relay", &format!("ws://localhost:{}", house.relay.port())]);
+    assert_eq!(ada.json(&["status"])["status"]["relay"]["state"], "connected");
+    assert!(ada.has_mail(&[]) && ada.read(".messaging/identity.json") == keys);
+
+    let joined = bob.join(&ada.run(&["team", "invite", "bob"]).stdout);
+    assert!(joined.stdout.contains(team.as_str().unwrap()), "{joined:?}");
+    ada.json(&["daemon", "restart"]);
+    bob.json(&["send", "ada-l", "hello"]);
+    wait("the chat message", || ada.run(&["chat", "bob"]).stdout.contains("hello").then_some(()));
+}
+
+#[test]
+fn a_relay_that_refuses_or_is_absent_changes_nothing() {
+    let stranger = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
+    let (mut house, ada) = (House::with(&["--genesis-allow", stranger]), User::with_mail());
+    let settings = ada.read(".messaging/config.json");
+    let device = ada.json(&["status"])["device"]["device"].clone();
+    let refused = ada.run(&["team", "relay", &house.relay.url()]);
+    assert_eq!(refused.failure().1, "forbidden");
+    assert!(refused.stderr.contains(device.as_str().unwrap()), "{refused:?}");
+    house.relay.stop().unwrap();
+    assert_eq!(ada.run(&["team", "relay", &house.relay.url()]).failure().1, "relay_unavailable");
+    assert_eq!(ada.read(".messaging/config.json"), settings);
+    assert_eq!(ada.json(&["status"])["status"]["relay"].get("lastError"), None);
+}
+
+#[test]
+fn members_follow_a_relay_that_moved_with_its_database() {
+    let mut house = House::new();
+    let (alice, mut bob) = house.two();
+    let (mut sender, _) = (alice.agent("api"), bob.terminal("cli"));
+    alice.knows("bob/cli@desk");
+    bob.stop();
+    let queued = sender.send("bob/cli", "at the relay");
+    sender.reaches(&queued, "relayed");
+    house.relay.stop().unwrap();
+    sender.send("bob/cli", "in the outbox");
+
+    let moved = Relay::start(executable(), &house.path().join("relay.db"), &[]).unwrap();
+    bob.start();
+    for machine in [&bob, &alice] {
+        assert_eq!(machine.json(&["team", "relay", &moved.url()])["previous"], house.relay.url());
+    }
+    assert_eq!(bob.terminal("cli").holds(2), ["at the relay", "in the outbox"]);
+}
+
+#[test]
+fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
+    let (house, empty) = (House::new(), House::new());
+    let (alice, bob) = house.two();
+    let _carol = house.stranger(&alice, "carol", "desk");
+    alice.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
+    alice.ok(&["team", "remove", "carol@desk", "--yes"]);
+    let early = bob.run(&["team", "relay", &empty.relay.url()]);
+    assert!(early.failure().1 == "not_member" && early.stderr.contains("created the team"));
+    assert_eq!(bob.call("team.list", json!({}))["relay"], house.relay.url());
+    bob.connected();
+
+    alice.ok(&["team", "relay", &empty.relay.url()]);
+    // An invite is appended only when the relay has every earlier entry.
+    alice.ok(&["team", "invite", "dave"]);
+    bob.ok(&["team", "relay", &empty.relay.url()]);
+    let (mut sender, mut reader) = (alice.agent("api"), bob.agent("web"));
+    alice.knows("bob/web@desk");
+    sender.send("bob/web", "moved");
+    assert_eq!(reader.holds(1), ["moved"]);
+}

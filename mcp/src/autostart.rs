@@ -1,0 +1,36 @@
+//! Starts the daemon for `--start-daemon`.
+//! Spec: D7.1
+//!
+//! It happens once, before the first request. A daemon that the person stops later stays stopped, because repairs and key
+//! migration need that.
+
+use std::io::Write as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Runs `messaging daemon start`, which does nothing while a daemon answers. A failure goes to standard error, and the server
+/// still starts: its tools then say that the daemon is not running.
+///
+/// That command exits once the daemon answers, so the daemon is no descendant of the harness and outlives it.
+pub(crate) fn start_daemon(home: &Path) {
+    let beside = std::env::current_exe().map(|own| own.with_file_name(PROGRAM));
+    let program = beside.ok().filter(|file| file.is_file()).unwrap_or_else(|| PROGRAM.into());
+    let started = Command::new(program)
+        .arg0(PROGRAM)
+        .args(["daemon", "start", "--quiet", "--wait", WAIT_SECONDS, "--home"])
+        .arg(home)
+        // Wake commands inherit the daemon's environment, and are not this session.
+        .env_remove("MESSAGING_SESSION_NAME")
+        .current_dir("/")
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .status();
+    if let Err(error) = started {
+        let _ = writeln!(std::io::stderr(), "--start-daemon: cannot run `{PROGRAM}`: {error}");
+    }
+}
+
+const PROGRAM: &str = "messaging";
+/// Less than the 10 s that Codex gives an MCP server to start.
+const WAIT_SECONDS: &str = "5";

@@ -1,6 +1,6 @@
 //! Connects to a running daemon and prints its status.
 //!
-//!     cargo run -p messaging-client --example status -- ~/.messaging
+//! Run it with `cargo run -p messaging-client --example status -- ~/.messaging`.
 #![allow(clippy::print_stdout, reason = "an example")]
 
 use std::error::Error;

@@ -1,6 +1,6 @@
 //! Creates a team of two, then encrypts, verifies and decrypts one message.
 //!
-//!     cargo run -p messaging-core --example seal
+//! Run it with `cargo run -p messaging-core --example seal`.
 #![allow(clippy::print_stdout, clippy::expect_used, reason = "an example")]
 
 use std::error::Error;

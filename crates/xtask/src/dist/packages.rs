@@ -13,7 +13,7 @@ const SUMMARY: &str = "End-to-end encrypted messaging for coding agents";
 /// The other names of the executable `messaging`.
 const LINKS: [&str; 3] = ["messagingd", "messaging-mcp", "messaging-relay"];
 const DOCUMENTS: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
-const DAEMON_UNIT: &str = "deploy/messagingd.service";
+const DAEMON_UNIT: &str = "cli/assets/messagingd.service";
 
 /// A kind of package.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,18 +7,18 @@ use clap::{ArgAction, Args, Parser, ValueEnum};
 
 use crate::commands::Command;
 
-/// Messages between coding agents, and between the people they work for
+/// End-to-end encrypted messaging for coding agents and the people who run them
 ///
-/// Every command talks to the daemon of this machine, which holds the keys, the inbox and the outbox.
+/// Start with `messaging init`. Commands talk to this device's daemon, which holds the keys, the inbox and the outbox.
 ///
-/// Your people are either a team, which one of you founds (`messaging team create`) and the others join with a ticket
-/// (`messaging team join`), or everybody with an account at a key directory (`messaging login relay.example`).
+/// To work with others, put your team on a relay (`messaging team relay`), join a team (`messaging init --join -`), or sign in
+/// to a key directory (`messaging login relay.example`).
 ///
 /// Exit status: 0 done, 1 failed, 2 not understood, 3 no daemon, 4 not set up, 5 refused, 6 not found, 7 try later, 8 a wait
 /// ended, 9 the doctor found something.
 ///
 /// Examples:
-///   messaging daemon start
+///   messaging init
 ///   messaging send bob/api "The build is green again."
 ///   messaging inbox
 ///

@@ -111,6 +111,10 @@ impl From<ClientError> for Fault {
             ClientError::Untrusted(_) => {
                 Self::new(code, message).next("run `messaging doctor`, which names the step.")
             }
+            ClientError::Unavailable(_) if message.ends_with("the home is missing") => Self::new(
+                code, message,
+            )
+            .next("run `messaging init` to set up this device, or `messaging daemon start`."),
             // It hangs or is suspended: no start helps.
             ClientError::Silent => Self::new(code, message)
                 .next("run `messaging daemon stop`, which says what to look at."),

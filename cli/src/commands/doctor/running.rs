@@ -278,6 +278,9 @@ fn rotation(overview: &Overview) -> Check {
     let Some(rotation) = &overview.status.rotation else {
         return Check::ok("key rotation", "not yet");
     };
+    if overview.status.is_personal() {
+        return Check::ok("key rotation", "not needed without a relay");
+    }
     let most = u64::try_from(RETAINED_KEYS).unwrap_or(u64::MAX);
     if rotation.retained >= most {
         let message =

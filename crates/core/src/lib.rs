@@ -25,7 +25,7 @@
 //! [`secrets`] credentials that must not leave, [`loop_guard`] agents that answer each other without end, [`window`] the
 //! count behind it.
 //! # For readers elsewhere
-//! [`schema`] JSON Schemas, [`peer_text`] other people's words, safe to show.
+//! [`schema`] JSON Schemas, [`peer_text`] other people's words, safe to show, [`input`] values as people type and save them.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(clippy::indexing_slicing)]
@@ -49,6 +49,7 @@ pub mod domain;
 pub mod envelope;
 pub mod host_grant;
 pub mod ids;
+pub mod input;
 pub mod invite;
 pub mod jcs;
 pub mod json;

@@ -6,6 +6,7 @@ mod brackets;
 mod corpus;
 mod fence;
 mod hidden;
+mod joined;
 mod reading;
 
 use alloc::borrow::ToOwned as _;
@@ -96,7 +97,8 @@ impl fmt::Debug for PeerText {
 }
 
 /// Text that cannot steer a terminal or hide from its reader: CR LF becomes a line feed, a tab a space, and every
-/// hidden code point, ESC included, is written as `[U+XXXX]`. Line feeds stay; nothing is deleted.
+/// hidden code point, ESC included, is written as `[U+XXXX]`. Line feeds stay, and so do the joiners and selectors of
+/// well-formed emoji and of scripts that need them. Only a leading byte-order mark is deleted.
 #[must_use]
 pub fn terminal_safe(text: &str) -> String {
     shown(text, '\n')
@@ -118,14 +120,23 @@ pub fn one_line(text: &str, units: usize) -> String {
 
 /// `text` with hidden code points written out and line feeds as `line_feed`.
 fn shown(text: &str, line_feed: char) -> String {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut out = String::with_capacity(text.len());
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
+    let mut kept_until = 0;
+    for (at, c) in text.char_indices() {
+        let (before, rest) = text.split_at(at);
         match c {
-            '\r' if chars.peek() == Some(&'\n') => {}
+            _ if at < kept_until => {}
+            '\r' if rest.starts_with("\r\n") => {}
             '\n' => out.push(line_feed),
             '\t' => out.push(' '),
-            c if is_hidden(c) => write_hidden(&mut out, c),
+            c if is_hidden(c) => match joined::well_formed(before, rest) {
+                Some(kept) => {
+                    out.push_str(kept);
+                    kept_until = at.saturating_add(kept.len());
+                }
+                None => write_hidden(&mut out, c),
+            },
             c => out.push(c),
         }
     }
@@ -191,7 +202,8 @@ mod tests {
         #[test]
         fn nothing_hidden_is_left_and_nothing_is_lost(text in any::<String>()) {
             let safe = terminal_safe(&text);
-            prop_assert!(safe.chars().all(|c| c == '\n' || !is_hidden(c)));
+            let may_join = |c| matches!(c, '\u{200c}' | '\u{200d}' | '\u{fe0e}' | '\u{fe0f}' | '\u{180b}'..='\u{180f}');
+            prop_assert!(safe.chars().all(|c| !is_hidden(c) || may_join(c)));
             let kept = |t: &str| -> String { t.chars().filter(|c| !is_hidden(*c) && !c.is_whitespace()).collect() };
             let visible = kept(&text);
             let mut shown = safe.chars();

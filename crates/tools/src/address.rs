@@ -2,6 +2,7 @@
 //! Spec: §11 "Addresses", D7.3 `Addr`
 
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
+use messaging_core::input;
 use serde::{Deserialize, Deserializer};
 
 /// `me`, `me/<agent>`, `<person>`, `<person>/<agent>[@label]` or `#<channel>`.
@@ -28,7 +29,9 @@ impl ToolAddress {
         if text.len() > CHARS {
             return None;
         }
-        if let Some(name) = text.strip_prefix('#') {
+        let text = input::address(text);
+        let text = text.as_str();
+        if let Some(name) = text.strip_prefix('#').or_else(|| text.strip_prefix("channel:")) {
             return ChannelName::parse(name).ok().map(Self::Channel);
         }
         if let Some(agent) = text.strip_prefix("me/") {
@@ -100,12 +103,17 @@ mod tests {
         ] {
             assert!(ToolAddress::parse(good).is_some(), "{good}");
         }
-        for bad in
-            ["", "*", "bob/*", "repo:x", "#", "#Ops", "me/", "bob/", "Bob", "bob@laptop", "bob/a/b"]
-        {
+        for bad in ["", "*", "bob/*", "repo:x", "#", "me/", "bob/", "bob@laptop", "bob/a/b"] {
             assert!(ToolAddress::parse(bad).is_none(), "{bad}");
         }
         assert!(ToolAddress::parse(&format!("bob/{}", "a".repeat(300))).is_none());
+    }
+
+    #[test]
+    fn a_mention_and_capitals_are_read_as_the_address() {
+        for (typed, clean) in [("@Bob", "bob"), (" Bob/API ", "bob/api"), ("#Ops", "#ops")] {
+            assert_eq!(ToolAddress::parse(typed).unwrap(), ToolAddress::parse(clean).unwrap());
+        }
     }
 
     #[test]

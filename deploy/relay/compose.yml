@@ -52,17 +52,29 @@ services:
     restart: unless-stopped
     # The relay's own user: the database is readable to nobody else.
     user: "65532:65532"
+    entrypoint: [/bin/sh, /etc/litestream-start]
     command: [replicate]
     environment:
       REPLICA_URL: ${REPLICA_URL:?where the copy goes, such as s3://bucket/relay}
       LITESTREAM_ACCESS_KEY_ID: ${LITESTREAM_ACCESS_KEY_ID:-}
       LITESTREAM_SECRET_ACCESS_KEY: ${LITESTREAM_SECRET_ACCESS_KEY:-}
+      LITESTREAM_AZURE_ACCOUNT_KEY: ${LITESTREAM_AZURE_ACCOUNT_KEY:-}
+      LITESTREAM_AZURE_SAS_TOKEN: ${LITESTREAM_AZURE_SAS_TOKEN:-}
+    # Litestream keeps running when it cannot write the backup. This check fails until the newest commit is backed up.
+    healthcheck:
+      test: [CMD, litestream, sync, -wait, -timeout, "20", -socket, /data/litestream.sock, /data/relay.db]
+      interval: 60s
+      timeout: 25s
+      retries: 3
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     volumes:
       - ./litestream.yml:/etc/litestream.yml:ro
+      - ./litestream-start:/etc/litestream-start:ro
       - data:/data
+      # For REPLICA_URL=file:///backup. Without BACKUP_FOLDER it is an empty volume that Litestream cannot write.
+      - ${BACKUP_FOLDER:-no-backup-folder}:/backup
     networks: [outside]
     depends_on:
       relay:
@@ -77,8 +89,11 @@ networks:
   # For a Prometheus of yours: the metrics are readable to whoever reaches them.
   watched:
     internal: true
-  outside: {}
+  # Without IPv6 here, Docker proxies every IPv6 client from one IPv4 address, and they all share its limits.
+  outside:
+    enable_ipv6: ${IPV6:-true}
 
 volumes:
   data: {}
   certificates: {}
+  no-backup-folder: {}

@@ -5,10 +5,11 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
+use messaging_core::input;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
-use messaging_ipc::params::people::{FindContacts, PeopleQuery, Search};
+use messaging_ipc::params::people::{FindContacts, OnePerson, PeopleQuery, Search};
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Person, Relation};
 
@@ -35,11 +36,14 @@ type Agent = (SessionName, Option<Label>);
 impl Recipient {
     /// Reads the forms; `channel:<name>` is another way to write `#<name>`.
     pub(crate) fn parse(text: &str) -> Result<Self, Fault> {
+        let text = &input::address(text);
         let fault = || {
+            // A long text may be a message or a ticket in the wrong place.
+            let shown =
+                if text.len() <= 40 { format!(" \"{}\"", line(text)) } else { String::new() };
             Fault::usage(
-                "the recipient is no address",
-                "write <person>/<agent>, <person>, '#<channel>', me or me/<agent>, \
-                 in small letters.",
+                format!("invalid address{shown}"),
+                "write <person>/<agent>, <person>, '#<channel>', me or me/<agent>, for one recipient.",
             )
         };
         let agent = |text: &str| -> Result<Agent, Fault> {
@@ -58,7 +62,7 @@ impl Recipient {
         }
         let (person, theirs) = match text.split_once('/') {
             Some((person, theirs)) => (person, Some(theirs)),
-            None => (text, None),
+            None => (text.as_str(), None),
         };
         if !text.starts_with('#')
             && let Ok(email) = Email::parse(person)
@@ -206,10 +210,36 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
         .next(format!("write one of {}.", choices.join(", "))))
 }
 
-/// The persons whom several names mean.
+/// Checks the person or channel of a filter that matched nothing, so that a typo does not look like an empty result.
+///
+/// Errors: `not_found`.
+pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Result<(), Fault> {
+    let Some(with) = with else { return Ok(()) };
+    let room = match with {
+        Target::Person(person) | Target::Agent(Address { person, .. }) => Room::Dm(person.clone()),
+        Target::Channel(name) => Room::Channel(name.clone()),
+    };
+    let known = link.call::<call::ContactsList>(&Nothing {}).await?;
+    if known.conversations.iter().any(|view| view.conversation == room) {
+        return Ok(());
+    }
+    let message = match room {
+        Room::Channel(name) => format!("unknown channel \"#{name}\""),
+        Room::Dm(person) => {
+            let message = format!("unknown person \"{person}\"");
+            match link.call::<call::PeopleGet>(&OnePerson { person }).await {
+                Err(fault) if fault.code == Code::NotFound => message,
+                _ => return Ok(()),
+            }
+        }
+    };
+    Err(Fault::new(Code::NotFound, message).next("check the name with `messaging contact list`."))
+}
+
+/// The persons whom several names mean. One argument may list several, with commas.
 pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<PersonId>, Fault> {
     let mut persons = Vec::with_capacity(names.len());
-    for name in names {
+    for name in names.iter().flat_map(|names| input::list(names)) {
         persons.push(Recipient::parse(name)?.person(link).await?);
     }
     Ok(persons)
@@ -217,8 +247,9 @@ pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<Per
 
 /// The channel that `#ops`, `channel:ops` or `ops` names.
 pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
+    let text = &input::address(text);
     let name = text.strip_prefix('#').or_else(|| text.strip_prefix("channel:")).unwrap_or(text);
-    ChannelName::parse(name).map_err(|_| "a channel's name, of small letters, digits and dashes")
+    ChannelName::parse(name).map_err(|_| "a channel's name, of letters, digits and dashes")
 }
 
 /// The person's own id.
@@ -247,7 +278,9 @@ mod tests {
             assert_eq!(Recipient::parse(text).unwrap().is_agent(), agent);
         }
         assert_eq!(Recipient::parse("channel:ops").unwrap(), Recipient::parse("#ops").unwrap());
-        assert!(Recipient::parse("Bob").unwrap_err().remedy.ends_with("in small letters."));
+        for (typed, clean) in [("Bob", "bob"), ("@bob", "bob"), (" Me/API\r", "me/api")] {
+            assert_eq!(Recipient::parse(typed).unwrap(), Recipient::parse(clean).unwrap());
+        }
     }
 
     #[test]
@@ -287,10 +320,10 @@ mod tests {
 
     #[test]
     fn a_channel_is_named_in_three_ways() {
-        for text in ["ops", "#ops", "channel:ops"] {
+        for text in ["ops", "#Ops", "channel:ops"] {
             assert_eq!(channel(text).unwrap().as_str(), "ops");
         }
-        for text in ["", "#", "#Ops", "##ops", "dm:ops", "a b"] {
+        for text in ["", "#", "##ops", "dm:ops", "a b"] {
             assert!(channel(text).is_err(), "{text}");
         }
     }
@@ -298,7 +331,7 @@ mod tests {
     #[test]
     fn groups_and_malformed_addresses_are_usage_errors() {
         for text in
-            ["", "bob/*", "*", "me/", "me/api@", "repo:x", "channel:", "Bob", "bob/api@", "a b"]
+            ["", "bob/*", "*", "me/", "me/api@", "repo:x", "channel:", "a,b", "bob/api@", "a b"]
         {
             let fault = Recipient::parse(text).unwrap_err();
             assert_eq!(fault.exit, crate::exit::Exit::Usage, "{text}");

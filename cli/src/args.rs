@@ -66,8 +66,8 @@ pub(crate) struct Globals {
     /// Say which methods are called and how long they take, on standard error
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// How long to wait for the daemon, in seconds [default: 30]
-    #[arg(long, global = true, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    /// How long to wait for the daemon: seconds, or a duration such as 2m [default: 30]
+    #[arg(long, global = true, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 86_400))]
     pub(crate) timeout: Option<u64>,
     /// Do it without asking
     #[arg(short, long, global = true)]

@@ -6,8 +6,9 @@ use std::io::{IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
+use messaging_core::input;
 use messaging_core::limits::PLAINTEXT_BYTES;
-use messaging_harness::attach::{Attachable, Refusal};
+use messaging_harness::attach::{Attachable, FILE_BYTES, Refusal};
 use messaging_ipc::shapes::Part;
 
 use crate::context::Context;
@@ -16,6 +17,8 @@ use crate::speaker::Speaker;
 
 /// The rule of `messaging setup codex --allow`, below a folder of Codex's settings.
 const CODEX_RULE: &str = "rules/messaging.rules";
+
+const SMALLER: &str = "compress or split it: a message holds 511 KiB of text, or 383 KiB of files.";
 
 /// The parts of a message. Text comes from the argument, or from standard input for `-` and for no argument and no file.
 pub(crate) async fn parts(
@@ -31,7 +34,15 @@ pub(crate) async fn parts(
         None if !files.is_empty() => None,
         _ => Some(from_stdin(context).await?),
     };
-    Ok(text.map(Part::text).into_iter().chain(files).collect())
+    let parts: Vec<Part> = text.map(Part::text).into_iter().chain(files).collect();
+    let encoded = serde_json::to_vec(&parts).map_or(0, |bytes| bytes.len());
+    if encoded > PLAINTEXT_BYTES {
+        let message = format!(
+            "the message is {encoded} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
+        );
+        return Err(Fault::new(Code::TooLarge, message).next(SMALLER));
+    }
+    Ok(parts)
 }
 
 /// The text of a line, from the argument or standard input.
@@ -46,13 +57,28 @@ async fn from_stdin(context: &Context) -> Result<String, Fault> {
     if std::io::stdin().is_terminal() {
         context.note("Write the message and end it with Ctrl-D.");
     }
-    let read = tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock())).await;
+    let read =
+        tokio::task::spawn_blocking(|| bounded(&mut std::io::stdin().lock(), PLAINTEXT_BYTES))
+            .await;
     let bytes = match read {
         Ok(bytes) => bytes.map_err(|problem| problem.fault("standard input"))?,
         Err(_) => return Err(Problem::Unreadable.fault("standard input")),
     };
-    String::from_utf8(bytes).map_err(|_| {
-        Fault::usage("standard input is not UTF-8 text", "send it as a file, with --file.")
+    text_of(bytes)
+}
+
+/// Decodes a message. UTF-8 is kept byte for byte, and UTF-16, which PowerShell writes, is converted.
+fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
+    String::from_utf8(bytes).or_else(|error| {
+        let line = match input::text(error.as_bytes()) {
+            Ok(text) if !text.is_empty() => return Ok(text.into_owned()),
+            Ok(_) => 1,
+            Err(not_text) => not_text.line,
+        };
+        Err(Fault::usage(
+            format!("standard input is not UTF-8 or UTF-16 text (line {line})"),
+            "convert it to UTF-8, or attach it with --file.",
+        ))
     })
 }
 
@@ -92,9 +118,17 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Part, Fault> {
             .map_err(Problem::Refused),
         None => File::open(path)
             .map_err(|_| Problem::Unreadable)
-            .and_then(|mut file| bounded(&mut file)),
+            .and_then(|mut file| bounded(&mut file, FILE_BYTES)),
     };
-    Ok(Part::file(&bytes.map_err(|problem| problem.fault(name))?, name, None))
+    let bytes = bytes.map_err(|problem| match (problem, path.metadata()) {
+        (Problem::TooLong | Problem::Refused(Refusal::TooLarge), Ok(found)) if found.is_file() => {
+            let (name, size) = (messaging_core::peer_text::one_line(name, 80), found.len());
+            let message = format!("{name} is {size} bytes, and the limit for a file is 383 KiB");
+            Fault::new(Code::TooLarge, message).next(SMALLER)
+        }
+        (problem, _) => problem.fault(name),
+    })?;
+    Ok(Part::file(&bytes, name, None))
 }
 
 enum Problem {
@@ -115,20 +149,16 @@ impl Problem {
                 Fault::new(refusal.code(), format!("{what}: {}", refusal.message()))
                     .next("attach a file from the agent's working folder, or ask your person to send this one.")
             }
-            Self::TooLong => Fault::new(
-                Code::TooLarge,
-                format!("{what} is larger than a message may be ({PLAINTEXT_BYTES} bytes)"),
-            ),
+            Self::TooLong => Fault::new(Code::TooLarge, format!("{what} is too large for a message")).next(SMALLER),
         }
     }
 }
 
 /// Everything there is to read, unless no message could hold it.
-fn bounded(from: &mut impl Read) -> Result<Vec<u8>, Problem> {
-    let most = u64::try_from(PLAINTEXT_BYTES).unwrap_or(u64::MAX);
+fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
-    from.take(most.saturating_add(1)).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;
-    if bytes.len() > PLAINTEXT_BYTES { Err(Problem::TooLong) } else { Ok(bytes) }
+    from.take(most as u64 + 1).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;
+    if bytes.len() > most { Err(Problem::TooLong) } else { Ok(bytes) }
 }
 
 #[cfg(test)]
@@ -155,9 +185,11 @@ mod tests {
         assert_eq!(file(&folder.path().join("none"), None).unwrap_err().code, Code::InvalidRequest);
         assert_eq!(file(folder.path(), None).unwrap_err().code, Code::InvalidRequest);
         let large = folder.path().join("large");
-        std::fs::write(&large, vec![0; PLAINTEXT_BYTES + 1]).unwrap();
-        assert_eq!(file(&large, None).unwrap_err().code, Code::TooLarge);
-        std::fs::write(&large, vec![0; PLAINTEXT_BYTES]).unwrap();
+        std::fs::write(&large, vec![0; 400_000]).unwrap();
+        let fault = file(&large, None).unwrap_err();
+        assert_eq!(fault.code, Code::TooLarge);
+        assert_eq!(fault.message, "large is 400000 bytes, and the limit for a file is 383 KiB");
+        std::fs::write(&large, vec![0; FILE_BYTES]).unwrap();
         assert!(file(&large, None).is_ok());
     }
 }

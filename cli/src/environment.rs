@@ -4,6 +4,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use messaging_runtime::variables::variable;
+
 /// What the environment says. Empty variables count as unset.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
@@ -42,7 +44,6 @@ pub(crate) struct Environment {
 impl Environment {
     /// Reads the process's environment.
     pub(crate) fn read() -> Self {
-        let variable = |name| std::env::var_os(name).filter(|value: &OsString| !value.is_empty());
         Self {
             home: variable("MESSAGING_HOME").map(PathBuf::from),
             run: variable("MESSAGING_RUN").map(PathBuf::from),

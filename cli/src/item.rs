@@ -28,7 +28,7 @@ impl FromStr for Item {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Reference::parse(text)
+        Reference::parse(messaging_core::input::value(text))
             .map(Self)
             .ok_or("an id, the last four or more characters of one, or last")
     }

@@ -26,6 +26,7 @@ mod disk;
 mod environment;
 mod exit;
 mod fault;
+mod input;
 mod item;
 mod mailbox;
 mod names;

@@ -15,6 +15,7 @@ use crate::context::Context;
 use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::fault::Fault;
+use crate::input;
 use crate::reference;
 use crate::render::Report;
 use crate::screen::{self, Screen};
@@ -74,6 +75,13 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     });
     // A read from a terminal cannot be called off: it ends with the process.
     runtime.shutdown_background();
+    if matches!(outcome, Some(Ok(_)))
+        && input::has_unread_input()
+        && let Some(warning) = input::unread_warning(&usage::command_of(&args))
+    {
+        // Also with --json and --quiet: the input may be the point of the command.
+        let _ = writeln!(io::stderr(), "{warning}");
+    }
     match outcome {
         Some(outcome) => finish(&context, outcome).into(),
         None => Exit::Interrupted.into(),
@@ -82,14 +90,18 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
 
 /// The command line as clap knows it, its help taken from the doc comments.
 pub(crate) fn command() -> clap::Command {
-    reference::with_help(Cli::command(), screen::help_width())
+    reference::with_help(input::with_readers(Cli::command()), screen::help_width())
 }
 
 /// Reads a command line.
 ///
 /// To build every command, and the texts of the help, costs more than the reading: it is done for what was not understood.
 pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
-    let matches = match named(args).try_get_matches_from(args) {
+    let args = &input::with_values_joined(args);
+    let matches = match input::with_readers(named(args)).try_get_matches_from(args) {
+        Ok(matches) if input::has_option_as_text(&matches, args) => {
+            input::without_dashed_text(command()).try_get_matches_from(args)?
+        }
         Ok(matches) if matches.subcommand_name().is_some() => matches,
         Err(error) if error.kind() == ErrorKind::DisplayVersion => return Err(error),
         _ => command().try_get_matches_from(args)?,

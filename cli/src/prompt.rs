@@ -33,7 +33,7 @@ fn question(sentence: &str) -> String {
 }
 
 fn is_yes(answer: &str) -> bool {
-    matches!(answer.trim(), "y" | "Y" | "yes" | "Yes")
+    matches!(answer.trim().to_ascii_lowercase().as_str(), "y" | "yes")
 }
 
 /// A sentence in rows of which only the first begins at the left edge, where the question stands.
@@ -57,8 +57,12 @@ pub(crate) async fn secret(question: &str) -> Result<String, Fault> {
 pub(crate) async fn piped(chars: usize) -> Option<String> {
     let most = u64::try_from(chars.saturating_mul(2)).ok()?;
     let read = tokio::task::spawn_blocking(move || {
-        let mut lines = std::io::stdin().lock().take(most).lines();
-        let told = |line: String| (!line.trim().is_empty()).then_some(line);
+        let mut lines = std::io::stdin().lock().take(most).split(b'\n');
+        // Tokens and digits are ASCII. Dropping every other byte decodes UTF-16, and removes a byte-order mark.
+        let told = |line: Vec<u8>| {
+            let ascii = line.into_iter().filter(|byte| (1..128).contains(byte));
+            Some(ascii.map(char::from).collect::<String>()).filter(|line| !line.trim().is_empty())
+        };
         lines.find_map(|line| line.map(told).transpose())?.ok()
     });
     read.await.ok().flatten()
@@ -81,7 +85,15 @@ pub(crate) async fn ask(question: &str) -> Result<String, Fault> {
     }
 }
 
-fn write(text: &str) {
+/// Shows a question whose answer the caller reads. A secret answer is not echoed while the result lives.
+pub(crate) fn begin(question: &str, is_secret: bool) -> impl Sized + use<> {
+    let quiet = is_secret.then(Quiet::begin);
+    write(question);
+    (Row { open: is_secret }, quiet)
+}
+
+/// Writes a part of a question.
+pub(crate) fn write(text: &str) {
     let mut stderr = std::io::stderr();
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

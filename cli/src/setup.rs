@@ -30,7 +30,9 @@ pub(crate) use trust::Blocked;
 pub(crate) const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
     match problem {
         files::Problem::Unreadable => ("cannot be read", "check who owns it and its mode."),
-        files::Problem::NotText => ("holds no text", "check what it is."),
+        files::Problem::NotText => {
+            ("is not UTF-8 text", "save it as UTF-8 (not UTF-16), which the harness also needs.")
+        }
         files::Problem::Unwritable => {
             ("or what is kept of it cannot be written", "check its folder and the home.")
         }

@@ -76,8 +76,8 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
         ErrorKind::InvalidUtf8 => "an argument is not UTF-8".to_owned(),
         _ if argument.is_empty() => "the command line was not understood".to_owned(),
         _ => {
-            let due = due(error).map(|due| format!("; it takes {due}")).unwrap_or_default();
-            format!("{argument} has a value that it cannot have{due}")
+            let due = due(error).map(|due| format!(": expected {due}")).unwrap_or_default();
+            format!("invalid value for {argument}{due}")
         }
     };
     let suggested =
@@ -143,12 +143,10 @@ fn due(error: &clap::Error) -> Option<String> {
 fn grammar(of: &str) -> Option<&'static str> {
     Some(match of {
         "RosterPerson" | "PersonId" => {
-            "a name of small letters, digits and dashes that begins with a letter, 32 at most"
+            "a name of letters, digits and dashes that begins with a letter, 32 at most"
         }
-        "Label" => "a name of small letters, digits and dashes, 32 at most",
-        "SessionName" => {
-            "a name of small letters, digits, dots, dashes and underscores, 64 at most"
-        }
+        "Label" => "a name of letters, digits and dashes, 32 at most",
+        "SessionName" => "a name of letters, digits, dots, dashes and underscores, 64 at most",
         "TeamName" => "1 to 64 characters",
         "ulid" | "ulid length" | "ulid time" => "a whole id, of 26 characters",
         _ => return None,
@@ -236,7 +234,7 @@ mod tests {
         );
         check(
             "messaging inbox --color blue",
-            "--color <WHEN> has a value that it cannot have",
+            "invalid value for --color <WHEN>",
             "use one of auto, always, never.",
         );
     }
@@ -277,14 +275,14 @@ mod tests {
             ("inbox -n 0", "--limit <N>", "a number from 1 to 200"),
             ("inbox -n x", "--limit <N>", "a number"),
             (
-                "team invite Bob",
+                "team invite 7up",
                 "<PERSON>",
-                "a name of small letters, digits and dashes that begins with a letter, 32 at most",
+                "a name of letters, digits and dashes that begins with a letter, 32 at most",
             ),
             (
                 "team create --relay http://a --name t --person ada",
                 "--relay <URL>",
-                "an address with wss://, or with ws:// on this machine",
+                "an address with wss:// or https://; ws:// and http:// work only for localhost",
             ),
             ("request once 2", "<ID>", "an id, or the last four or more characters of one"),
             ("team revoke 2", "<INVITE>", "a whole id, of 26 characters"),
@@ -292,7 +290,7 @@ mod tests {
             let args: Vec<OsString> =
                 ["messaging"].into_iter().chain(line.split(' ')).map(OsString::from).collect();
             let fault = fault(&program::parse(&args).map(|_| ()).unwrap_err(), &args);
-            let message = format!("{argument} has a value that it cannot have; it takes {due}");
+            let message = format!("invalid value for {argument}: expected {due}");
             assert_eq!(fault.message, message, "{line}");
         }
     }

@@ -6,8 +6,8 @@ use std::io;
 
 use messaging_core::code::Failure;
 use messaging_core::ids::{Label, PersonId, RelayUrl};
-use messaging_core::json;
-use messaging_daemon_engine::config::{CONFIG_BYTES, Config, broken_at};
+use messaging_core::peer_text::one_line;
+use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
 use messaging_daemon_engine::events::ConfigKey;
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
@@ -85,17 +85,11 @@ fn read(home: &Home) -> Result<Map<String, Value>, StartError> {
         }
         Err(error) => return Err(system(error.kind())),
     };
-    let parsed = json::parse(&bytes, CONFIG_BYTES).map_err(|failure| match broken_at(&bytes) {
-        // Too large, and cut where it was read.
-        _ if bytes.len() > CONFIG_BYTES => StartError::Config(failure),
-        Some((line, column)) => StartError::NotJson { line, column },
-        // That is JSON, and not every reader takes it the same way.
-        None => StartError::Config(Failure::invalid("a key is there twice, or a number too large")),
-    });
-    match parsed? {
-        Value::Object(members) => Ok(members),
-        _ => Err(StartError::Config(Failure::invalid("the file is not an object"))),
-    }
+    config::parse(&bytes).map_err(|error| match error {
+        FileError::NotJson(line, column) => StartError::NotJson { line, column },
+        FileError::Duplicate(key) => StartError::DuplicateKey(one_line(&key, 100)),
+        FileError::Rule(failure) => StartError::Config(failure),
+    })
 }
 
 fn system(kind: io::ErrorKind) -> StartError {
@@ -143,14 +137,8 @@ mod tests {
 
     #[test]
     fn a_file_that_is_not_wire_json_is_fatal_and_never_overwritten() {
-        let cases: [&[u8]; 6] = [
-            b"",
-            b"{",
-            b"[]",
-            b"{\"log\":{},\"log\":{}}",
-            b"\xef\xbb\xbf{}",
-            b"{\"relay\":\"x\xff\"}",
-        ];
+        let cases: [&[u8]; 6] =
+            [b"", b"{", b"[]", b"{\"log\":{},\"log\":{}}", b"\xef\xbb{}", b"{\"relay\":\"x\xff\"}"];
         for text in cases {
             let (_base, home) = home();
             std::fs::write(home.config(), text).unwrap();
@@ -169,7 +157,7 @@ mod tests {
         assert!(!told.contains("hunter2"), "{told}");
         std::fs::write(home.config(), "{\"log\":{},\"log\":{}}").unwrap();
         let told = load(&home).unwrap_err().to_string();
-        assert!(told.contains("a key is there twice"), "{told}");
+        assert!(told.contains("has the key \"log\" twice"), "{told}");
     }
 
     #[test]

@@ -66,6 +66,8 @@ pub enum StartError {
     StoreRefused(Refusal),
     /// `config.json` breaks a rule; the failure names the key.
     Config(Failure),
+    /// `config.json` has this key twice.
+    DuplicateKey(String),
     /// `config.json` is not JSON.
     NotJson {
         /// The line where it stops being JSON, from 1.
@@ -156,6 +158,7 @@ impl StartError {
             StartError::Owned { .. } => status::ALREADY_OWNED,
             StartError::StoreRefused(_) => status::STORE_REFUSED,
             StartError::Config(_)
+            | StartError::DuplicateKey(_)
             | StartError::NotJson { .. }
             | StartError::Identity(_)
             | StartError::Pairing(_) => status::CONFIG,
@@ -175,6 +178,7 @@ impl StartError {
             StartError::BadVariable(_)
             | StartError::NoHome
             | StartError::HomeTooLong { .. }
+            | StartError::DuplicateKey(_)
             | StartError::NotJson { .. } => Code::InvalidRequest,
             StartError::NotPrivate { .. } | StartError::NotInGroup => Code::Forbidden,
             StartError::Owned { .. } | StartError::StoreRefused(_) => Code::InvalidState,
@@ -208,7 +212,8 @@ impl StartError {
             StartError::StoreRefused(_) => {
                 "stop the daemon, move the home aside, and set it up again".into()
             }
-            StartError::Config(_) => "correct that key in config.json, then start again".into(),
+            StartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
+            StartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
             StartError::NotJson { .. } => "correct config.json there, then start again".into(),
             StartError::Identity(_) => "restore identity.json from a copy, then start again".into(),
             StartError::Pairing(_) => {
@@ -251,6 +256,7 @@ impl fmt::Display for StartError {
             StartError::Owned { pid: None } => f.write_str("another daemon owns this home"),
             StartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),
             StartError::Config(failure) => write!(f, "config.json: {}", failure.at),
+            StartError::DuplicateKey(key) => write!(f, "config.json has the key \"{key}\" twice"),
             StartError::NotJson { line, column } => {
                 write!(f, "config.json is not JSON: line {line}, column {column}")
             }

@@ -72,7 +72,7 @@ fn maintain(args: &Args) -> Result<(), StartError> {
 fn start(args: &Args) -> Result<(), StartError> {
     // macOS starts a process with 256, and each agent holds several connections.
     let _ = files::allow(OPEN_FILES);
-    let (home, host) = args.place(&|name| std::env::var_os(name))?;
+    let (home, host) = args.place(&messaging_runtime::variables::variable)?;
     let options = Options {
         home,
         host,

@@ -7,8 +7,10 @@ use std::path::PathBuf;
 use clap::Parser;
 use messaging_client::Place;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
+use messaging_core::input;
 use messaging_harness::attach::Attachable;
 use messaging_harness::workspace::Workspace;
+use messaging_runtime::variables::variable;
 use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 
 /// Tools with which a coding agent writes to other agents and reads what they write
@@ -76,7 +78,6 @@ pub(crate) struct Environment {
 impl Environment {
     /// Reads the process's environment.
     pub(crate) fn read() -> Self {
-        let variable = |name| std::env::var_os(name).filter(|value: &OsString| !value.is_empty());
         Self {
             home: variable("MESSAGING_HOME"),
             run: variable("MESSAGING_RUN"),
@@ -151,7 +152,8 @@ impl Args {
             (None, Some(name)) => return Ok(name),
             (None, None) => "mcp",
         };
-        SessionName::parse(text).map_err(|_| "MESSAGING_SESSION_NAME is no session name")
+        SessionName::parse(&input::address(text))
+            .map_err(|_| "MESSAGING_SESSION_NAME is no session name")
     }
 
     /// The file of the session's ticket.
@@ -161,7 +163,8 @@ impl Args {
 }
 
 fn name(text: &str) -> Result<SessionName, &'static str> {
-    SessionName::parse(text).map_err(|_| "not a session name: a-z, 0-9, '.', '_', '-'")
+    SessionName::parse(&input::address(text))
+        .map_err(|_| "not a session name: a-z, 0-9, '.', '_', '-'")
 }
 
 fn kind(text: &str) -> Result<ClientKind, &'static str> {
@@ -173,6 +176,7 @@ fn kind(text: &str) -> Result<ClientKind, &'static str> {
 }
 
 fn channel(text: &str) -> Result<ChannelName, &'static str> {
+    let text = &input::address(text);
     let text = text.strip_prefix('#').unwrap_or(text);
     ChannelName::parse(text).map_err(|_| "not a channel's name: a-z, 0-9, '-'")
 }
@@ -195,7 +199,7 @@ mod tests {
     #[test]
     fn bad_values_are_refused() {
         for bad in [
-            &["--channel", "Ops"][..],
+            &["--channel", "o p"][..],
             &["--agent", "cli"],
             &["--name", "a/b"],
             &["--max-answer-bytes", "10"],

@@ -274,7 +274,8 @@ impl DaemonLink {
             Ok(found) if found.is_file() && found.len() <= TICKET_FILE_BYTES => {}
             _ => return Err(unreadable),
         }
-        let text = std::fs::read_to_string(path).map_err(|_| unreadable.clone())?;
+        let bytes = std::fs::read(path).map_err(|_| unreadable.clone())?;
+        let text = messaging_core::input::text(&bytes).map_err(|_| unreadable.clone())?;
         Secret::parse(text.trim()).map(Some).map_err(|_| unreadable)
     }
 }

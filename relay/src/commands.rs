@@ -25,6 +25,7 @@ use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcomma
 use messaging_relay_engine::{DIRECTORY_RELAY, TEAM_RELAY};
 use messaging_store::Layout;
 
+use crate::config::readers::with_readers;
 use crate::config::{Config, Flags};
 pub(crate) use answer::Refusal;
 
@@ -105,10 +106,11 @@ impl Call {
             let alone = Command::augment_subcommands(
                 clap::Command::new("messaging-relay").subcommand_required(true),
             );
-            let mut matches = alone.try_get_matches_from(args)?;
+            let mut matches = with_readers(alone).try_get_matches_from(args)?;
             return Command::from_arg_matches_mut(&mut matches).map(Self::Run);
         }
-        let line = CommandLine::try_parse_from(args)?;
+        let mut matches = with_readers(command()).try_get_matches_from(args)?;
+        let line = CommandLine::from_arg_matches_mut(&mut matches)?;
         match line.command {
             Some(command) => Ok(Self::Run(command)),
             None => Config::of(line.flags).map(|config| Self::Serve(Box::new(config))).map_err(

@@ -4,6 +4,8 @@
 //! A flag wins over its `MESSAGING_RELAY_*` twin. Repeatable ones take commas. Limits of the protocol that no operator should
 //! touch are fields of [`Config`] without a flag, for tests and benches.
 
+pub(crate) mod readers;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
@@ -13,13 +15,14 @@ use std::time::Duration;
 
 use clap::Args;
 use messaging_core::ids::MachineId;
-use messaging_core::{limits, url};
+use messaging_core::{input, limits, url};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
 
 use crate::address::Network;
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::tls::TlsFiles;
+use readers::{Listed, at_least_1, bytes, count, level};
 
 /// Everything that one relay process is told.
 #[derive(Clone, Debug)]
@@ -114,7 +117,7 @@ impl FromStr for Listen {
 
     fn from_str(text: &str) -> Result<Self, Wrong> {
         const RULE: Wrong = Wrong("give a host and a port, such as 127.0.0.1:8080 or [::1]:8080");
-        let (host, port) = text.rsplit_once(':').ok_or(RULE)?;
+        let (host, port) = input::value(text).rsplit_once(':').ok_or(RULE)?;
         let port = port.parse().map_err(|_| RULE)?;
         let bracketed = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let host = bracketed.unwrap_or(host);
@@ -162,14 +165,13 @@ impl FromStr for RelayId {
     type Err = Wrong;
 
     fn from_str(text: &str) -> Result<Self, Wrong> {
-        // Clients compare it as text: an origin written otherwise would refuse every one of them.
-        if url::origin(text).as_deref() == Some(text) && url::is_relay_url(text) {
-            Ok(Self(text.to_owned()))
-        } else {
-            Err(Wrong(
-                "give an origin without a path, such as wss://relay.example (ws:// only for this machine)",
-            ))
-        }
+        // Clients compare it as text, so it is kept as they compute it.
+        let whole = input::relay_url(text).ok().map(|url| url.as_str().to_owned());
+        let has_own_path =
+            |url: &String| url.matches('/').count() != 4 || !url.ends_with("/v1/connect");
+        whole.filter(|url| !has_own_path(url)).and_then(|url| url::origin(&url)).map(Self).ok_or(Wrong(
+            "give an origin without a path, such as wss://relay.example (ws:// only for this machine)",
+        ))
     }
 }
 
@@ -224,7 +226,7 @@ impl Config {
             directory: flags.directory.settings(&flags.db)?,
             relay_id: flags.relay_id,
             genesis: founders(&flags.genesis_allow)?,
-            trusted_proxies: flags.trusted_proxy,
+            trusted_proxies: Listed::all(flags.trusted_proxy),
             preauth_connections: flags.preauth_connections,
             preauth_per_address: flags.preauth_per_address,
             limits: RelayLimits {
@@ -259,16 +261,19 @@ fn nobody() -> GenesisPolicy {
     GenesisPolicy::Machines(BTreeSet::new())
 }
 
-fn founders(words: &[String]) -> Result<GenesisPolicy, Wrong> {
-    match words {
-        [word] if word == "none" => Ok(nobody()),
-        [word] if word == "any" => Ok(GenesisPolicy::Any),
+fn founders(lists: &[String]) -> Result<GenesisPolicy, Wrong> {
+    const RULE: Wrong = Wrong("--genesis-allow takes machine ids, or `any` or `none` alone");
+    let words: Vec<&str> = lists.iter().flat_map(|list| input::list(list)).collect();
+    match &words[..] {
+        [] if !lists.is_empty() => Err(RULE),
+        [word] if word.eq_ignore_ascii_case("none") => Ok(nobody()),
+        [word] if word.eq_ignore_ascii_case("any") => Ok(GenesisPolicy::Any),
         words => words
             .iter()
             .map(|word| MachineId::parse(word))
             .collect::<Result<_, _>>()
             .map(GenesisPolicy::Machines)
-            .map_err(|_| Wrong("--genesis-allow takes machine ids, or `any` or `none` alone")),
+            .map_err(|_| RULE),
     }
 }
 
@@ -308,14 +313,13 @@ pub(crate) struct Flags {
         long,
         value_name = "MACHINE|any|none",
         env = "MESSAGING_RELAY_GENESIS_ALLOW",
-        value_delimiter = ',',
         allow_hyphen_values = true
     )]
     genesis_allow: Vec<String>,
 
     /// A proxy whose X-Forwarded-For is believed; repeatable [default: none]
-    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_delimiter = ',')]
-    trusted_proxy: Vec<Network>,
+    #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<Network>))]
+    trusted_proxy: Vec<Listed<Network>>,
 
     /// Authenticated connections in total
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_CONNECTIONS", default_value_t = RelayLimits::default().connections, value_parser = count)]
@@ -334,23 +338,23 @@ pub(crate) struct Flags {
     preauth_per_address: usize,
 
     /// Envelopes waiting, in total
-    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_QUEUE_ROWS", default_value_t = RelayLimits::default().queue_rows, value_parser = at_least_1())]
+    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_QUEUE_ROWS", default_value_t = RelayLimits::default().queue_rows, value_parser = at_least_1)]
     queue_rows: u64,
 
     /// Bytes of waiting envelopes, in total
-    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_QUEUE_BYTES", default_value_t = RelayLimits::default().queue_bytes, value_parser = at_least_1())]
+    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_QUEUE_BYTES", default_value_t = RelayLimits::default().queue_bytes, value_parser = at_least_1)]
     queue_bytes: u64,
 
     /// Ids remembered against resends, in total
-    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_ROWS", default_value_t = RelayLimits::default().seen_total, value_parser = at_least_1())]
+    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_ROWS", default_value_t = RelayLimits::default().seen_total, value_parser = at_least_1)]
     seen_rows: u64,
 
     /// Ids remembered against resends, of one sender machine
-    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_PER_SENDER", default_value_t = RelayLimits::default().seen_per_sender, value_parser = at_least_1())]
+    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_PER_SENDER", default_value_t = RelayLimits::default().seen_per_sender, value_parser = at_least_1)]
     seen_per_sender: u64,
 
     /// Teams kept, in total
-    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_TEAMS", default_value_t = RelayLimits::default().max_teams, value_parser = at_least_1())]
+    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_TEAMS", default_value_t = RelayLimits::default().max_teams, value_parser = at_least_1)]
     max_teams: u64,
 
     /// Serve Prometheus metrics on this address, to whoever reaches it [default: off]
@@ -363,32 +367,6 @@ pub(crate) struct Flags {
 
     #[command(flatten)]
     directory: DirectoryFlags,
-}
-
-fn at_least_1() -> clap::builder::RangedU64ValueParser {
-    // The store counts in signed integers.
-    clap::value_parser!(u64).range(1..=i64::MAX.unsigned_abs())
-}
-
-fn count(text: &str) -> Result<usize, Wrong> {
-    match text.parse() {
-        Ok(n @ 1..=MOST_CONNECTIONS) => Ok(n),
-        _ => Err(Wrong("give a whole number from 1 to 1000000")),
-    }
-}
-
-/// More than one process can hold.
-const MOST_CONNECTIONS: usize = 1_000_000;
-
-fn bytes(text: &str) -> Result<usize, Wrong> {
-    match text.parse() {
-        Ok(n @ 1..) => Ok(n),
-        _ => Err(Wrong("give a whole number, at least 1")),
-    }
-}
-
-fn level(text: &str) -> Result<Level, Wrong> {
-    Level::parse(text).ok_or(Wrong("give one of error, warn, info, debug"))
 }
 
 #[cfg(test)]
@@ -446,14 +424,13 @@ mod tests {
         let config =
             read(&["--listen", "0.0.0.0:8080", "--relay-id", "wss://relay.example"]).unwrap();
         assert_eq!(config.relay_id.unwrap().as_str(), "wss://relay.example");
-        for bad in [
-            "wss://relay.example/",
-            "wss://Relay.example",
-            "wss://relay.example:443",
-            "ws://relay.example",
-            "https://relay.example",
-            "relay.example",
-        ] {
+        for typed in
+            ["wss://Relay.example:443/", "https://relay.example/v1/connect", "relay.example"]
+        {
+            let id = read(&["--relay-id", typed]).unwrap().relay_id.unwrap();
+            assert_eq!(id.as_str(), "wss://relay.example");
+        }
+        for bad in ["ws://relay.example", "wss://relay.example/s/17", "wss://me@relay.example"] {
             assert_eq!(read(&["--relay-id", bad]).unwrap_err().exit_code(), 2, "{bad}");
         }
     }
@@ -506,7 +483,7 @@ mod tests {
         assert_eq!(genesis(&["--genesis-allow", "none"]).unwrap(), nobody());
         // One machine of 64 has an id that begins like an option.
         assert!(genesis(&["--genesis-allow", &format!("-{}", "A".repeat(42))]).is_ok());
-        let twice = format!("{machine},{machine}");
+        let twice = format!("{machine}, {machine}");
         assert_eq!(genesis(&["--genesis-allow", &twice]).unwrap(), one);
         assert_eq!(
             genesis(&["--genesis-allow", machine, "--genesis-allow", machine]).unwrap(),

@@ -43,17 +43,18 @@ pub(crate) struct Handshake {
     offered: bool,
 }
 
-/// Reads a request's line and head.
+/// Reads a request's line and head. `HEAD` is routed as `GET` is, and the server leaves the body out.
 pub(crate) fn route<B>(request: &Request<B>) -> Route {
     match (request.method(), request.uri().path()) {
-        (&Method::GET, "/healthz") => Route::Health,
-        (&Method::GET, "/readyz") => Route::Ready,
-        (&Method::GET, "/.well-known/messaging.json") => Route::Realm,
-        (&Method::GET, "/.well-known/jwks.json") => Route::Keys,
+        (&Method::GET | &Method::HEAD, "/healthz") => Route::Health,
+        (&Method::GET | &Method::HEAD, "/readyz") => Route::Ready,
+        (&Method::GET | &Method::HEAD, "/.well-known/messaging.json") => Route::Realm,
+        (&Method::GET | &Method::HEAD, "/.well-known/jwks.json") => Route::Keys,
         (&Method::GET, CONNECT_PATH) => match handshake(request.version(), request.headers()) {
             Ok(handshake) => Route::Connect(handshake),
             Err(status) => Route::NoWebSocket(status),
         },
+        (&Method::HEAD, CONNECT_PATH) => Route::NoWebSocket(StatusCode::UPGRADE_REQUIRED),
         _ => Route::Unknown,
     }
 }
@@ -192,12 +193,29 @@ mod tests {
     }
 
     #[test]
+    fn head_is_routed_as_get_is() {
+        for path in [
+            "/healthz",
+            "/readyz",
+            "/.well-known/messaging.json",
+            "/.well-known/jwks.json",
+            CONNECT_PATH,
+        ] {
+            assert_eq!(
+                route(&request("HEAD", path, &[])),
+                route(&request("GET", path, &[])),
+                "{path}"
+            );
+        }
+    }
+
+    #[test]
     fn the_other_paths_are_known_only_by_get() {
         assert_eq!(route(&request("GET", "/healthz", &[])), Route::Health);
         assert_eq!(route(&request("GET", "/readyz?x=1", &[])), Route::Ready);
         for (method, path) in [
             ("POST", "/healthz"),
-            ("HEAD", "/readyz"),
+            ("HEAD", "/"),
             ("POST", "/v1/connect"),
             ("GET", "/"),
             ("GET", "/healthz/"),

@@ -53,7 +53,8 @@ impl Api {
         };
         let grant = match &self.grant_file {
             Some(path) => {
-                let text = String::from_utf8(from_file(path, GRANT_BYTES)?).map_err(|_| {
+                let bytes = from_file(path, GRANT_BYTES)?;
+                let text = messaging_core::input::text(&bytes).map_err(|_| {
                     Fault::usage("the grant is not UTF-8", "ask the host for a new one.")
                 })?;
                 Some(text.trim().to_owned())
@@ -83,7 +84,8 @@ fn advised(fault: Fault, method: &str) -> Fault {
 }
 
 fn object(text: &[u8]) -> Result<Value, Fault> {
-    match json::parse(text, LINE_BYTES) {
+    let text = messaging_core::input::text(text).unwrap_or_default();
+    match json::parse(text.as_bytes(), LINE_BYTES) {
         Ok(value) if value.is_object() => Ok(value),
         _ => Err(Fault::usage(
             "the parameters are no JSON object",

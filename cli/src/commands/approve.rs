@@ -2,17 +2,18 @@
 //! Spec: D6.4, §15.3 "Approving a device by link", R13
 
 use messaging_core::code::Code;
-use messaging_core::directory::DeviceKind;
+use messaging_core::directory::{DeviceKind, LinkRequest};
 use messaging_core::keys::fingerprint;
 use messaging_core::limits::TICKET_CHARS;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Approve as Params, ApprovePreview};
 use messaging_ipc::results::device::ApproveAsk;
-use messaging_ipc::scalars::{Sas, Secret};
+use messaging_ipc::scalars::Sas;
 
 use crate::context::Context;
 use crate::fault::Fault;
+use crate::input::Pasted;
 use crate::prompt;
 use crate::render::{Facts, Report};
 use crate::screen::Style;
@@ -34,27 +35,17 @@ use crate::screen::Style;
 #[command(verbatim_doc_comment)]
 pub(crate) struct Approve {
     /// The link [default: asked for, or the first line of standard input]
-    #[arg(value_name = "LINK", value_parser = link)]
-    link: Option<Secret<TICKET_CHARS>>,
-}
-
-fn link(text: &str) -> Result<Secret<TICKET_CHARS>, &'static str> {
-    const DUE: &str = "the link of `messaging link`, whole";
-    let text = text.trim();
-    if !text.starts_with("messaging-link.") {
-        return Err(DUE);
-    }
-    Secret::parse(text).map_err(|_| DUE)
+    #[arg(value_name = "LINK")]
+    link: Option<String>,
 }
 
 impl Approve {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let link = match self.link {
-            Some(link) => link,
-            None => link(&line("Link: ").await?).map_err(|_| {
-                Fault::usage("that is no link", "take the whole text that `messaging link` shows.")
-            })?,
+        let pasted = match self.link.as_deref() {
+            None | Some("-") => Pasted::read::<LinkRequest>("Link: ", false).await,
+            Some(text) => Pasted::of(text),
         };
+        let link = pasted.secret::<LinkRequest>()?;
         let daemon = context.connect().await?;
         let preview = ApprovePreview { link: link.clone(), sas: None };
         let ask = daemon.call::<call::DeviceApprovePreview>(&preview).await?;
@@ -62,7 +53,7 @@ impl Approve {
         let is_taken = others.iter().any(|one| one.current && one.label == ask.label);
         context.present(|_| facts(&ask, is_taken));
         let digits = line("The six digits that the new device shows: ").await?;
-        let digits: String = digits.chars().filter(|c| !c.is_whitespace()).collect();
+        let digits: String = digits.chars().filter(|c| !c.is_whitespace() && *c != '-').collect();
         let sas = Sas::parse(&digits).map_err(|_| {
             Fault::usage("those are not six digits; nothing was done", "run it again.")
         })?;

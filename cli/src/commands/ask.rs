@@ -9,6 +9,7 @@ use messaging_core::asked::{Outcome, Seen};
 use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_core::input::{self, DurationError};
 use messaging_core::jcs;
 use messaging_core::random;
 use messaging_core::stage::Stage;
@@ -252,10 +253,8 @@ async fn answer(posted: &Posted<'_>) -> Result<Option<ItemRead>, Fault> {
     link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id: item.id }).await.map(Some)
 }
 
-fn seconds(text: &str) -> Result<Duration, String> {
-    let number = text.strip_suffix('s').unwrap_or(text).parse().ok();
-    let number: Option<u64> = number.filter(|seconds| *seconds <= LONGEST);
-    number.map(Duration::from_secs).ok_or_else(|| format!("a time up to {LONGEST}s"))
+fn seconds(text: &str) -> Result<Duration, DurationError> {
+    input::seconds(0, LONGEST)(text).map(Duration::from_secs)
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ use transcript::Transcript;
 ///
 /// Before a line of yours stands how far it came: `·` on its way, `?` waits for the other person, `✓` on a machine
 /// of everybody, `✗` refused. At a terminal the lines shown count as read. With --follow new lines come as they are
-/// written; what you type there is sent by Enter, Alt-Enter begins a new row, and Ctrl-D ends.
+/// written; what you type there is sent by Enter, Alt-Enter begins a new row, and /quit or Ctrl-D ends.
 ///
 /// Examples:
 ///   messaging chat

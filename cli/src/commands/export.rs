@@ -25,8 +25,9 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
+use crate::input;
 use crate::names::Names;
-use crate::render::{Report, instant};
+use crate::render::Report;
 
 use folder::{File, Folder};
 use manifest::Manifest;
@@ -56,7 +57,7 @@ pub(crate) struct Export {
     /// Only with this person or this agent, or in this channel
     #[arg(long, value_name = "WHO", add = ArgValueCompleter::new(complete::recipients))]
     with: Option<String>,
-    /// Only from then on: 7d, 12h, 30m, a date, or a time as 2026-01-31T12:00:00Z
+    /// Only from then on: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31 12:00"
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
 }
@@ -91,7 +92,7 @@ struct Sinks {
 impl Export {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let since =
-            self.since.as_deref().map(|text| instant(context.screen.now, text)).transpose()?;
+            self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
         let with = self.with.as_deref().map(Recipient::parse).transpose()?;
         let link = context.connect().await?;
         let with = match with {
@@ -123,8 +124,11 @@ impl Export {
         let mut manifest = Manifest::new(self.format.word(), context.screen.now, me);
         manifest.with = with.as_ref().map(ToString::to_string);
         manifest.since = since;
-        let ask = ExportMail { with, since, cursor: None, limit: Count::default() };
+        let ask = ExportMail { with: with.clone(), since, cursor: None, limit: Count::default() };
         context.step("reading the mail", copy(&link, ask, &mut sinks, &mut manifest)).await?;
+        if manifest.messages == 0 {
+            crate::address::check_known(&link, with.as_ref()).await?;
+        }
         sinks.end(&mut manifest)?;
         manifest.write(list)?;
         folder.keep()?;

@@ -95,7 +95,7 @@ impl Hook {
 }
 
 fn sender(text: &str) -> Result<Sender, &'static str> {
-    Sender::parse(text).ok_or("a person, or person/agent[@label]")
+    Sender::parse(&messaging_core::input::address(text)).ok_or("a person, or person/agent[@label]")
 }
 
 fn items(text: &str) -> Result<usize, &'static str> {

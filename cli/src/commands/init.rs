@@ -19,7 +19,6 @@ use messaging_ipc::shapes::DaemonStatus;
 use serde_json::json;
 
 use super::status::PERSONAL;
-use super::team;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -58,7 +57,7 @@ pub(crate) struct Init {
     #[arg(long, value_name = "TICKET|-", conflicts_with = "relay")]
     join: Option<String>,
     /// Put the team on this relay, so that you can invite others
-    #[arg(long, value_name = "URL", value_parser = team::create::relay)]
+    #[arg(long, value_name = "URL", value_parser = messaging_core::input::relay_url)]
     relay: Option<RelayUrl>,
     /// Do not install the user service; agents then start the daemon
     #[arg(long)]

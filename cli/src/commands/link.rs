@@ -11,7 +11,7 @@ use messaging_ipc::params::device::Link as Params;
 use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
-use super::login::{Named, enter, relay, who_i_am};
+use super::login::{Named, enter, who_i_am};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::qr;
@@ -34,7 +34,7 @@ use crate::screen::{self, Screen};
 #[command(verbatim_doc_comment)]
 pub(crate) struct Link {
     /// The directory's relay, where this home is in none yet
-    #[arg(value_name = "DIRECTORY", value_parser = relay)]
+    #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
     named: Named,

@@ -18,7 +18,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login as Params, OwnKind};
 use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
 
-pub(in crate::commands) use realm::{enter, relay};
+pub(in crate::commands) use realm::enter;
 pub(in crate::commands) use sign_in::{PATIENCE, signed_in, who_i_am};
 
 use super::team;
@@ -60,7 +60,7 @@ enum Verb {
 #[derive(Debug, clap::Args)]
 struct Begin {
     /// The directory's relay, where this home is in none yet
-    #[arg(value_name = "DIRECTORY", value_parser = relay)]
+    #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
     named: Named,

@@ -36,7 +36,8 @@ use crate::speaker::Speaker;
 ///
 /// To an agent it goes from this terminal's mailbox, and answers come to `messaging inbox`. To a person or a
 /// channel it is a line of your own. In an agent's shell both are the agent's. The text is sent as it is, byte
-/// for byte: from the argument, or from standard input for `-` and when nothing else is given.
+/// for byte: from the argument, or from standard input for `-` and when nothing else is given. A message to an
+/// agent holds 511 KiB of text, or 383 KiB of files.
 ///
 /// Examples:
 ///   messaging send bob/api "The build is green again."
@@ -68,7 +69,7 @@ pub(in crate::commands) struct Letter {
     /// The text; `-` reads standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// A file to send along, up to eight times; to agents only
+    /// Attach a file, up to eight times and 383 KiB in all; to agents only
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
     /// The message, or the line, that this answers; a message also by the end of its id, or as `last` once it was read
@@ -83,7 +84,7 @@ pub(in crate::commands) struct Letter {
     /// A key of your own: sending again with it sends nothing twice
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Wait until it is so far, 60 seconds unless --timeout says otherwise; to agents only
+    /// Wait until the message is delivered, read or replied to: 60 seconds unless --timeout says otherwise; to agents only
     #[arg(long, value_name = "STAGE", num_args = 0..=1, require_equals = true, default_missing_value = "delivered")]
     wait: Option<Wanted>,
     /// The mailbox to send from [default: cli]
@@ -418,7 +419,7 @@ fn printable<const MIN: usize, const MAX: usize>(
 ) -> Result<Printable<MIN, MAX>, Fault> {
     Printable::parse(text).map_err(|_| {
         Fault::usage(
-            format!("{option} has a value that it cannot have"),
+            format!("invalid value for {option}"),
             format!("use {MIN} to {MAX} printable ASCII characters."),
         )
     })

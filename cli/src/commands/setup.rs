@@ -332,7 +332,7 @@ pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
                 ),
                 Refused::Unfaithful => (
                     "cannot be written back as it is".to_owned(),
-                    "add the server by hand, as docs/agents.md shows.",
+                    "add a table [mcp_servers.messaging] with command = \"messaging-mcp\" by hand.",
                 ),
             };
             (path, what, next)

@@ -5,9 +5,9 @@ mod add;
 mod cancel;
 mod card;
 mod claim;
-pub(super) mod create;
+mod create;
 mod invite;
-pub(super) mod join;
+mod join;
 mod leave;
 mod list;
 mod pair;
@@ -20,7 +20,7 @@ mod role;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, MachineId, RosterPerson};
-use messaging_core::limits::TICKET_CHARS;
+use messaging_core::input;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::team;
@@ -28,7 +28,6 @@ use messaging_ipc::shapes::Member;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::prompt;
 use crate::render::Report;
 
 /// Create or join a team, and manage its members and its relay
@@ -125,17 +124,6 @@ pub(super) fn slug(text: &str) -> String {
     cut.trim_end_matches('-').to_owned()
 }
 
-/// A card from the command line, or else the first line of standard input.
-async fn card<T>(given: Option<T>, read: fn(&str) -> Result<T, &'static str>) -> Result<T, Fault> {
-    if let Some(card) = given {
-        return Ok(card);
-    }
-    let line = prompt::piped(TICKET_CHARS).await.unwrap_or_default();
-    read(line.trim()).map_err(|_| {
-        Fault::usage("there is no such card on standard input", "name it, or run it as `… < card`.")
-    })
-}
-
 /// A machine as a person names it: its id, or `<person>@<label>`.
 #[derive(Clone, Debug)]
 enum Named {
@@ -148,13 +136,13 @@ impl std::str::FromStr for Named {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const DUE: &str = "a machine's id or <person>@<label>, as `messaging team list` shows them";
-        if let Some((person, label)) = text.split_once('@') {
+        if let Some((person, label)) = input::address(text).split_once('@') {
             return match (RosterPerson::parse(person), Label::parse(label)) {
                 (Ok(person), Ok(label)) => Ok(Self::Place(person, label)),
                 _ => Err(DUE),
             };
         }
-        MachineId::parse(text).map(Self::Id).map_err(|_| DUE)
+        MachineId::parse(input::value(text)).map(Self::Id).map_err(|_| DUE)
     }
 }
 

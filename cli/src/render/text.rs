@@ -14,6 +14,11 @@ pub(crate) fn width(text: &str) -> usize {
     text.width()
 }
 
+/// The most columns that a character adds. The emoji selector widens the character before it.
+fn columns(c: char) -> usize {
+    if c == '\u{fe0f}' { 1 } else { c.width().unwrap_or(0) }
+}
+
 /// `text` in at most `width` columns; a cut text ends with `…`.
 pub(crate) fn cut(text: &str, width: usize) -> String {
     if text.width() <= width {
@@ -22,7 +27,7 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
     let mut out = String::new();
     let mut room = width.saturating_sub(1);
     for c in text.chars() {
-        match room.checked_sub(c.width().unwrap_or(0)) {
+        match room.checked_sub(columns(c)) {
             Some(left) => room = left,
             None => break,
         }
@@ -62,7 +67,7 @@ fn broken(text: &str, room: usize) -> (&str, Option<&str>) {
     let mut used = 0;
     let mut end = None;
     for (at, c) in text.char_indices() {
-        used += c.width().unwrap_or(0);
+        used += columns(c);
         if at == 0 {
             continue;
         }
@@ -82,6 +87,13 @@ fn broken(text: &str, room: usize) -> (&str, Option<&str>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn emoji_do_not_push_a_row_past_the_margin() {
+        let text = "\u{26a0}\u{fe0f}".repeat(30);
+        assert!(behind(20, "| ", "| ", &text).iter().all(|row| width(row) <= 20));
+        assert!(width(&cut(&text, 20)) <= 20);
+    }
 
     #[test]
     fn wide_characters_count_as_two() {

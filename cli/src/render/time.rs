@@ -5,7 +5,6 @@ use jiff::fmt::strtime;
 use jiff::tz::TimeZone;
 use messaging_core::time::Ms;
 
-use crate::fault::Fault;
 use crate::screen::Screen;
 
 const SECOND: u64 = 1_000;
@@ -55,9 +54,9 @@ pub(crate) fn stamp(at: Ms) -> String {
     }
 }
 
-/// The day of a time in UTC, `2026-01-31`.
+/// The local day of a time, `2026-01-31`.
 pub(crate) fn date(at: Ms) -> String {
-    stamp(at).split('T').next().unwrap_or_default().to_owned()
+    Clock::local().format(at, "%Y-%m-%d").unwrap_or_else(|| at.to_string())
 }
 
 /// Times as a clock on the wall shows them: in the person's own time zone.
@@ -90,31 +89,6 @@ impl Clock {
         let time = jiff::Timestamp::from_millisecond(at.as_i64()).ok()?;
         strtime::format(format, &time.to_zoned_datetime(self.0.clone())).ok()
     }
-}
-
-/// A time that somebody typed: how long ago, a day in UTC, or a time as RFC 3339 writes it.
-///
-/// Errors: `invalid_request`.
-pub(crate) fn instant(now: Ms, text: &str) -> Result<Ms, Fault> {
-    let wrong = || {
-        Fault::usage(
-            "that is no time",
-            "write 7d, 12h or 30m for how long ago, a date as 2026-01-31, or a time as 2026-01-31T12:00:00Z.",
-        )
-    };
-    let units = [('d', DAY), ('h', HOUR), ('m', MINUTE), ('s', SECOND)];
-    if let Some((count, unit)) =
-        units.iter().find_map(|(letter, unit)| Some((text.strip_suffix(*letter)?, unit)))
-        && let Ok(count) = count.parse::<u32>()
-    {
-        return Ok(now.minus(u64::from(count) * unit));
-    }
-    let time = match text.len() {
-        10 => format!("{text}T00:00:00Z").parse::<jiff::Timestamp>(),
-        _ => text.parse(),
-    };
-    let time = time.map_err(|_| wrong())?;
-    u64::try_from(time.as_millisecond()).map(Ms).map_err(|_| wrong())
 }
 
 fn short(ms: u64) -> String {
@@ -157,28 +131,6 @@ mod tests {
         assert_eq!(clock.day(Ms(1_767_218_399_000)), "Wednesday, 31 December 2025");
         assert_eq!(clock.day(Ms(1_767_218_400_000)), "Thursday, 1 January 2026");
         assert_eq!(clock.minute(Ms(u64::MAX)), "--:--");
-        assert_eq!(date(Ms(1_767_225_600_000)), "2026-01-01");
-    }
-
-    #[test]
-    fn a_time_is_typed_in_three_ways() {
-        let now = Ms(1_767_225_600_000);
-        for (text, at) in [
-            ("7d", now.minus(7 * DAY)),
-            ("12h", now.minus(12 * HOUR)),
-            ("30m", now.minus(30 * MINUTE)),
-            ("0s", now),
-            ("2026-01-01", now),
-            ("2026-01-01T00:00:01Z", now.plus(1_000)),
-            ("2026-01-01T02:00:00+02:00", now),
-        ] {
-            assert_eq!(instant(now, text).unwrap(), at, "{text}");
-        }
-        for text in
-            ["", "7", "d", "-1d", "yesterday", "2026-13-01", "2026-01-01T00:00", "1960-01-01"]
-        {
-            assert!(instant(now, text).is_err(), "{text}");
-        }
     }
 
     #[test]

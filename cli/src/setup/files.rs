@@ -52,7 +52,12 @@ pub(crate) fn read(path: &Path) -> Result<Option<String>, Problem> {
     }
     let file = fs::File::open(path).map_err(|_| Problem::Unreadable)?;
     file.take(LARGEST).read_to_end(&mut bytes).map_err(|_| Problem::Unreadable)?;
-    String::from_utf8(bytes).map(Some).map_err(|_| Problem::NotText)
+    // UTF-16 without a byte-order mark is valid UTF-8 with zero bytes.
+    String::from_utf8(bytes)
+        .ok()
+        .filter(|text| !text.contains('\0'))
+        .map(Some)
+        .ok_or(Problem::NotText)
 }
 
 /// Whether somebody made a file read-only. Another could still be put in its place.

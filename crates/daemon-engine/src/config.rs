@@ -4,6 +4,7 @@
 //! An unknown key is named and left alone, so that a rolled-back daemon starts; a known key with a
 //! wrong type or value ends the start, because a setting that is silently ignored is worse than none.
 
+mod file;
 mod keys;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,8 @@ use crate::events::{ConfigKey, Level};
 use crate::identity::KeychainChoice;
 use crate::wake::WakeCommand;
 use written::Written;
+
+pub use file::{FileError, parse};
 
 /// The largest `config.json`, bytes.
 pub const CONFIG_BYTES: usize = 65_536;

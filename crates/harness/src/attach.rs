@@ -67,11 +67,14 @@ impl Refusal {
             Self::Private => "files in the messaging home cannot be attached",
             Self::NotRegular => "only a regular file can be attached",
             Self::HardLinked => "a file with several hard links cannot be attached",
-            Self::TooLarge => "the file is larger than a message may be (512 KiB)",
+            Self::TooLarge => "the file is too large: a message holds 383 KiB of files",
             Self::Unreadable => "the file could not be read",
         }
     }
 }
+
+/// No larger file fits into a message, where it is base64. A file of 383 KiB leaves room for the rest of the message.
+pub const FILE_BYTES: usize = PLAINTEXT_BYTES / 4 * 3;
 
 const _: () = assert!(PLAINTEXT_BYTES == 512 * 1_024, "the message of TooLarge names this limit");
 
@@ -122,10 +125,10 @@ impl Attachable {
         if metadata.nlink() > 1 {
             return Err(Refusal::HardLinked);
         }
-        let limit = u64::try_from(PLAINTEXT_BYTES).unwrap_or(u64::MAX).saturating_add(1);
+        let limit = u64::try_from(FILE_BYTES).unwrap_or(u64::MAX).saturating_add(1);
         let mut bytes = Vec::new();
         file.take(limit).read_to_end(&mut bytes).map_err(|_| Refusal::Unreadable)?;
-        if bytes.len() > PLAINTEXT_BYTES { Err(Refusal::TooLarge) } else { Ok(bytes) }
+        if bytes.len() > FILE_BYTES { Err(Refusal::TooLarge) } else { Ok(bytes) }
     }
 }
 
@@ -194,8 +197,8 @@ mod tests {
         std::fs::hard_link(work.join("../secret"), work.join("hard")).unwrap();
         let made = std::process::Command::new("mkfifo").arg(work.join("fifo")).status().unwrap();
         assert!(made.success());
-        std::fs::write(work.join("full"), vec![0; PLAINTEXT_BYTES]).unwrap();
-        std::fs::write(work.join("large"), vec![0; PLAINTEXT_BYTES + 1]).unwrap();
+        std::fs::write(work.join("full"), vec![0; FILE_BYTES]).unwrap();
+        std::fs::write(work.join("large"), vec![0; FILE_BYTES + 1]).unwrap();
         let place = Place::home(&work.join("state"));
         let files = Attachable::new(Some(&work), Some(home.path()), &place)
             .without(Some(work.join("moved")));
@@ -203,7 +206,7 @@ mod tests {
             assert_eq!(files.read(Path::new(path)).unwrap(), b"src/a.txt", "{path}");
             assert_eq!(files.read(&work.join(path)).unwrap(), b"src/a.txt", "{path}");
         }
-        assert_eq!(files.read(Path::new("full")).unwrap().len(), PLAINTEXT_BYTES);
+        assert_eq!(files.read(Path::new("full")).unwrap().len(), FILE_BYTES);
         for (refusal, paths) in [
             (
                 Refusal::NotInFolder,

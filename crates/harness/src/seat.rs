@@ -70,7 +70,10 @@ impl Record {
     #[must_use]
     pub fn registration(&self, state: SessionState) -> Option<Register> {
         let ticket = match &self.ticket_file {
-            Some(path) => Some(Secret::parse(std::fs::read_to_string(path).ok()?.trim()).ok()?),
+            Some(path) => {
+                let bytes = std::fs::read(path).ok()?;
+                Some(Secret::parse(messaging_core::input::text(&bytes).ok()?.trim()).ok()?)
+            }
             None => None,
         };
         let register = Register {

@@ -79,7 +79,8 @@ pub(crate) async fn run(
     let (mut sending, mut taking) = (Duration::ZERO, Duration::ZERO);
     let (mut cpu, mut held) = (Duration::ZERO, Vec::new());
     let (mut asked, ticks) = (0, Ticks::now());
-    while let Some(load) = plan.next(asked, sending) {
+    while let Some(load) = plan.next(asked, times.len() + refused.values().sum::<usize>(), sending)
+    {
         progress.step("signing");
         let bags = crew.sign(load).await?;
         let used = target.process.as_ref().map(Process::cpu);
@@ -109,10 +110,13 @@ pub(crate) async fn run(
 
 impl Plan {
     /// The next round, after so many messages and so much time; none when either is used up.
-    fn next(&self, asked: usize, spent: Duration) -> Option<Load> {
+    ///
+    /// A round that sent fewer than it was `asked` to was ended by the clock. It is the last, although `spent`, which runs only from
+    /// a round's first send to its last ack, may be a little short of the time.
+    fn next(&self, asked: usize, answered: usize, spent: Duration) -> Option<Load> {
         let left = self.messages.saturating_sub(asked);
         let most = self.time.map(|time| time.saturating_sub(spent));
-        if left == 0 || most.is_some_and(|most| most.is_zero()) {
+        if left == 0 || answered < asked || most.is_some_and(|most| most.is_zero()) {
             return None;
         }
         let messages = left.min(ROUND);
@@ -175,7 +179,7 @@ mod tests {
         let plan = |messages, time| Plan { size, pace: Pace::InFlight(1), body: 1, messages, time };
         let sizes = |plan: Plan, each: Duration| {
             let (mut asked, mut spent, mut sizes) = (0, Duration::ZERO, Vec::new());
-            while let Some(load) = plan.next(asked, spent) {
+            while let Some(load) = plan.next(asked, asked, spent) {
                 sizes.push(load.messages);
                 asked += load.messages;
                 spent += each;
@@ -186,6 +190,8 @@ mod tests {
         assert_eq!(sizes(plan(120_000, None), second), [ROUND, ROUND, 20_000]);
         assert_eq!(sizes(plan(usize::MAX, Some(2 * second)), second), [ROUND, ROUND]);
         assert!(sizes(plan(0, None), second).is_empty());
+        let nearly = 2 * second - Duration::from_micros(3);
+        assert!(plan(usize::MAX, Some(2 * second)).next(ROUND, 900, nearly).is_none());
     }
 
     #[test]

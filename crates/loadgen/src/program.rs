@@ -71,7 +71,7 @@ struct LoadFlags {
     messages: Option<usize>,
 
     /// The end: so many seconds of sending
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "N", value_parser = messaging_core::input::seconds(1, u32::MAX.into()))]
     seconds: Option<u64>,
 
     /// Characters of each text
@@ -186,6 +186,7 @@ fn run<T>(work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> 
 
 /// Where a relay is dialled, of its origin or of the whole URL as tickets have it.
 fn connect_url(url: &str) -> String {
+    let url = messaging_core::input::websocket_url(url);
     format!("{}{CONNECT_PATH}", url.trim_end_matches('/').trim_end_matches(CONNECT_PATH))
 }
 

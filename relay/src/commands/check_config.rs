@@ -148,7 +148,7 @@ fn check_store(db: &Path, layout: &Layout) -> Result<(), StartError> {
 /// What a relay works out when it is not told.
 fn name_what_follows(settings: &mut [Setting], config: &Config) {
     let mut tell = |name: &str, value: &str| {
-        if let Some(setting) = settings.iter_mut().find(|s| s.name == name && s.value.is_none()) {
+        if let Some(setting) = settings.iter_mut().find(|s| s.name == name) {
             setting.value = Some(value.to_owned());
         }
     };

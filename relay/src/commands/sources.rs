@@ -82,7 +82,9 @@ impl FromArgMatches for Sourced {
 
 fn setting(matches: &ArgMatches, id: &str) -> Setting {
     let values = matches.try_get_raw(id).ok().flatten();
-    let values = values.map(|values| values.map(shown).collect::<Vec<_>>().join(","));
+    let read =
+        |raw: &std::ffi::OsStr| shown(messaging_runtime::variables::path(raw.into()).as_os_str());
+    let values = values.map(|values| values.map(read).collect::<Vec<_>>().join(","));
     let source = match matches.value_source(id) {
         Some(ValueSource::CommandLine) => Source::Flag,
         Some(ValueSource::EnvVariable) => Source::Environment,

@@ -5,11 +5,13 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use clap::{ArgAction, Args};
+use messaging_core::input;
 use messaging_core::url;
 use messaging_relay_engine::{DirectoryConfig, ServiceKey};
 use messaging_wire::CONNECT_PATH;
 
 use super::key_file::KeyFile;
+use crate::config::readers::Listed;
 use crate::config::{RelayId, Wrong};
 
 /// What an operator decides for a directory.
@@ -94,10 +96,9 @@ pub(crate) struct DirectoryFlags {
         long,
         value_name = "DOMAIN",
         env = "MESSAGING_RELAY_ORG_DOMAINS",
-        value_delimiter = ',',
-        value_parser = domain
+        value_parser = |text: &str| Listed::read(text, domain)
     )]
-    org_domains: Vec<String>,
+    org_domains: Vec<Listed<String>>,
 
     /// The file that remembers every tree head; keep it out of the database's backups [default: <db>.sth-witness]
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_STH_WITNESS")]
@@ -155,7 +156,7 @@ impl DirectoryFlags {
         Ok(Some(DirectorySettings {
             issuer,
             resource,
-            org_domains: self.org_domains,
+            org_domains: Listed::all(self.org_domains),
             epoch_key,
             previous_epoch_key: self.previous_epoch_key,
             service_keys: self.service_key,
@@ -173,14 +174,11 @@ pub(crate) fn beside(db: &Path) -> PathBuf {
 }
 
 fn switch(text: &str) -> Result<bool, Wrong> {
-    match text {
-        "on" => Ok(true),
-        "off" => Ok(false),
-        _ => Err(Wrong("give on or off")),
-    }
+    input::switch(text).ok_or(Wrong("give on or off"))
 }
 
 fn issuer(text: &str) -> Result<String, Wrong> {
+    let text = input::value(text);
     if url::is_issuer_url(text) {
         Ok(text.to_owned())
     } else {
@@ -189,6 +187,7 @@ fn issuer(text: &str) -> Result<String, Wrong> {
 }
 
 fn resource(text: &str) -> Result<String, Wrong> {
+    let text = input::value(text);
     if text.is_empty() {
         Err(Wrong("give what the tokens name in `aud`"))
     } else {
@@ -197,6 +196,7 @@ fn resource(text: &str) -> Result<String, Wrong> {
 }
 
 fn domain(text: &str) -> Result<String, Wrong> {
+    let text = &input::address(text);
     let label = |label: &str| {
         !label.is_empty()
             && label.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
@@ -204,12 +204,12 @@ fn domain(text: &str) -> Result<String, Wrong> {
     if text.contains('.') && text.split('.').all(label) {
         Ok(text.to_owned())
     } else {
-        Err(Wrong("give a domain in lower case, such as example.org"))
+        Err(Wrong("give a domain, such as example.org"))
     }
 }
 
 fn key_file(text: &str) -> Result<KeyFile, Wrong> {
-    KeyFile::read(Path::new(text))
+    KeyFile::read(&messaging_runtime::variables::path(text.into()))
 }
 
 #[cfg(test)]
@@ -285,9 +285,9 @@ mod tests {
         );
         assert!(issuer("http://id.example").is_err() && issuer("https://id.example/?a").is_err());
         assert!(domain("example.org").is_ok());
-        for bad in ["", "example", "Example.org", ".org", "a..b", "a@b.c"] {
+        for bad in ["", "example", ".org", "a..b", "a@b.c"] {
             assert!(domain(bad).is_err(), "{bad}");
         }
-        assert!(switch("on") == Ok(true) && switch("true").is_err());
+        assert!(switch("on") == Ok(true) && switch("maybe").is_err());
     }
 }

@@ -64,7 +64,8 @@ impl KeyFile {
     }
 
     fn parse(text: &[u8]) -> Option<Self> {
-        let jwk = json::parse(text, usize::try_from(MOST_BYTES).ok()?).ok()?;
+        let text = messaging_core::input::text(text).ok()?;
+        let jwk = json::parse(text.as_bytes(), usize::try_from(MOST_BYTES).ok()?).ok()?;
         let word = |name: &str| jwk.get(name).and_then(Value::as_str);
         if word("kty") != Some("OKP") || word("crv") != Some("Ed25519") {
             return None;

@@ -85,7 +85,10 @@ async fn answer_all(stream: TcpStream, watch: Arc<Watch>) {
 }
 
 async fn answer<B>(request: &Request<B>, watch: &Watch) -> Reply {
-    if (request.method(), request.uri().path()) != (&Method::GET, "/metrics") {
+    if !matches!(
+        (request.method(), request.uri().path()),
+        (&Method::GET | &Method::HEAD, "/metrics")
+    ) {
         return empty(StatusCode::NOT_FOUND);
     }
     let mut reply = Response::new(Full::new(Bytes::from(watch.page().await)));

@@ -15,7 +15,7 @@ pub(crate) enum Message {
     Ping(Vec<u8>),
     /// A pong.
     Pong,
-    /// A goodbye, with its code when it has one.
+    /// A goodbye, with the code to answer when it has one.
     Close(Option<NonZeroU16>),
 }
 
@@ -170,14 +170,26 @@ impl Decoder {
                 Some(Message::Pong)
             }
             Frame::Close => {
-                let code = match *std::mem::take(&mut self.control) {
-                    [a, b, ..] => NonZeroU16::new(u16::from_be_bytes([a, b])),
-                    _ => None,
-                };
-                Some(Message::Close(code))
+                Some(Message::Close(answer_to_close(&std::mem::take(&mut self.control))))
             }
         })
     }
+}
+
+/// Returns the code that answers a close frame: its own if it may be sent (RFC 6455, section 7.4), else the protocol error's.
+fn answer_to_close(payload: &[u8]) -> Option<NonZeroU16> {
+    const PROTOCOL_ERROR: u16 = 1002;
+    const NOT_UTF8: u16 = 1007;
+    NonZeroU16::new(match payload {
+        [] => return None,
+        [_] => PROTOCOL_ERROR,
+        [a, b, reason @ ..] => match u16::from_be_bytes([*a, *b]) {
+            code @ (1000..=1003 | 1007..=1014 | 3000..=4999) => {
+                str::from_utf8(reason).map_or(NOT_UTF8, |_| code)
+            }
+            _ => PROTOCOL_ERROR,
+        },
+    })
 }
 
 const NOTHING: Coming = Coming::Head { bytes: [0; HEAD], have: 0 };
@@ -311,6 +323,12 @@ mod tests {
         assert_eq!(close(b""), [Message::Close(None)]);
         assert_eq!(close(&[0x03, 0xe8]), [Message::Close(NonZeroU16::new(1000))]);
         assert_eq!(close(b"\x0f\xa1later"), [Message::Close(NonZeroU16::new(4001))]);
+        let answer = |code| [Message::Close(NonZeroU16::new(code))];
+        for forbidden in [0_u16, 999, 1004, 1005, 1006, 1015, 1016, 2999, 5000, 65535] {
+            assert_eq!(close(&forbidden.to_be_bytes()), answer(1002), "{forbidden}");
+        }
+        assert_eq!(close(b"\x03"), answer(1002));
+        assert_eq!(close(b"\x03\xe8\xff"), answer(1007));
     }
 
     #[test]

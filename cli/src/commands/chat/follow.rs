@@ -49,6 +49,15 @@ pub(super) struct Follow {
 
 type Key = Printable<1, 128>;
 
+const NOT_A_COMMAND: &str =
+    "Not sent. /quit or Ctrl-D ends the chat. To send a /word, type it with two slashes.";
+
+/// Returns the name of the command, if a line is only a slash and a word, such as `/quit`.
+fn slash_command(line: &str) -> Option<String> {
+    let word = line.trim().strip_prefix('/').filter(|word| !word.is_empty())?;
+    word.chars().all(|c| c.is_ascii_alphabetic() || c == '?').then(|| word.to_ascii_lowercase())
+}
+
 /// Where the conversation is shown.
 enum Stage {
     Json,
@@ -295,7 +304,16 @@ impl Follow {
             match one {
                 Typed::End => return Err(End::Done),
                 Typed::Line(text) if text.trim().is_empty() => {}
-                Typed::Line(text) => self.send(link, stage, text).await?,
+                Typed::Line(text) => match slash_command(&text).as_deref() {
+                    None => {
+                        let escaped =
+                            text.strip_prefix('/').filter(|it| slash_command(it).is_some());
+                        let text = escaped.unwrap_or(&text).to_owned();
+                        self.send(link, stage, text).await?;
+                    }
+                    Some("quit" | "exit" | "q") => return Err(End::Done),
+                    Some(_) => stage.skipped(NOT_A_COMMAND)?,
+                },
             }
         }
         Ok(())

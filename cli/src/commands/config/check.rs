@@ -6,11 +6,12 @@ use std::io::{ErrorKind, Read as _};
 use std::path::PathBuf;
 
 use messaging_core::code::Code;
-use messaging_core::json as wire;
-use messaging_daemon_engine::config::{CONFIG_BYTES, Config, broken_at};
+use messaging_core::peer_text::one_line;
+use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
 use messaging_daemon_engine::events::LogSafe as _;
 use serde_json::{Value, json};
 
+use super::keys::Key;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -49,8 +50,7 @@ impl Check {
             Ok(Found::Valid { unknown, .. }) => {
                 let mut text = String::from("ok\n");
                 for key in &unknown {
-                    text +=
-                        &format!("unknown key {}\n", messaging_core::peer_text::one_line(key, 100));
+                    text += &format!("unknown key {}\n", one_line(key, 100));
                 }
                 let report = Report::new(json!({"ok": true, "unknown": unknown}), text);
                 Ok(if unknown.iter().any(|key| key.contains('.')) {
@@ -83,7 +83,7 @@ pub(in crate::commands) enum Found {
 
 /// Reads a file of settings as the daemon does at its start.
 pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Fault> {
-    let next = "fix the key it names, then run `messaging config check`.";
+    let next = "correct the file, then run `messaging config check`.";
     let unreadable = || Fault::new(Code::Forbidden, "the file of settings cannot be read");
     let mut text = Vec::new();
     match File::open(path) {
@@ -94,21 +94,22 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Found::Nothing),
         Err(_) => return Err(unreadable()),
     }
-    let value = wire::parse(&text, CONFIG_BYTES).unwrap_or(Value::Null);
-    if value.is_null() {
-        if let Some((line, column)) = broken_at(&text).filter(|_| text.len() <= CONFIG_BYTES) {
-            let message = format!("the file is not JSON: line {line}, column {column}");
-            return Err(Fault::new(Code::InvalidRequest, message)
-                .next("correct it there, then run `messaging config check`."));
-        }
-        return Err(
-            Fault::new(Code::InvalidRequest, "the file is no JSON of at most 64 KiB").next(next)
-        );
-    }
-    let (config, unknown) = Config::read(&value).map_err(|failure| {
-        Fault::new(failure.code, format!("{} has a value that it cannot have", failure.at))
-            .next(next)
-    })?;
+    let value = Value::Object(config::parse(&text).map_err(|error| {
+        let (message, next) = match error {
+            FileError::NotJson(line, column) => (
+                format!("the file is not JSON: line {line}, column {column}"),
+                "correct it there (JSON has no comments or trailing commas), then run `messaging config check`.",
+            ),
+            FileError::Duplicate(key) => (
+                format!("the file has the key \"{}\" twice", one_line(&key, 100)),
+                "merge the two into one, then run `messaging config check`.",
+            ),
+            FileError::Rule(failure) => (failure.at.to_owned(), next),
+        };
+        Fault::new(Code::InvalidRequest, message).next(next)
+    })?);
+    let (config, unknown) = Config::read(&value)
+        .map_err(|failure| Fault::new(failure.code, invalid(&value, failure.at)).next(next))?;
     Ok(Found::Valid {
         unknown: unknown
             .iter()
@@ -116,6 +117,21 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
             .collect(),
         refuse_secrets: config.refuse_secrets,
     })
+}
+
+/// Describes the setting or the rule `at` that `file` breaks. Only an editable setting's value is shown: a URL may hold a password.
+fn invalid(file: &Value, at: &str) -> String {
+    match Key::editable(at) {
+        Ok(key) => {
+            let found = file.pointer(&format!("/{}", key.path().join("/")));
+            let found = found.map(|value| format!(" {}", one_line(&value.to_string(), 60)));
+            format!("invalid {at}{}: expected {}", found.unwrap_or_default(), key.expected())
+        }
+        Err(_) if at.contains(' ') => at.to_owned(),
+        Err(_) => {
+            format!("invalid {at}: restore the value that was written when this device joined")
+        }
+    }
 }
 
 #[cfg(test)]
@@ -134,15 +150,18 @@ mod tests {
 
     #[test]
     fn wrong_values_are_named_and_unknown_keys_listed() {
-        assert!(check("{}").unwrap().is_empty());
+        assert!(check("\u{feff}{\"log\": {\"level\": \"DEBUG\"}}").unwrap().is_empty());
         assert_eq!(check(r#"{"wake":{"bridge":false},"colour":1}"#).unwrap(), ["colour"]);
         assert_eq!(check(r#"{"log.level":"warn"}"#).unwrap(), ["log.level"]);
         for (text, word) in [
             (r#"{"wake":{"bridge":"no"}}"#, "wake.bridge"),
-            (r#"{"log":{"level":"loud"}}"#, "log.level"),
+            (
+                r#"{"log":{"level":"loud"}}"#,
+                "log.level \"loud\": expected error, warn, info or debug",
+            ),
             ("[]", "object"),
             ("{", "JSON: line 1"),
-            (r#"{"a":1,"a":2}"#, "JSON"),
+            (r#"{"a":1,"a":2}"#, "key \"a\" twice"),
         ] {
             let fault = check(text).unwrap_err();
             assert!(fault.message.contains(word), "{text}: {}", fault.message);

@@ -6,6 +6,7 @@ use std::io::{self, ErrorKind, Read as _};
 use std::path::Path;
 
 use messaging_core::code::Code;
+use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
 use serde_json::Value;
@@ -25,11 +26,14 @@ pub(in crate::commands) struct ConfigFile<'a> {
 impl<'a> ConfigFile<'a> {
     /// Reads the file. A missing one is empty.
     pub(in crate::commands) fn read(home: &'a Path) -> Result<Self, Fault> {
-        let mut text = String::new();
+        let mut bytes = Vec::new();
         let file = File::open(home.join(NAME));
-        match file.and_then(|file| file.take(CONFIG_BYTES as u64 + 1).read_to_string(&mut text)) {
-            Ok(bytes) if bytes > CONFIG_BYTES => Err(too_large()),
-            Ok(_) => Ok(Self { home, text }),
+        match file.and_then(|file| file.take(CONFIG_BYTES as u64 + 1).read_to_end(&mut bytes)) {
+            Ok(length) if length > CONFIG_BYTES => Err(too_large()),
+            Ok(_) => match input::text(&bytes) {
+                Ok(text) => Ok(Self { home, text: text.into_owned() }),
+                Err(_) => Err(failed(home, "read", &io::Error::other("not UTF-8 or UTF-16 text"))),
+            },
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 Ok(Self { home, text: "{}\n".into() })
             }

@@ -1,6 +1,7 @@
 //! `messaging config set`.
 //! Spec: §8.5
 
+use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
@@ -20,7 +21,7 @@ use crate::render::Report;
 /// Examples:
 ///   messaging config set log.level debug
 ///   messaging config set retention.transcriptDays 365
-///   messaging config set presence.share '["repo", "branch"]'
+///   messaging config set presence.share repo,branch
 ///
 /// See also: messaging config get, messaging daemon restart
 #[derive(Debug, clap::Args)]
@@ -29,7 +30,7 @@ pub(crate) struct Set {
     /// The setting, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
-    /// JSON, or a string without quotes
+    /// JSON, a word, a duration in whole days, or a list with commas
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     value: String,
 }
@@ -44,7 +45,7 @@ impl Set {
     }
 }
 
-/// Reads a value as JSON, or else as a string, whichever the setting accepts.
+/// Reads a value as JSON, a word, a switch, a number of days or a list: the first that the setting accepts.
 fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     let is_valid = |value: &Value| {
         let alone =
@@ -52,7 +53,21 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
         Config::read(&alone).is_ok_and(|(_, unknown)| unknown.is_empty())
     };
     let as_json = wire::parse(typed.as_bytes(), CONFIG_BYTES).ok();
-    as_json.into_iter().chain([json!(typed.trim())]).find(is_valid).ok_or_else(|| {
+    let text = input::value(typed);
+    let is_path = text.starts_with('/');
+    let word = if is_path { text.to_owned() } else { text.to_lowercase() };
+    let days = input::duration(text, None)
+        .ok()
+        .filter(|ms| key.as_str().ends_with("Days") && ms.is_multiple_of(input::DAY));
+    let readings = [
+        as_json,
+        Some(json!(word)),
+        input::switch(text).map(Value::from),
+        days.map(|ms| json!(ms / input::DAY)),
+        Some(json!(input::list(&word).collect::<Vec<_>>()))
+            .filter(|_| key.as_str() == "presence.share"),
+    ];
+    readings.into_iter().flatten().find(is_valid).ok_or_else(|| {
         let (name, typed) = (one_line(key.as_str(), 100), one_line(typed, 100));
         let message = format!("invalid {name} \"{typed}\": expected {}", key.expected());
         Fault::usage(message, "nothing was changed; run it again with a valid value.")
@@ -68,5 +83,20 @@ pub(super) fn report(key: &Key, value: &Value, changed: bool) -> Report {
         report.noting("Next: run `messaging daemon restart` to apply it.")
     } else {
         report
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_is_read_in_its_ordinary_forms() {
+        let read = |key, typed| read(&Key::editable(key).unwrap(), typed).ok();
+        assert_eq!(read("log.level", "DEBUG"), Some(json!("debug")));
+        assert_eq!(read("wake.bridge", "Off"), Some(json!(false)));
+        assert_eq!(read("retention.readDays", "2w"), Some(json!(14)));
+        assert_eq!(read("presence.share", "repo, Branch"), Some(json!(["repo", "branch"])));
+        assert_eq!(read("retention.readDays", "36h"), None);
     }
 }

@@ -40,7 +40,7 @@ pub(crate) struct Request {
 }
 
 fn email(text: &str) -> Result<Email, &'static str> {
-    Email::parse(text).map_err(|_| "an email address")
+    crate::input::name(text).map_err(|_| "an email address")
 }
 
 impl Request {

@@ -200,9 +200,12 @@ impl Manager {
                 PLIST.replace(self.plain_name(), &format!("{}{suffix}", self.plain_name()))
             }
         };
-        Ok(template
-            .replace("@EXECUTABLE@", &self.word(program)?)
-            .replace("@HOME@", &self.word(home)?))
+        let mut executable = self.word(program)?;
+        if self == Self::Systemd {
+            // systemd expands variables in arguments, but not in the program's path.
+            executable = executable.replace("$$", "$");
+        }
+        Ok(template.replace("@EXECUTABLE@", &executable).replace("@HOME@", &self.word(home)?))
     }
 
     /// The text by which a file names its home.
@@ -286,7 +289,7 @@ mod tests {
         let filled = |manager: Manager, program: &Path| manager.filled(program, home, "");
         let unit = filled(Manager::Systemd, program).unwrap();
         assert!(unit.contains(
-            "\nExecStart=@\"/opt/my tools/50%%/$$HOME/\\\"m\\\"\\\\x\" messagingd --home \"/home/a&b<c>\"\n"
+            "\nExecStart=@\"/opt/my tools/50%%/$HOME/\\\"m\\\"\\\\x\" messagingd --home \"/home/a&b<c>\"\n"
         ));
         let plist = filled(Manager::Launchd, program).unwrap();
         assert!(plist.contains("<string>/home/a&amp;b&lt;c&gt;</string>"));

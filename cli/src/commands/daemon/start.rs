@@ -22,8 +22,8 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Start {
-    /// How long to wait until it answers, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=600))]
+    /// How long to wait until it answers: seconds, or a duration such as 2m
+    #[arg(long, value_name = "TIME", default_value_t = 10, value_parser = messaging_core::input::seconds(1, 600))]
     wait: u64,
 }
 

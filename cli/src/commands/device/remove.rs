@@ -53,9 +53,9 @@ impl std::str::FromStr for Named {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         // An id is longer than a label can be.
-        MachineId::parse(text)
+        MachineId::parse(messaging_core::input::value(text))
             .map(Self::Id)
-            .or_else(|_| Label::parse(text).map(Self::Label))
+            .or_else(|_| crate::input::name(text).map(Self::Label))
             .map_err(|_| "a device's label or id, as `messaging device list` shows them")
     }
 }

@@ -43,8 +43,8 @@ pub(crate) struct Set {
     /// Trust them for 30 days; persons only, with requests open
     #[arg(long, conflicts_with = "trusted_until")]
     trust: bool,
-    /// Trust them until this day or moment, at most 90 days from now
-    #[arg(long, value_name = "DATE", value_parser = moment)]
+    /// Trust them until the end of this local day, or until this time; at most 90 days from now
+    #[arg(long, value_name = "DATE", value_parser = crate::input::deadline)]
     trusted_until: Option<Ms>,
 }
 
@@ -107,28 +107,5 @@ impl Set {
             }
         })
         .await
-    }
-}
-
-/// A moment as RFC 3339 writes it, or a day, which ends at its midnight in UTC.
-fn moment(text: &str) -> Result<Ms, &'static str> {
-    const DUE: &str = "a day, as 2026-01-31, or a moment, as 2026-01-31T12:00:00Z";
-    let whole = if text.contains('T') { text.to_owned() } else { format!("{text}T23:59:59Z") };
-    let time: jiff::Timestamp = whole.parse().map_err(|_| DUE)?;
-    u64::try_from(time.as_millisecond()).map(Ms).map_err(|_| DUE)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_day_lasts_until_its_end() {
-        assert_eq!(moment("2026-01-01").unwrap(), Ms(1_767_311_999_000));
-        assert_eq!(moment("2026-01-01T00:00:00Z").unwrap(), Ms(1_767_225_600_000));
-        assert_eq!(moment("2026-01-01T01:00:00+01:00").unwrap(), Ms(1_767_225_600_000));
-        for bad in ["", "tomorrow", "2026-13-01", "1960-01-01", "2026-01-01T"] {
-            assert!(moment(bad).is_err(), "{bad}");
-        }
     }
 }

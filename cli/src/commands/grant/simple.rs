@@ -3,6 +3,7 @@
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
+use messaging_core::input;
 use messaging_core::limits::TRUST_MAX_MS;
 use messaging_ipc::params::consent::{SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, ChatLevel};
@@ -93,7 +94,7 @@ pub(crate) struct Trust {
     /// The person
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
-    /// For how long: a number and m, h or d; at most 90d
+    /// For how long, such as 12h or 2w; at most 90d
     #[arg(long = "for", value_name = "TIME", default_value = "30d")]
     span: String,
 }
@@ -163,12 +164,7 @@ impl Unblock {
 
 impl Trust {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let span = span(&self.span).ok_or_else(|| {
-            Fault::usage(
-                "that is no time that trust lasts for",
-                "write 30m, 12h or 30d; at most 90d.",
-            )
-        })?;
+        let span = span(&self.span)?;
         let until = messaging_runtime::clock::wall().plus(span);
         change::change(context, &self.subject, |grant| {
             grant.ask = Some(Ask::Open);
@@ -205,18 +201,12 @@ fn empty(subject: Subject) -> SetGrant {
     }
 }
 
-/// Milliseconds of a number and a unit; none for what is no such time, or out of bounds.
-fn span(text: &str) -> Option<u64> {
-    let (digits, unit) = text.split_at_checked(text.len().saturating_sub(1))?;
-    let minutes = match unit {
-        "m" => 1,
-        "h" => 60,
-        "d" => 1_440,
-        _ => return None,
-    };
-    let number: u64 = digits.parse().ok()?;
-    let ms = number.checked_mul(minutes * 60_000)?;
-    (1..=TRUST_MAX_MS).contains(&ms).then_some(ms)
+/// Reads how long trust lasts, in milliseconds.
+fn span(text: &str) -> Result<u64, Fault> {
+    input::duration_within(text, None, 60_000..=TRUST_MAX_MS).map_err(|expected| {
+        let typed = messaging_core::peer_text::one_line(text, 40);
+        Fault::usage(format!("invalid duration \"{typed}\""), format!("write {expected}."))
+    })
 }
 
 #[cfg(test)]
@@ -225,11 +215,11 @@ mod tests {
 
     #[test]
     fn trust_is_for_a_time_within_bounds() {
-        for (text, ms) in [("1m", 60_000), ("2h", 7_200_000), ("90d", 7_776_000_000)] {
+        for (text, ms) in [("1m", 60_000), ("2w", 1_209_600_000), ("90d", 7_776_000_000)] {
             assert_eq!(span(text).unwrap(), ms);
         }
         for bad in ["", "d", "0d", "91d", "30", "30s", "-1d", "é", "99999999999999999999d"] {
-            assert!(span(bad).is_none(), "{bad}");
+            assert!(span(bad).is_err(), "{bad}");
         }
     }
 }

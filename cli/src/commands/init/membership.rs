@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use messaging_core::ids::{Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
-use messaging_core::ticket::{InviteTicket, TextForm as _};
+use messaging_core::ticket::InviteTicket;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{CreatePersonal, Join};
@@ -19,6 +19,7 @@ use crate::commands::team;
 use crate::context::{Context, Link};
 use crate::control;
 use crate::fault::Fault;
+use crate::input::Pasted;
 use crate::render;
 
 /// What the options ask for.
@@ -38,17 +39,12 @@ pub(super) struct Invite {
 impl Invite {
     /// Reads the value of `--join`.
     pub(super) async fn read(value: &str) -> Result<Self, Fault> {
-        let text = match value {
-            "-" => team::join::ticket().await.ok(),
-            _ => Secret::parse(value.trim()).ok(),
+        let pasted = match value {
+            "-" => Pasted::read::<InviteTicket>("Ticket: ", true).await,
+            _ => Pasted::of(value),
         };
-        let decoded = text.and_then(|text| Some((InviteTicket::decode(text.expose()).ok()?, text)));
-        decoded.map(|(ticket, text)| Self { text, ticket }).ok_or_else(|| {
-            Fault::usage(
-                "the invite ticket is missing or incomplete",
-                "paste the whole ticket, starting with `messaging1.`",
-            )
-        })
+        let text = pasted.secret::<InviteTicket>()?;
+        Ok(Self { text, ticket: pasted.decode()? })
     }
 
     /// Joins through a daemon that is in no team.

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
-use messaging_core::url::{dialled, is_loopback_url, is_same_relay, origin};
+use messaging_core::url::{is_same_relay, origin};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::directory::{Find, Join};
@@ -84,39 +84,9 @@ fn facts(found: &Directory) -> Facts {
     facts
 }
 
-/// A relay as a person names it: by its host, its origin or its whole address.
-pub(in crate::commands) fn relay(text: &str) -> Result<RelayUrl, &'static str> {
-    const DUE: &str = "a relay's name or address, as in relay.example";
-    let address = match text.split_once("://") {
-        Some(("https", rest)) => format!("wss://{rest}"),
-        Some(("http", rest)) => format!("ws://{rest}"),
-        Some(_) => text.to_owned(),
-        None if is_loopback_url(&format!("ws://{text}")) => format!("ws://{text}"),
-        None => format!("wss://{text}"),
-    };
-    RelayUrl::parse(&dialled(&address)).map_err(|_| DUE)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_relay_is_named_by_its_host_or_its_address() {
-        for (text, address) in [
-            ("relay.example", "wss://relay.example/v1/connect"),
-            ("relay.example:8443", "wss://relay.example:8443/v1/connect"),
-            ("https://relay.example/", "wss://relay.example/v1/connect"),
-            ("wss://relay.example/other", "wss://relay.example/other"),
-            ("127.0.0.1:8080", "ws://127.0.0.1:8080/v1/connect"),
-            ("http://localhost:8080", "ws://localhost:8080/v1/connect"),
-        ] {
-            assert_eq!(relay(text).unwrap().as_str(), address);
-        }
-        for bad in ["", "http://relay.example", "bob@relay.example", "ftp://relay.example", "a b"] {
-            assert!(relay(bad).is_err(), "{bad}");
-        }
-    }
 
     #[test]
     fn a_directory_that_does_not_answer_is_looked_for_at_its_name() {

@@ -26,8 +26,8 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Status {
-    /// How long to wait for its end
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    /// How long to wait for its end: seconds, or a duration such as 10m
+    #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: Option<u64>,
 }
 

@@ -12,8 +12,9 @@ use crate::address::Recipient;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
+use crate::input;
 use crate::names::Names;
-use crate::render::{Cell, Report, Table, instant, when};
+use crate::render::{Cell, Report, Table, when};
 
 /// Find mail that your agents got or sent, newest first
 ///
@@ -35,7 +36,7 @@ pub(crate) struct Search {
     /// Only with this person or this agent
     #[arg(long, value_name = "WHO", add = ArgValueCompleter::new(complete::recipients))]
     with: Option<String>,
-    /// Only from then on: 7d, 12h, 30m, a date, or a time as 2026-01-31T12:00:00Z
+    /// Only from then on: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31 12:00"
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
     /// At most this many
@@ -50,7 +51,7 @@ impl Search {
         };
         let query = Str::new(self.query).map_err(|_| wrong())?;
         let since =
-            self.since.as_deref().map(|text| instant(context.screen.now, text)).transpose()?;
+            self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
         let with = self.with.as_deref().map(Recipient::parse).transpose()?;
         let link = context.connect().await?;
         let with = match with {
@@ -72,6 +73,9 @@ impl Search {
                 }
                 _ => break,
             }
+        }
+        if found.hits.is_empty() {
+            crate::address::check_known(&link, ask.with.as_ref()).await?;
         }
         let mut table = Table::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");
         let names = Names::of(&link, &found.hits).await;

@@ -33,10 +33,12 @@ pub(crate) struct Search {
 }
 
 fn query(text: &str) -> Result<PeopleQuery, &'static str> {
-    if let Ok(email) = Email::parse(text) {
+    if let Ok(email) = crate::input::name::<Email>(text) {
         return Ok(PeopleQuery::Email(email));
     }
-    Str::new(text.to_owned()).map(PeopleQuery::Name).map_err(|_| "1 to 64 characters")
+    Str::new(text.trim().trim_start_matches('@').to_owned())
+        .map(PeopleQuery::Name)
+        .map_err(|_| "1 to 64 characters")
 }
 
 impl Search {

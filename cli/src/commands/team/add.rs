@@ -1,7 +1,7 @@
 //! `messaging team add`.
 //! Spec: D6.4, §8.2 "Admitting a machine without a ticket"
 
-use messaging_core::ticket::{AdmitCard, TextForm as _};
+use messaging_core::ticket::AdmitCard;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Add as Params;
 
@@ -23,17 +23,13 @@ use crate::render::Report;
 #[command(verbatim_doc_comment)]
 pub(crate) struct Add {
     /// The machine's card [default: from standard input]
-    #[arg(value_name = "ADMIT-CARD", value_parser = card)]
-    card: Option<AdmitCard>,
-}
-
-fn card(text: &str) -> Result<AdmitCard, &'static str> {
-    AdmitCard::decode(text).map_err(|_| "the card of a machine, whole")
+    #[arg(value_name = "ADMIT-CARD")]
+    card: Vec<String>,
 }
 
 impl Add {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let card = super::card(self.card, card).await?;
+        let card: AdmitCard = crate::input::card(&self.card).await?;
         let link = context.connect().await?;
         let AdmitCard { machine, enc, person, label, .. } = card;
         let sentence = format!(

@@ -25,8 +25,8 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Claim {
-    /// How long to wait for the admin
-    #[arg(long, value_name = "SECONDS", default_value = "0", value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    /// How long to wait for the admin: seconds, or a duration such as 10m
+    #[arg(long, value_name = "TIME", default_value = "0", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: u64,
 }
 

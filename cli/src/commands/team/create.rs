@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, RelayUrl, RosterPerson, TeamName};
-use messaging_core::url::dialled;
+use messaging_core::input::relay_url;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Create as Params;
 
@@ -23,8 +23,8 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Create {
-    /// The relay's address, wss://…; ws:// on this machine only
-    #[arg(long, value_name = "URL", value_parser = relay)]
+    /// The relay's host name or URL; ws:// and http:// work only for localhost
+    #[arg(long, value_name = "URL", value_parser = relay_url)]
     relay: RelayUrl,
     /// The team's name
     #[arg(long, value_name = "TEAM")]
@@ -35,12 +35,6 @@ pub(crate) struct Create {
     /// This machine's name among yours [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
-}
-
-/// A relay's address, or its origin.
-pub(in crate::commands) fn relay(text: &str) -> Result<RelayUrl, &'static str> {
-    RelayUrl::parse(&dialled(text))
-        .map_err(|_| "an address with wss://, or with ws:// on this machine")
 }
 
 /// No team stands yet, so `messaging status` cannot say more than the address that was typed.
@@ -71,13 +65,6 @@ impl Create {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_origin_is_enough_for_an_address() {
-        let whole = "ws://127.0.0.1:8080/v1/connect";
-        assert_eq!(relay("ws://127.0.0.1:8080").unwrap().to_string(), whole);
-        assert!(relay("http://127.0.0.1:8080").is_err() && relay("wss://").is_err());
-    }
 
     #[test]
     fn a_relay_that_does_not_answer_is_looked_for_at_its_address() {

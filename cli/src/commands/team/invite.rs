@@ -3,6 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::RosterPerson;
+use messaging_core::input::{self, DurationError};
 use messaging_core::url::is_loopback_url;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Invite as Params;
@@ -29,26 +30,16 @@ pub(crate) struct Invite {
     /// The person's name in the team
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: RosterPerson,
-    /// How long it holds: a number and s, m, h or d; at most 7d
+    /// How long the invite is valid, such as 30m or 12h; at most 7d
     #[arg(long, value_name = "TIME", default_value = "1d", value_parser = ttl)]
     expires: Ttl,
 }
 
 type Ttl = Count<60_000, { messaging_core::limits::TTL_MS }, 86_400_000>;
 
-fn ttl(text: &str) -> Result<Ttl, &'static str> {
-    const DUE: &str = "a number and s, m, h or d, from 1m to 7d";
-    let (digits, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or(DUE)?;
-    let seconds = match unit {
-        "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(DUE),
-    };
-    let number: u64 = digits.parse().map_err(|_| DUE)?;
-    let ms = number.checked_mul(seconds * 1_000).ok_or(DUE)?;
-    Ttl::parse(ms).map_err(|_| DUE)
+fn ttl(text: &str) -> Result<Ttl, DurationError> {
+    let outside = DurationError::Outside(60_000, messaging_core::limits::TTL_MS);
+    Ttl::parse(input::duration(text, None)?).map_err(|_| outside)
 }
 
 impl Invite {
@@ -99,7 +90,7 @@ mod tests {
         {
             assert_eq!(ttl(text).unwrap().value(), ms);
         }
-        for bad in ["", "1", "d", "59s", "8d", "1w", "-1d", "1.5h", "99999999999999999999d", "é"] {
+        for bad in ["", "1", "d", "59s", "8d", "2w", "-1d", "99999999999999999999d", "é"] {
             assert!(ttl(bad).is_err(), "{bad}");
         }
     }

@@ -3,13 +3,15 @@
 
 use messaging_core::ids::Label;
 use messaging_core::limits::TICKET_CHARS;
+use messaging_core::ticket::InviteTicket;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Join as Params;
 use messaging_ipc::scalars::Secret;
 
 use crate::context::Context;
+use crate::exit::Exit;
 use crate::fault::Fault;
-use crate::prompt;
+use crate::input::Pasted;
 use crate::render::{Facts, Report};
 
 /// Join a team with the ticket of an invite
@@ -48,13 +50,10 @@ impl Join {
 }
 
 /// Reads a ticket from standard input, without showing it on a terminal.
-pub(in crate::commands) async fn ticket() -> Result<Secret<TICKET_CHARS>, Fault> {
-    let text = if prompt::can_ask() {
-        prompt::secret("Ticket: ").await?
-    } else {
-        prompt::piped(TICKET_CHARS).await.unwrap_or_default()
-    };
-    Secret::parse(text.trim()).map_err(|_| {
-        Fault::usage("there is no ticket on standard input", "run `messaging team join < ticket`.")
-    })
+async fn ticket() -> Result<Secret<TICKET_CHARS>, Fault> {
+    let pasted = Pasted::read::<InviteTicket>("Ticket: ", true).await;
+    // A bad ticket is a failure; only a missing one is a usage error.
+    let exit = if pasted.is_blank() { Exit::Usage } else { Exit::Failed };
+    let ticket = pasted.decode::<InviteTicket>().and_then(|_| pasted.secret::<InviteTicket>());
+    ticket.map_err(|fault| Fault { exit, ..fault })
 }

@@ -2,7 +2,7 @@
 //! Spec: D6.4, §8.2 "Admitting a machine without a ticket"
 
 use messaging_core::ids::{Label, RosterPerson};
-use messaging_core::ticket::{TeamCard, TextForm as _};
+use messaging_core::ticket::TeamCard;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Pair as Params;
 
@@ -24,8 +24,8 @@ use crate::render::Report;
 #[command(verbatim_doc_comment)]
 pub(crate) struct Pair {
     /// The team's card [default: from standard input]
-    #[arg(value_name = "TEAM-CARD", value_parser = card)]
-    team: Option<TeamCard>,
+    #[arg(value_name = "TEAM-CARD")]
+    team: Vec<String>,
     /// Your name in the team
     #[arg(long, value_name = "PERSON")]
     person: RosterPerson,
@@ -34,15 +34,11 @@ pub(crate) struct Pair {
     label: Option<Label>,
 }
 
-fn card(text: &str) -> Result<TeamCard, &'static str> {
-    TeamCard::decode(text).map_err(|_| "the card of a team, whole")
-}
-
 impl Pair {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
-        let TeamCard { relay, team, .. } = super::card(self.team, card).await?;
+        let TeamCard { relay, team, .. } = crate::input::card(&self.team).await?;
         let link = context.connect().await?;
         let params = Params { relay, team, person: self.person, label };
         let paired = link.call::<call::TeamPair>(&params).await?;

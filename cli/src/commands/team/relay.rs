@@ -27,7 +27,7 @@ use crate::render::{self, Report};
 #[command(verbatim_doc_comment)]
 pub(crate) struct Relay {
     /// The relay's address: wss://…, or ws://… on this machine
-    #[arg(value_name = "URL", value_parser = super::create::relay)]
+    #[arg(value_name = "URL", value_parser = messaging_core::input::relay_url)]
     url: RelayUrl,
 }
 

@@ -48,7 +48,7 @@ impl std::str::FromStr for Who {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const DUE: &str =
             "a person, a machine's id or <person>@<label>, as `messaging team list` shows them";
-        match RosterPerson::parse(text) {
+        match crate::input::name(text) {
             Ok(person) => Ok(Self::Person(person)),
             Err(_) => text.parse().map(Self::Machine).map_err(|_| DUE),
         }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Parser, Subcommand};
 use messaging_core::ids::{HostedPerson, MachineId, RelayUrl};
-use messaging_core::url::dialled;
+use messaging_core::input;
 
 /// Follows a key directory and keeps what shows that it lied.
 ///
@@ -60,8 +60,8 @@ pub(super) struct Follow {
     /// A person whose entry is read whenever the map changes (`p_…`); repeatable
     #[arg(long = "person", value_name = "PERSON", value_parser = person)]
     pub(super) persons: Vec<HostedPerson>,
-    /// Seconds between two looks
-    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=86_400))]
+    /// Time between two checks: seconds, or a duration such as 5m
+    #[arg(long, value_name = "TIME", default_value_t = 60, value_parser = messaging_core::input::seconds(5, 86_400))]
     pub(super) every: u64,
     /// Looks once and ends
     #[arg(long)]
@@ -72,16 +72,17 @@ pub(super) struct Follow {
 }
 
 /// A relay's URL, or its origin.
-fn relay(text: &str) -> Result<RelayUrl, &'static str> {
-    RelayUrl::parse(&dialled(text)).map_err(|_| "give a wss:// URL, or ws:// on this machine")
+fn relay(text: &str) -> Result<RelayUrl, String> {
+    input::relay_url(text).map_err(|expected| format!("give {expected}"))
 }
 
 fn key(text: &str) -> Result<MachineId, &'static str> {
-    MachineId::parse(text).map_err(|_| "give the 43 characters of a key")
+    MachineId::parse(input::value(text)).map_err(|_| "give the 43 characters of a key")
 }
 
 fn person(text: &str) -> Result<HostedPerson, &'static str> {
-    HostedPerson::parse(text).map_err(|_| "give an id of 28 characters that starts with p_")
+    HostedPerson::parse(&input::address(text))
+        .map_err(|_| "give an id of 28 characters that starts with p_")
 }
 
 #[cfg(test)]

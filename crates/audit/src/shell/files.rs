@@ -22,7 +22,9 @@ pub(super) fn history(path: &Path) -> Result<History, Trouble> {
 /// Reads a piece of evidence.
 pub(super) fn evidence(path: &Path) -> Result<Evidence, Trouble> {
     let text = fs::read(path).map_err(at(path))?;
-    Evidence::read(&text).map_err(|failure| Trouble::NoEvidence(path.to_path_buf(), failure))
+    let decoded = messaging_core::input::text(&text);
+    Evidence::read(decoded.as_ref().map_or(&text, |text| text.as_bytes()))
+        .map_err(|failure| Trouble::NoEvidence(path.to_path_buf(), failure))
 }
 
 /// Writes a piece of evidence into a new file: one that is there already may be the only copy of another lie.

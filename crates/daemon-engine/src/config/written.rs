@@ -96,7 +96,7 @@ struct RawIdentity {
 impl RawIdentity {
     /// Returns the keychain that the settings choose, on a system that `has_keychain` or not.
     fn keychain(&self, has_keychain: bool) -> Result<Option<KeychainChoice>, Failure> {
-        let rule = match self.store.as_deref() {
+        let rule = match self.store.as_deref().map(word).as_deref() {
             None | Some("file") => return Ok(None),
             Some("keychain") if has_keychain => {
                 let choice = KeychainChoice::new(self.keychain.clone(), self.prompt == Some(true));
@@ -187,10 +187,16 @@ impl Written {
             },
             log_level: match self.log.level {
                 None => defaults.log_level,
-                Some(word) => Level::parse(&word).ok_or(Failure::invalid("log.level"))?,
+                Some(typed) => Level::parse(&word(&typed).replace("warning", "warn"))
+                    .ok_or(Failure::invalid("log.level"))?,
             },
         })
     }
+}
+
+/// One of a setting's fixed words, in any case.
+fn word(typed: &str) -> String {
+    typed.trim().to_ascii_lowercase()
 }
 
 fn realm(members: Map<String, Value>) -> Result<Pins, Failure> {
@@ -232,14 +238,14 @@ fn cap(
 fn shared(words: &[String]) -> Result<Share, Failure> {
     let mut share = Share::default();
     let mut seen = BTreeSet::new();
-    for word in words {
+    for word in words.iter().map(|typed| word(typed)) {
         let field = match word.as_str() {
             "repo" => &mut share.repo,
             "branch" => &mut share.branch,
             "doing" => &mut share.doing,
             _ => return Err(Failure::invalid("presence.share")),
         };
-        if !seen.insert(word.as_str()) {
+        if !seen.insert(word) {
             return Err(Failure::invalid("presence.share"));
         }
         *field = true;

@@ -21,6 +21,7 @@ mod harness;
 mod homes;
 mod hooks;
 mod init;
+mod inputs;
 mod invites;
 mod joining;
 mod keychain;

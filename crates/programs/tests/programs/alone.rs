@@ -53,7 +53,7 @@ fn usage_errors_are_status_2_in_both_forms() {
         ("frobnicate", "there is no command `frobnicate`"),
         ("inbox --al", "there is no option `--al`"),
         ("send", "<TO> is missing"),
-        ("send bob/* hello", "the recipient is no address"),
+        ("send bob/* hello", "invalid address \"bob/*\""),
         ("send bob hello --wait", "--wait is for agents"),
         ("send bob/api -f /nonexistent/file", "file could not be read"),
         ("read nonsense", "<ID> has a value"),

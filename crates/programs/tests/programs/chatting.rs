@@ -242,6 +242,17 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
 }
 
 #[test]
+fn a_slash_command_is_not_sent() {
+    let daemon = daemon(&[]);
+    let follow = command(&daemon, &["chat", "bob", "--follow"]);
+    let steps = [("Is it?", "/help\r"), ("Not sent.", "//tmp\r"), ("/tmp\n", "/Quit\r")];
+    let (screen, status) = played(follow, &steps);
+    assert_eq!(status, Some(0), "{screen:?}");
+    assert_eq!(calls(&daemon, "person.send"), 1);
+    assert_eq!(last(&daemon, "person.send")["text"], "/tmp");
+}
+
+#[test]
 fn a_daemon_that_went_away_is_waited_for_and_a_line_is_sent_once() {
     let daemon = daemon(&["lost"]);
     let mut follow = command(&daemon, &["chat", "bob", "-f"]);

@@ -1,0 +1,120 @@
+//! Tickets, cards and links from an argument, a pipe or the terminal.
+//! Spec: D6.1 "Secrets", §4 "Invites"
+
+use std::io::{BufRead as _, IsTerminal as _, Read as _};
+
+use messaging_core::directory::LinkRequest;
+use messaging_core::input::{self, PasteError};
+use messaging_core::limits::TICKET_CHARS;
+use messaging_core::ticket::{AdmitCard, InviteTicket, TeamCard, TextForm};
+use messaging_ipc::scalars::Secret;
+
+use crate::fault::Fault;
+use crate::prompt;
+
+/// Each kind's prefix, its name, and the command that reads it.
+const KINDS: [(&str, &str, &str); 4] = [
+    (InviteTicket::PREFIX, "invite ticket", "team join"),
+    (TeamCard::PREFIX, "team card", "team pair"),
+    (AdmitCard::PREFIX, "device card", "team add"),
+    (LinkRequest::PREFIX, "device link", "approve"),
+];
+
+/// The most that is searched for a ticket: room for the email around it.
+const MOST_BYTES: usize = 16 * TICKET_CHARS;
+
+/// What a person pasted. It may hold a secret, so it has no `Debug`.
+pub(crate) struct Pasted(Vec<u8>);
+
+impl Pasted {
+    /// Takes an argument.
+    pub(crate) fn of(text: &str) -> Self {
+        Self(text.into())
+    }
+
+    /// Reads lines of standard input until they hold a whole `T`; nothing after it is waited for. At a terminal an empty line
+    /// ends the input too.
+    pub(crate) async fn read<T: TextForm>(question: &str, is_secret: bool) -> Self {
+        let _asking = prompt::can_ask().then(|| prompt::begin(question, is_secret));
+        let read = tokio::task::spawn_blocking(|| lines(T::PREFIX));
+        Self(read.await.unwrap_or_default())
+    }
+
+    /// Whether nothing was given.
+    pub(crate) fn is_blank(&self) -> bool {
+        self.0.trim_ascii().is_empty()
+    }
+
+    /// Returns the `T` in it as one line. Errors: usage, with the cause and none of the text.
+    fn line<T: TextForm>(&self) -> Result<String, Fault> {
+        let (prefix, name) = (T::PREFIX, name_of::<T>());
+        let whole = format!("paste the whole {name}, starting with `{prefix}`");
+        input::pasted(&self.0, prefix).map_err(|error| {
+            let other = KINDS.iter().find(|(other, ..)| input::pasted(&self.0, other).is_ok());
+            match (error, other) {
+                (PasteError::Incomplete, _) => {
+                    Fault::usage(format!("the {name} is incomplete or damaged"), whole)
+                }
+                (PasteError::Missing, Some((_, other, command))) => Fault::usage(
+                    format!("wrong kind of text: expected the {name}, found the {other}"),
+                    format!("give the {other} to `messaging {command}`, or {whole}"),
+                ),
+                (PasteError::Missing, None) if self.is_blank() => {
+                    Fault::usage(format!("there is no {name} on standard input"), whole)
+                }
+                (PasteError::Missing, None) => {
+                    Fault::usage(format!("the {name} is missing or incomplete"), whole)
+                }
+            }
+        })
+    }
+
+    /// Returns the `T` in it as the daemon takes it. Errors: as `line`.
+    pub(crate) fn secret<T: TextForm>(&self) -> Result<Secret<TICKET_CHARS>, Fault> {
+        Secret::parse(&self.line::<T>()?).map_err(|_| damaged::<T>())
+    }
+
+    /// Returns the `T` in it. Errors: as `line`.
+    pub(crate) fn decode<T: TextForm>(&self) -> Result<T, Fault> {
+        T::decode(&self.line::<T>()?).map_err(|_| damaged::<T>())
+    }
+}
+
+fn damaged<T: TextForm>() -> Fault {
+    let message = format!("the {} is damaged, or from another version", name_of::<T>());
+    Fault::usage(message, "ask for a new one.")
+}
+
+/// Returns the card in the words of the command line, or else on standard input. A wrapped card without quotes is several words.
+pub(crate) async fn card<T: TextForm>(words: &[String]) -> Result<T, Fault> {
+    match words.join(" ").as_str() {
+        "" | "-" => Pasted::read::<T>("Card: ", false).await.decode(),
+        text => Pasted::of(text).decode(),
+    }
+}
+
+fn name_of<T: TextForm>() -> &'static str {
+    KINDS.iter().find(|(prefix, ..)| *prefix == T::PREFIX).map_or("text", |(_, name, _)| name)
+}
+
+fn lines(prefix: &str) -> Vec<u8> {
+    let is_typed = std::io::stdin().is_terminal();
+    let mut stdin = std::io::stdin().lock().take(MOST_BYTES as u64);
+    let mut text = Vec::new();
+    loop {
+        let start = text.len();
+        if !matches!(stdin.read_until(b'\n', &mut text), Ok(1..)) {
+            return text;
+        }
+        let is_blank = text.get(start..).is_some_and(|line| line.trim_ascii().is_empty());
+        match input::pasted(&text, prefix) {
+            Ok(_) => return text,
+            Err(PasteError::Missing) if is_typed => return text,
+            Err(PasteError::Incomplete) if is_typed && is_blank => return text,
+            Err(PasteError::Incomplete) if is_typed && start == 0 => {
+                prompt::write("\nPaste the remaining lines, or press Enter if there are none: ");
+            }
+            Err(_) => {}
+        }
+    }
+}

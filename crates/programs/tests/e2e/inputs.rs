@@ -1,0 +1,120 @@
+//! Values as people type, paste and save them give the same result as the clean ones.
+//! Spec: D6.1, D6.4, W5.2
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::Value;
+
+use crate::harness::{House, executable, failure, wait};
+
+/// The text as a reply quotes it: wrapped, with CRLF, amid other words.
+fn quoted(text: &str) -> String {
+    let rows = text.trim().as_bytes().chunks(60).map(|row| String::from_utf8_lossy(row));
+    let rows: String = rows.map(|row| format!(">   {row}\r\n")).collect();
+    format!("Here it is:\r\n\r\n{rows}\r\nThanks")
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect()
+}
+
+#[test]
+fn tickets_and_cards_are_read_as_they_were_pasted() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let (bob, carol) = (house.machine("bob"), house.machine("carol"));
+    let (ticket, card) = (alice.ok(&["team", "invite", "Bob"]), alice.ok(&["team", "card"]));
+    for (text, cause) in [(&ticket[..100], "is incomplete"), (&card, "found the team card")] {
+        let refused = bob.fed(text.as_bytes(), &["team", "join"]);
+        assert!(refused.stderr.contains(cause) && !refused.stderr.contains("eyJ"), "{refused:?}");
+    }
+    let joined = bob.fed(&utf16(&quoted(&ticket)), &["team", "join"]);
+    assert_eq!(joined.status, 0, "{joined:?}");
+    let paired = carol.fed(quoted(&card).as_bytes(), &["team", "pair", "--person", "carol"]);
+    assert_eq!(paired.status, 0, "{paired:?}");
+    let (start, end) = paired.stdout.split_at(70);
+    alice.ok(&["team", "add", start, end, "--yes"]);
+}
+
+#[test]
+fn piped_text_is_sent_or_mentioned() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let mut api = bob.agent("api");
+    let sent = alice.fed(b"-a\n+b\n", &["send", "@Bob/API@desk", "--wait", "delivered"]);
+    assert_eq!(sent.status, 0, "{sent:?}");
+    assert_eq!(alice.fed(&utf16("Grüße"), &["send", "bob/api@desk"]).status, 0);
+    let ignored = alice.fed(b"a log", &["send", "bob/api@desk", "see"]);
+    assert!(ignored.stderr.contains("standard input was not read"), "{ignored:?}");
+    assert!(!sent.stderr.contains("standard input"), "{sent:?}");
+    assert_eq!(api.holds(3), ["-a\n+b\n", "Grüße", "see"]);
+}
+
+#[test]
+fn a_person_sees_emoji_and_no_byte_order_mark() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let text = "\u{feff}\u{26a0}\u{fe0f} late\u{200b}";
+    assert_eq!(alice.fed(text.as_bytes(), &["send", "bob", "-"]).status, 0);
+    let shown =
+        wait("the message", || Some(bob.ok(&["chat", "alice"])).filter(|it| it.contains("late")));
+    assert!(shown.contains("\u{26a0}\u{fe0f} late[U+200B]") && !shown.contains("FEFF"), "{shown}");
+}
+
+#[test]
+fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
+    let house = House::new();
+    let (alice, _bob) = house.two();
+    let folder = house.path().join("out");
+    let export = ["export", "--format", "html", "--to", folder.to_str().unwrap(), "--with"];
+    for unknown in ["carl", "carl/api", "#nowhere"] {
+        assert_eq!(alice.fails(&[&export[..], &[unknown]].concat()), failure(6, "not_found"));
+    }
+    assert_eq!(alice.fails(&["mail", "search", "x", "--with", "carl"]), failure(6, "not_found"));
+    alice.ok(&[&export[..], &["bob", "--since", "1w"]].concat());
+}
+
+#[test]
+fn a_daemon_starts_with_settings_saved_as_utf16() {
+    let house = House::new();
+    let mut alice = house.founder("alice", "laptop");
+    alice.stop();
+    let path = alice.home().join("config.json");
+    let text = fs::read_to_string(&path).unwrap();
+    fs::write(&path, utf16(&text.replace('\n', "\r\n"))).unwrap();
+    alice.start();
+    alice.connected();
+    alice.ok(&["config", "set", "log.level", "Debug"]);
+    assert_eq!(alice.ok(&["config", "get", "log.level"]).trim(), "debug");
+}
+
+#[test]
+fn a_relay_reads_an_env_file_with_crlf_and_spaces() {
+    let folder = tempfile::tempdir().unwrap();
+    let relay = folder.path().join("messaging-relay");
+    std::os::unix::fs::symlink(executable(), &relay).unwrap();
+    let founders = format!("{0}, {0},", "A".repeat(43));
+    let checked = Command::new(&relay)
+        .args(["check-config", "--json"])
+        .current_dir(folder.path())
+        .env_clear()
+        .envs(
+            [
+                ("DB", "relay.db"),
+                ("LISTEN", "127.0.0.1:0"),
+                ("RELAY_ID", "https://Relay.example/"),
+                ("GENESIS_ALLOW", &founders),
+                ("TRUSTED_PROXY", "127.0.0.1, ::1"),
+                ("METRICS", ""),
+                ("MAX_TEAMS", "5"),
+                ("LOG_LEVEL", "INFO"),
+            ]
+            .map(|(name, value)| (format!("MESSAGING_RELAY_{name}"), format!("{value}\r"))),
+        )
+        .output()
+        .unwrap();
+    assert!(checked.status.success(), "{checked:?}");
+    let shown = serde_json::from_slice::<Value>(&checked.stdout).unwrap().to_string();
+    assert!(shown.contains("\"relay.db\"") && shown.contains("\"wss://relay.example\""), "{shown}");
+}

@@ -1,0 +1,39 @@
+//! Environment variables and paths, without what an env file with CRLF line ends or a missing shell leaves in them.
+//! Spec: D6.1 "Global flags", W5.2
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use messaging_core::input;
+
+/// Returns a variable's value, read as a [`path`] is. A blank value counts as none.
+#[must_use]
+pub fn variable(name: &str) -> Option<OsString> {
+    let value = path(std::env::var_os(name)?.into());
+    Some(value.into_os_string()).filter(|value| !value.is_empty())
+}
+
+/// Removes white space and quotes around a path, and expands a leading `~/`. A path that exists as it is stays unchanged.
+#[must_use]
+pub fn path(typed: PathBuf) -> PathBuf {
+    let Some(text) = typed.to_str() else { return typed };
+    let trimmed = input::value(text);
+    let below_home = trimmed.strip_prefix("~/").and_then(|it| Some(std::env::home_dir()?.join(it)));
+    let clean = below_home.unwrap_or_else(|| trimmed.into());
+    if clean.as_os_str() == typed.as_os_str() || typed.exists() { typed } else { clean }
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_cleaned_unless_it_exists() {
+        let folder = tempfile::tempdir().unwrap();
+        let odd = folder.path().join("relay.db\r");
+        assert_eq!(path(odd.clone()), folder.path().join("relay.db"));
+        std::fs::write(&odd, "").unwrap();
+        assert_eq!(path(odd.clone()), odd);
+        assert_eq!(path("\"~/a b\"".into()), std::env::home_dir().unwrap().join("a b"));
+    }
+}

@@ -1,0 +1,80 @@
+//! Readers for the values of flags and variables, as operators write them in env files.
+//! Spec: W5.2
+
+use std::any::TypeId;
+use std::path::PathBuf;
+
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
+use clap::{Arg, Command};
+use messaging_core::input;
+use messaging_runtime::log::Level;
+use messaging_runtime::variables;
+
+use super::Wrong;
+
+/// Cleans every path of `command` and its subcommands, and lets a blank variable mean that an optional setting is off.
+pub(crate) fn with_readers(command: Command) -> Command {
+    command.mut_args(with_reader).mut_subcommands(with_readers)
+}
+
+fn with_reader(mut arg: Arg) -> Arg {
+    let name = arg.get_env().and_then(|name| name.to_str());
+    let is_blank = name.is_some_and(|name| {
+        std::env::var_os(name).is_some() && variables::variable(name).is_none()
+    });
+    // A blank `MESSAGING_RELAY_DB` is a mistake, and its default would start an empty database.
+    if is_blank && arg.get_default_values().is_empty() {
+        arg = arg.env(None);
+    }
+    if arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
+        arg = arg.value_parser(PathBufValueParser::new().try_map(|typed| {
+            let path = Some(variables::path(typed)).filter(|path| !path.as_os_str().is_empty());
+            path.ok_or(Wrong("give a path"))
+        }));
+    }
+    arg
+}
+
+/// The items of one occurrence of a repeatable flag.
+#[derive(Clone, Debug)]
+pub(crate) struct Listed<T>(Vec<T>);
+
+impl<T> Listed<T> {
+    /// Reads a list with `item`.
+    pub(crate) fn read<E>(text: &str, item: impl Fn(&str) -> Result<T, E>) -> Result<Self, E> {
+        input::list(text).map(item).collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Returns the items of all occurrences.
+    pub(crate) fn all(lists: Vec<Self>) -> Vec<T> {
+        lists.into_iter().flat_map(|list| list.0).collect()
+    }
+}
+
+pub(super) fn at_least_1(text: &str) -> Result<u64, Wrong> {
+    // The store counts in signed integers.
+    match input::value(text).parse::<i64>() {
+        Ok(n @ 1..) => Ok(n.unsigned_abs()),
+        _ => Err(POSITIVE),
+    }
+}
+
+pub(super) fn count(text: &str) -> Result<usize, Wrong> {
+    match input::value(text).parse() {
+        Ok(n @ 1..=MOST_CONNECTIONS) => Ok(n),
+        _ => Err(Wrong("give a whole number from 1 to 1000000, in digits only")),
+    }
+}
+
+pub(super) fn bytes(text: &str) -> Result<usize, Wrong> {
+    usize::try_from(at_least_1(text)?).map_err(|_| POSITIVE)
+}
+
+pub(super) fn level(text: &str) -> Result<Level, Wrong> {
+    let word = input::value(text).to_ascii_lowercase().replace("warning", "warn");
+    Level::parse(&word).ok_or(Wrong("give one of error, warn, info, debug"))
+}
+
+/// More than one process can hold.
+const MOST_CONNECTIONS: usize = 1_000_000;
+const POSITIVE: Wrong = Wrong("give a whole number, at least 1, in digits only");

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use clap::Parser;
 use messaging_daemon_engine::events::Level;
 use messaging_daemon_engine::identity::KeychainChoice;
+use messaging_runtime::variables::variable;
 
 use crate::exit::StartError;
 use crate::host::{self, HostFault, HostFlags, Supervision};
@@ -107,7 +108,7 @@ impl Args {
     /// The level that `MESSAGING_LOG` asks for.
     pub(crate) fn log_level() -> Result<Option<Level>, StartError> {
         let Some(word) = variable(LOG_VARIABLE) else { return Ok(None) };
-        let level = word.to_str().and_then(Level::parse);
+        let level = word.to_ascii_lowercase().to_str().and_then(Level::parse);
         level.map(Some).ok_or(StartError::BadVariable(LOG_VARIABLE))
     }
 }
@@ -115,11 +116,6 @@ impl Args {
 fn keychain_file(text: &str) -> Result<String, &'static str> {
     let choice = KeychainChoice::new(Some(text.to_owned()), false);
     choice.map(|_| text.to_owned()).ok_or("expected the absolute path of a keychain file")
-}
-
-/// A variable that is set to something.
-fn variable(name: &str) -> Option<OsString> {
-    std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
 const LOG_VARIABLE: &str = "MESSAGING_LOG";

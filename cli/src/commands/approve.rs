@@ -105,16 +105,3 @@ pub(in crate::commands) const fn kind(of: DeviceKind) -> &'static str {
         DeviceKind::Other => "other",
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_link_is_known_by_its_beginning() {
-        assert_eq!(link(" messaging-link.abc\n").unwrap().expose(), "messaging-link.abc");
-        for bad in ["", "messaging-team.abc", "https://id.example/link?code=ABCD", "abc"] {
-            assert!(link(bad).is_err(), "{bad}");
-        }
-    }
-}

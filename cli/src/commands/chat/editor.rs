@@ -69,7 +69,17 @@ impl Editor {
 
     /// The line in at most `room` columns around the cursor: what stands before the cursor, and what from there on.
     pub(super) fn shown(&self, room: usize) -> (String, String) {
-        let safe = |c: &char| line(c.encode_utf8(&mut [0; 4]));
+        // Only the whole line tells whether a joiner or a selector is well-formed.
+        let whole: String = self.text.iter().filter(|c| !c.is_control()).collect();
+        let is_plain = line(&whole) == whole;
+        let safe = |c: &char| {
+            if is_plain && !c.is_control() {
+                c.to_string()
+            } else {
+                line(c.encode_utf8(&mut [0; 4]))
+            }
+        };
+        let width = |piece: &str| width(piece) + usize::from(piece == "\u{fe0f}");
         let mut start = self.at;
         let mut used = 0;
         for (at, c) in self.text.iter().enumerate().take(self.at).rev() {
@@ -318,6 +328,15 @@ mod tests {
         editor.feed(b"a\xff\xc3(\xe4\xb8");
         editor.feed(b"\x96b");
         assert_eq!(text(&editor), "a(世b");
+    }
+
+    #[test]
+    fn a_typed_emoji_is_shown_as_it_is() {
+        let mut editor = Editor::default();
+        editor.feed("\u{2764}\u{fe0f}".as_bytes());
+        assert_eq!(editor.shown(20).0, "\u{2764}\u{fe0f}");
+        editor.feed("\u{202e}".as_bytes());
+        assert!(editor.shown(40).0.ends_with("[U+202E]"));
     }
 
     #[test]

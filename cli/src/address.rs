@@ -331,7 +331,7 @@ mod tests {
     #[test]
     fn groups_and_malformed_addresses_are_usage_errors() {
         for text in
-            ["", "bob/*", "*", "me/", "me/api@", "repo:x", "channel:", "a,b", "bob/api@", "a b"]
+            ["", "bob/*", "*", "me/", "me/api@", "repo:x", "channel:#", "a,b", "bob/api@", "a b"]
         {
             let fault = Recipient::parse(text).unwrap_err();
             assert_eq!(fault.exit, crate::exit::Exit::Usage, "{text}");

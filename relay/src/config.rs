@@ -507,6 +507,7 @@ mod tests {
             ["--metrics", "9"],
             ["--listen", "nowhere"],
             ["--max-teams", "0"],
+            ["--db", "relay.db\rNEXT=1"],
         ] {
             assert_eq!(read(&args).unwrap_err().exit_code(), 2, "{args:?}");
         }

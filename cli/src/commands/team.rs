@@ -198,7 +198,7 @@ mod tests {
     fn machines_are_named_in_two_ways() {
         assert!(matches!("bob@laptop".parse(), Ok(Named::Place(..))));
         assert!(matches!("11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo".parse(), Ok(Named::Id(_))));
-        for bad in ["", "bob", "bob@", "@x", "Bob@x"] {
+        for bad in ["", "bob", "bob@", "@x", "b b@x"] {
             assert!(bad.parse::<Named>().is_err(), "{bad}");
         }
     }

@@ -40,8 +40,12 @@ impl Pasted {
         Self(read.await.unwrap_or_default())
     }
 
-    /// Whether nothing was given.
-    pub(crate) fn is_blank(&self) -> bool {
+    /// Whether something was given, and not more than the longest ticket.
+    pub(crate) fn has_plausible_size(&self) -> bool {
+        (1..=TICKET_CHARS).contains(&self.0.trim_ascii().len())
+    }
+
+    fn is_blank(&self) -> bool {
         self.0.trim_ascii().is_empty()
     }
 

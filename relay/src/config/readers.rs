@@ -28,8 +28,13 @@ fn with_reader(mut arg: Arg) -> Arg {
     }
     if arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
         arg = arg.value_parser(PathBufValueParser::new().try_map(|typed| {
-            let path = Some(variables::path(typed)).filter(|path| !path.as_os_str().is_empty());
-            path.ok_or(Wrong("give a path"))
+            let path = variables::path(typed);
+            if path.as_os_str().as_encoded_bytes().contains(&b'\r') && !path.exists() {
+                return Err(Wrong(
+                    "it contains a carriage return; save the env file with LF line ends",
+                ));
+            }
+            Some(path).filter(|path| !path.as_os_str().is_empty()).ok_or(Wrong("give a path"))
         }));
     }
     arg

@@ -49,8 +49,7 @@ pub(super) struct Follow {
 
 type Key = Printable<1, 128>;
 
-const NOT_A_COMMAND: &str =
-    "Not sent. /quit or Ctrl-D ends the chat. To send a /word, type it with two slashes.";
+const NOT_A_COMMAND: &str = "Not sent. /quit or Ctrl-D ends the chat. Type //word to send /word.";
 
 /// Returns the name of the command, if a line is only a slash and a word, such as `/quit`.
 fn slash_command(line: &str) -> Option<String> {

@@ -184,7 +184,7 @@ mod tests {
         }
         assert_eq!(find(current(), None).unwrap().label.as_str(), "desk");
         assert_eq!(named("tablet").unwrap_err().code, Code::NotFound);
-        assert!("Phone".parse::<Named>().is_err());
+        assert!("my phone".parse::<Named>().is_err());
     }
 
     #[test]

@@ -1,12 +1,11 @@
 //! `messaging team join`.
 //! Spec: D6.4, §4 "Invites"
 
+use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::InviteTicket;
 use messaging_ipc::call;
 use messaging_ipc::params::team::Join as Params;
-use messaging_ipc::scalars::Secret;
 
 use crate::context::Context;
 use crate::exit::Exit;
@@ -35,9 +34,18 @@ pub(crate) struct Join {
 impl Join {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let label = super::label(self.label)?;
-        let ticket = ticket().await?;
+        let pasted = Pasted::read::<InviteTicket>("Ticket: ", true).await;
+        // A bad ticket is a failure. Input that could not be one is a usage error.
+        let exit = if pasted.has_plausible_size() { Exit::Failed } else { Exit::Usage };
+        let ticket = pasted.secret::<InviteTicket>().map_err(|fault| Fault { exit, ..fault })?;
         let link = context.connect().await?;
-        let joined = link.call::<call::TeamJoin>(&Params { ticket, label }).await?;
+        let joined = link.call::<call::TeamJoin>(&Params { ticket, label }).await;
+        let joined = joined.map_err(|fault| match pasted.decode::<InviteTicket>() {
+            Err(damaged) if fault.code == Code::InvalidRequest => {
+                Fault { exit: fault.exit, ..damaged }
+            }
+            _ => fault,
+        })?;
         let mut facts = Facts::default();
         facts.add("Team", joined.team);
         facts.add("You", format!("{}@{}", joined.person, joined.label));
@@ -47,13 +55,4 @@ impl Join {
              `messaging contact list`.",
         ))
     }
-}
-
-/// Reads a ticket from standard input, without showing it on a terminal.
-async fn ticket() -> Result<Secret<TICKET_CHARS>, Fault> {
-    let pasted = Pasted::read::<InviteTicket>("Ticket: ", true).await;
-    // A bad ticket is a failure; only a missing one is a usage error.
-    let exit = if pasted.is_blank() { Exit::Usage } else { Exit::Failed };
-    let ticket = pasted.decode::<InviteTicket>().and_then(|_| pasted.secret::<InviteTicket>());
-    ticket.map_err(|fault| Fault { exit, ..fault })
 }

@@ -163,7 +163,7 @@ mod tests {
         for machine in ["bob@laptop", "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"] {
             assert!(matches!(machine.parse(), Ok(Who::Machine(_))), "{machine}");
         }
-        for bad in ["", "Bob", "bob@", "@x"] {
+        for bad in ["", "b b", "bob@", "@"] {
             assert!(bad.parse::<Who>().is_err(), "{bad}");
         }
     }

@@ -56,9 +56,9 @@ fn usage_errors_are_status_2_in_both_forms() {
         ("send bob/* hello", "invalid address \"bob/*\""),
         ("send bob hello --wait", "--wait is for agents"),
         ("send bob/api -f /nonexistent/file", "file could not be read"),
-        ("read nonsense", "<ID> has a value"),
+        ("read nonsense", "invalid value for <ID>"),
         ("api x [1]", "no JSON object"),
-        ("team role bob admin", "<MACHINE> has a value"),
+        ("team role bob admin", "invalid value for <MACHINE>"),
         ("status --home x --run y", "does not go with"),
     ] {
         let args: Vec<&str> = line.split(' ').collect();

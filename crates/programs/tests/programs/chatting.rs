@@ -245,7 +245,7 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
 fn a_slash_command_is_not_sent() {
     let daemon = daemon(&[]);
     let follow = command(&daemon, &["chat", "bob", "--follow"]);
-    let steps = [("Is it?", "/help\r"), ("Not sent.", "//tmp\r"), ("/tmp\n", "/Quit\r")];
+    let steps = [("Is it?", "/help\r"), ("Not sent.", "//tmp\r"), ("/tmp\r\n", "/Quit\r")];
     let (screen, status) = played(follow, &steps);
     assert_eq!(status, Some(0), "{screen:?}");
     assert_eq!(calls(&daemon, "person.send"), 1);

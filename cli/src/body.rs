@@ -18,7 +18,9 @@ use crate::speaker::Speaker;
 /// The rule of `messaging setup codex --allow`, below a folder of Codex's settings.
 const CODEX_RULE: &str = "rules/messaging.rules";
 
-const SMALLER: &str = "compress or split it: a message holds 511 KiB of text, or 383 KiB of files.";
+/// The next step after `too_large`.
+pub(crate) const SMALLER: &str =
+    "compress or split it: a message holds 511 KiB of text, or 383 KiB of files.";
 
 /// The parts of a message. Text comes from the argument, or from standard input for `-` and for no argument and no file.
 pub(crate) async fn parts(

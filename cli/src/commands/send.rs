@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, Reference, SessionName, Ulid};
+use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
 use messaging_ipc::call;
 use messaging_ipc::event::Event;
@@ -164,7 +165,7 @@ impl Letter {
         match purpose {
             _ if to.is_agent() => self.mail(context, to, purpose).await,
             Purpose::Mail => {
-                let typed = self.to.clone();
+                let typed = input::address(&self.to);
                 match self.send_line(context, to).await {
                     Err(fault) if fault.code == Code::NotFound => {
                         Err(or_other(context, fault, &typed).await)
@@ -250,7 +251,7 @@ impl Letter {
             Err(fault) if fault.code == Code::UnknownSession => {
                 Err(or_agents(&link, fault, &send.to).await)
             }
-            Err(fault) => Err(fault),
+            Err(fault) => Err(fault.next_if(Code::TooLarge, body::SMALLER)),
         }
     }
 
@@ -302,14 +303,14 @@ impl Letter {
             };
             let sent = one(link.call::<call::MsgSend>(&line).await.map_err(unknown)?)?;
             let (word, waits) = on_its_way(&link).await;
-            let text = format!("{word} {} as the agent {name}{waits}\n", self.to);
+            let text = format!("{word} {} as the agent {name}{waits}\n", input::address(&self.to));
             return Ok(Report::of(&sent, text));
         }
         let conversation = to.room(&link).await?;
         let line = PersonSend { conversation, text, thread, client_id };
         let sent = link.call::<call::PersonSend>(&line).await.map_err(unknown)?;
         let (word, waits) = on_its_way(&link).await;
-        Ok(Report::of(&sent, format!("{word} {}{waits}\n", self.to)))
+        Ok(Report::of(&sent, format!("{word} {}{waits}\n", input::address(&self.to))))
     }
 }
 

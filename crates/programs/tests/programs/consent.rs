@@ -197,7 +197,7 @@ fn subjects_are_persons_and_channels() {
         &["grant", "set", "bob"],
         &["grant", "set", "bob", "--ask", "maybe"],
         &["grant", "set", "bob", "--trust", "--trusted-until", "2027-01-01"],
-        &["grant", "trust", "Bob"],
+        &["grant", "trust", "b b"],
         &["grant", "discoverable", "perhaps"],
     ] {
         let ran = with(&daemon, args);

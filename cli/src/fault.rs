@@ -7,8 +7,8 @@ use std::io::Write;
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_ipc::error::{
-    ADMINS_ONLY, AGENTS_SHELL, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS, REMOVED,
-    UNBOUND,
+    ADMINS_ONLY, AGENTS_SHELL, HAS_KEYS, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS,
+    REMOVED, TURNED_AWAY, UNBOUND,
 };
 use serde_json::json;
 
@@ -143,7 +143,11 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
         }
         // A call that would join says more behind it.
         _ if message.starts_with(REMOVED) => {
-            "join anew with another home (--home); `messaging chat` and `messaging export` still read this one."
+            "run `messaging team leave`, which archives the team, and join again with a new invite. `messaging chat` and `messaging export` still work."
+        }
+        TURNED_AWAY => crate::remedy::explained(messaging_daemon_engine::Cause::TurnedAway).2,
+        HAS_KEYS => {
+            "see `messaging status`: the device is recovered from its relay. To give the team up, run `messaging team leave`."
         }
         UNBOUND => ELSEWHERE,
         _ if code == Code::RelayUnavailable => {

@@ -8,7 +8,7 @@ use messaging_core::ids::{Reference, Ulid};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{ListItems, ListSent};
-use messaging_ipc::params::task::ListTasks;
+use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::scalars::{Count, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem};
@@ -105,7 +105,12 @@ impl Item {
             }
             Reference::End(end) => end,
         };
-        only(end, tasks(link, key, 100).await?.iter().map(|task| task.id))
+        match only(end, tasks(link, key, 100).await?.iter().map(|task| task.id)) {
+            Err(fault) if is_elsewhere(link, &fault) => {
+                only(end, every_task(link).await?.into_iter())
+            }
+            found => found,
+        }
     }
 }
 
@@ -186,6 +191,26 @@ async fn inbox(
     let limit = Count::clamped(limit);
     let list = ListItems { key: key.clone(), unread_only: false, limit, before };
     link.call::<call::InboxList>(&list).await
+}
+
+/// Whether a task that a mailbox does not have, or may not cancel, is to be looked for among all agents': only a person does.
+pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
+    matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.speaker().is_agent()
+}
+
+/// The ids of all agents' tasks that changed last.
+async fn every_task(link: &Link<'_>) -> Result<Vec<Ulid>, Fault> {
+    let mut ids = Vec::new();
+    let mut list = ListAll { limit: Count::clamped(100), ..ListAll::default() };
+    for _ in 0..PAGES {
+        let page = link.call::<call::AgentsTasks>(&list).await?;
+        ids.extend(page.tasks.iter().map(|task| task.id));
+        list.cursor = page.next_cursor.and_then(|cursor| Str::new(cursor).ok());
+        if list.cursor.is_none() {
+            break;
+        }
+    }
+    Ok(ids)
 }
 
 /// The tasks that changed last: as many pages as are looked through, of so many each; of one, the first.

@@ -75,7 +75,8 @@ pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
         }
         Method::RequestAnswer | Method::RequestAnswerPreview => "check `messaging request list`.",
         Method::TaskGet | Method::TaskCancel | Method::TaskUpdate => "check `messaging task list`.",
-        Method::AgentsRead => "check `messaging agents`.",
+        Method::AgentsTask | Method::AgentsCancelTask => "check `messaging task list --all`.",
+        Method::AgentsRead | Method::AgentsMessage => "check `messaging agents`.",
         Method::DeviceRemove | Method::DeviceRemovePreview | Method::DeviceLogin => {
             "check `messaging device list`."
         }
@@ -133,7 +134,17 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::OtherRelay => (
             "relay_mismatch",
             "the relay says that it is another one than its address names",
-            "tell whoever runs the relay to set --relay-id to the address that members use.",
+            "connect to the address that `messaging-relay check-config` shows as relay-id, or have the relay's operator set --relay-id to the address that you use.",
+        ),
+        Cause::TurnedAway => (
+            "turned_away",
+            "the relay does not know this device; an admin probably removed it, or the relay lost its database",
+            "ask an admin. If the device was removed, run `messaging team leave`, which archives the team, and join again with a new invite.",
+        ),
+        Cause::NoTeamId => (
+            "no_team_id",
+            "this home has lost its database, and config.json does not name the team to recover",
+            "run `messaging config set teamId -- ID` with the id that a teammate's `messaging status` shows, then `messaging daemon restart`.",
         ),
         Cause::Behind => (
             "relay_behind",

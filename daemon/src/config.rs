@@ -5,7 +5,7 @@
 use std::io;
 
 use messaging_core::code::Failure;
-use messaging_core::ids::{Label, PersonId, RelayUrl};
+use messaging_core::ids::{Hash, Label, PersonId, RelayUrl};
 use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::{self, CONFIG_BYTES, Config, FileError};
 use messaging_daemon_engine::events::ConfigKey;
@@ -43,6 +43,13 @@ pub(crate) fn save_membership(
 /// Errors: as [`save_membership`].
 pub(crate) fn save_names(home: &Home, person: &PersonId, label: &Label) -> Result<(), StartError> {
     write(home, &Config::with_names(&read(home)?, person, label))
+}
+
+/// Writes the team's id into the file as it stands now.
+///
+/// Errors: as [`save_membership`].
+pub(crate) fn save_team(home: &Home, team: &Hash) -> Result<(), StartError> {
+    write(home, &Config::with_team(&read(home)?, team))
 }
 
 /// Writes the directory realm that this home joined into the file as it stands now.

@@ -5,9 +5,12 @@
 //! A host may put the sockets into a folder outside of the home: then the daemon holds a lock there too, so that neither two
 //! daemons share a home, nor two homes the sockets.
 //!
+//! The home folder itself is locked too, because a sandbox may hide `run/` and show the database.
+//!
 //! Nothing in this process may open the lock database but SQLite: closing any other handle on
 //! the file would drop the lock (POSIX locks belong to the process, not to the handle).
 
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -21,6 +24,7 @@ use crate::os;
 #[derive(Debug)]
 pub struct HomeLock {
     held: Vec<Held>,
+    _home: File,
 }
 
 /// The lock of one folder.
@@ -36,8 +40,15 @@ impl HomeLock {
     ///
     /// Errors: [`StartError::Owned`] when another process holds it; nothing was written then.
     pub fn take(home: &Home) -> Result<HomeLock, StartError> {
+        let folder = File::open(home.root()).map_err(system)?;
+        // Any other error means a file system that cannot lock a folder; the locks below still hold there.
+        if let Err(TryLockError::WouldBlock) = folder.try_lock() {
+            return Err(StartError::Owned {
+                pid: read_pid(&home.root().join("run/messagingd.lock")),
+            });
+        }
         let held = home.locked().into_iter().map(|folder| Held::take(&folder));
-        Ok(HomeLock { held: held.collect::<Result<_, _>>()? })
+        Ok(HomeLock { held: held.collect::<Result<_, _>>()?, _home: folder })
     }
 
     /// Removes the pid file and frees the lock: the last act of a clean stop.
@@ -128,6 +139,17 @@ mod tests {
         first.release();
         assert!(!home.run().join("messagingd.lock").exists());
         HomeLock::take(&home).unwrap();
+    }
+
+    #[test]
+    fn a_home_stays_owned_when_its_run_folder_is_hidden() {
+        let (base, home) = home();
+        let first = HomeLock::take(&home).unwrap();
+        std::fs::rename(home.run(), base.path().join("hidden")).unwrap();
+        let second = Home::open(home.root()).unwrap();
+        assert!(matches!(HomeLock::take(&second), Err(StartError::Owned { pid: None })));
+        first.release();
+        HomeLock::take(&second).unwrap();
     }
 
     #[test]

@@ -246,6 +246,7 @@ impl Owner {
                 let ok = config::save_names(&self.home, &person, &label).is_ok();
                 own.push_back(In::Saved { token, ok });
             }
+            Out::SaveTeam { team } => drop(config::save_team(&self.home, &team)),
             Out::SaveRealm { token, realm } => {
                 let ok = config::save_realm(&self.home, &realm).is_ok();
                 own.push_back(In::Saved { token, ok });

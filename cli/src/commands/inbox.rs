@@ -4,11 +4,11 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
 use messaging_ipc::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{InboxItem, InboxStage, RequestView, TaskOrMessage};
+use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 
+use crate::commands::status::{person_counts, waiting_note};
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -19,7 +19,8 @@ use crate::screen::Style;
 
 /// List what came to this terminal's mailbox, newest first
 ///
-/// Unread items only, unless --all is given. Listing marks nothing as read and tells nobody.
+/// Unread items only, unless --all is given. Listing marks nothing as read and tells nobody. A note says what else waits
+/// for you: chat lines, requests, questions and alerts.
 ///
 /// Examples:
 ///   messaging inbox
@@ -57,31 +58,24 @@ impl Inbox {
         for item in &page.items {
             table.row(row(context, &names, item));
         }
-        let report = Report::of(&page, table.render(&context.screen));
-        if page.more {
-            return Ok(report.noting("There is more: list it with -n."));
-        }
-        Ok(match self.held(context, &link).await {
-            0 => report,
-            1 => report.noting("1 request waits for your answer: `messaging request list`."),
-            more => report
-                .noting(format!("{more} requests wait for your answer: `messaging request list`.")),
-        })
+        let more = page.more.then(|| "There is more: list it with -n.".to_owned());
+        let listed = page.items.iter().filter(|item| item.stage != InboxStage::Read).count();
+        let notes: Vec<String> =
+            more.into_iter().chain(elsewhere(&link, listed as u64).await).collect();
+        let note = (!notes.is_empty()).then(|| notes.join("\n"));
+        Ok(Report { note, ..Report::of(&page, table.render(&context.screen)) })
     }
+}
 
-    /// What was sent to this mailbox and is held for the person. Only a person who looks is told of it.
-    async fn held(&self, context: &Context, link: &Link<'_>) -> usize {
-        if !context.screen.tty {
-            return 0;
-        }
-        // The list is there without this.
-        let Ok(waiting) = link.call::<call::RequestList>(&Nothing {}).await else { return 0 };
-        let to_this = |request: &&RequestView| match request {
-            RequestView::Message(held) | RequestView::Task(held) => held.to == self.mailbox,
-            RequestView::Contact { .. } | RequestView::Suggestion { .. } => false,
-        };
-        waiting.requests.iter().filter(to_this).count()
+/// What waits for the person besides the unread messages that were listed. An agent is not told.
+async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
+    if link.speaker().is_agent() {
+        return None;
     }
+    // The list is of use without this.
+    let mut counts = person_counts(link).await.ok()?;
+    counts.mail = counts.mail.saturating_sub(listed);
+    waiting_note(&counts)
 }
 
 fn row(context: &Context, names: &Names, item: &InboxItem) -> [Cell; 5] {

@@ -14,12 +14,13 @@ mod switch;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, RelayUrl, RosterPerson};
 use messaging_ipc::call;
+use messaging_ipc::error::TURNED_AWAY;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::DaemonStatus;
+use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
 use serde_json::json;
 
-use super::status::PERSONAL;
-use crate::context::Context;
+use super::status::{PERSONAL, failure_now};
+use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
@@ -166,6 +167,26 @@ fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
         text += &format!("\n  {command:<45}{purpose}");
     }
     text
+}
+
+/// Archives a team that no longer has this device, and starts the daemon in no team. Returns the archive's folder.
+pub(super) async fn abandon(context: &Context) -> Result<std::path::PathBuf, Fault> {
+    let startup = Startup::plan(context, false).await?;
+    let archive = switch::leave(context).await?;
+    startup.start(context).await?;
+    Ok(archive)
+}
+
+/// Whether the home has a team that it can no longer work in: it was removed, the relay turns it away, or its database is lost.
+pub(super) async fn is_stranded(link: &Link<'_>, status: &DaemonStatus) -> Result<bool, Fault> {
+    Ok(match (status.realm.kind, &status.identity) {
+        (RealmKind::Directory, _) => false,
+        (RealmKind::None, _) => status.relay.url.is_some(),
+        (RealmKind::Roster, Some(_)) => failure_now(&status.relay) == Some(TURNED_AWAY),
+        (RealmKind::Roster, None) => {
+            link.call::<call::DeviceStatus>(&Nothing {}).await?.binding == Binding::Removed
+        }
+    })
 }
 
 /// A state of the home that `init` does not change.

@@ -14,7 +14,7 @@ use crate::render::Report;
 
 /// What happened that you may want to know
 ///
-/// New lines, requests, changes of your own machines, alarms. A notice copies no text: --lines asks for the start of
+/// New chat lines, mail to you, questions in your tasks, requests, changes of your own machines, alarms. A notice copies no text: --lines asks for the start of
 /// each line.
 ///
 /// Examples:

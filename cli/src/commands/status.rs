@@ -42,6 +42,16 @@ pub(crate) struct Status {
 /// What is said about the relay of a personal team.
 pub(in crate::commands) const PERSONAL: &str = "none: a personal team needs no relay";
 
+/// The risk of a team with one admin device, and what removes it.
+pub(in crate::commands) const ONLY_ADMIN: &str =
+    "this is the team's only admin device: if it is lost, nobody can invite or remove anyone";
+pub(in crate::commands) const ADD_AN_ADMIN: &str =
+    "run `messaging team role PERSON@LABEL admin` for a second device.";
+
+/// The state of a home that has a team's settings and no database.
+pub(in crate::commands) const RECOVERING: &str =
+    "its database is missing; with identity.json it is recovered as soon as the relay accepts it";
+
 const PERIOD: Duration = Duration::from_secs(2);
 
 impl Status {
@@ -116,6 +126,11 @@ impl Overview {
         self.status.unchecked.is_some()
     }
 
+    /// Whether the settings name a team's relay, and the database has no team.
+    pub(in crate::commands) fn lacks_database(&self) -> bool {
+        self.status.realm.kind == RealmKind::None && self.status.relay.url.is_some()
+    }
+
     /// This device as its person's others see it: `bob@laptop`.
     pub(in crate::commands) fn place(&self, identity: &IdentityView) -> String {
         format!("{}@{}", self.names.short(&identity.person), identity.label)
@@ -164,6 +179,10 @@ impl Overview {
                     team.seq
                 ),
             );
+            facts.add("Team id", team.id);
+            if team.only_admin.is_some() {
+                facts.styled("Warning", format!("{ONLY_ADMIN}; {ADD_AN_ADMIN}"), Style::Warn);
+            }
         }
         if let Some(head) = self.device.as_ref().and_then(|device| device.head.as_ref()) {
             let (word, style) = match self.health.directory {
@@ -194,7 +213,11 @@ impl Overview {
             facts.add("Next key", until(screen, rotation));
         }
         if let Some(counts) = &self.counts {
-            facts.add("Waiting", waiting(counts));
+            let kinds = waiting(counts);
+            facts.add(
+                "Waiting",
+                if kinds.is_empty() { "nothing".to_owned() } else { kinds.join(", ") },
+            );
         }
         facts
     }
@@ -223,8 +246,9 @@ impl Overview {
                 ("signed in; its keys are on their way to the directory", Style::Warn)
             }
             (false, Binding::Removed) => {
-                ("removed from its team; join anew with another home", Style::Bad)
+                ("removed from its team; run `messaging team leave`, then join again", Style::Bad)
             }
+            _ if self.lacks_database() => (RECOVERING, Style::Warn),
             (false, _) => {
                 ("not set up; run `messaging init`, or `messaging login <directory>`", Style::Warn)
             }
@@ -304,9 +328,25 @@ pub(in crate::commands) fn counted(count: u64, one: &str) -> String {
     format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
-/// What waits for the person, in words.
-pub(in crate::commands) fn waiting(counts: &Counts) -> String {
-    format!("{} not read, {}", counted(counts.unread, "line"), counted(counts.requests, "request"))
+/// Each kind of thing that waits for the person, with the command that shows it.
+fn waiting(counts: &Counts) -> Vec<String> {
+    let kinds = [
+        (counts.mail, "unread message", "inbox"),
+        (counts.unread, "unread chat line", "chat"),
+        (counts.requests, "request", "request list"),
+        (counts.questions, "task question", "task list --state input-required"),
+        (counts.alerts, "alert", "notices"),
+    ];
+    let present = kinds.into_iter().filter(|(count, ..)| *count > 0);
+    present
+        .map(|(count, kind, command)| format!("{} (`messaging {command}`)", counted(count, kind)))
+        .collect()
+}
+
+/// The same as a note under a list; none when nothing waits.
+pub(in crate::commands) fn waiting_note(counts: &Counts) -> Option<String> {
+    let kinds = waiting(counts);
+    (!kinds.is_empty()).then(|| format!("Waiting for you:\n  {}", kinds.join("\n  ")))
 }
 
 pub(in crate::commands) const fn role(role: messaging_core::roster::Role) -> &'static str {
@@ -316,7 +356,8 @@ pub(in crate::commands) const fn role(role: messaging_core::roster::Role) -> &'s
     }
 }
 
-async fn person_counts(link: &Link<'_>) -> Result<Counts, Fault> {
+/// What waits for the person.
+pub(in crate::commands) async fn person_counts(link: &Link<'_>) -> Result<Counts, Fault> {
     Ok(link.call::<call::NoticeList>(&ListNotices::default()).await?.counts)
 }
 

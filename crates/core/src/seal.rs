@@ -28,7 +28,7 @@ use crate::realm::Anchor;
 use crate::time::Ms;
 use crate::version::Version;
 
-pub use open::Opened;
+pub use open::{Opened, reopen};
 
 /// Everything that a sealed envelope is made of, but for its randomness.
 #[derive(Clone, Debug)]

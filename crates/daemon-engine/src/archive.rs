@@ -6,6 +6,7 @@
 //! from the cursor.
 
 use messaging_core::b64;
+use messaging_core::ids::Ulid;
 use messaging_core::json::{self, utf16_cut};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
@@ -114,9 +115,19 @@ fn held(view: &View<'_>, names: &mut Names, place: &Place) -> Result<Option<Held
         let room = names.room(view, &row.room)?;
         return Ok(room.map(|room| Held::Line(chats::line(row, room))));
     }
+    Ok(whole(view, place)?.map(Held::Mail))
+}
+
+/// One message of an agent with its content, received or else sent.
+pub(crate) fn message(view: &View<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
+    let at = |table| whole(view, &Place { at: Ms(0), id, table });
+    at(Table::Inbox)?.map_or_else(|| at(Table::Sent), |mail| Ok(Some(mail)))
+}
+
+fn whole(view: &View<'_>, place: &Place) -> Result<Option<HeldMail>, StoreError> {
     let Some((mut mail, message)) = load(view, place)? else { return Ok(None) };
     mail.message = message.as_ref().map(view::object).transpose()?;
-    Ok(Some(Held::Mail(mail)))
+    Ok(Some(mail))
 }
 
 /// A message and what it says, if that is kept; none when it was swept meanwhile.

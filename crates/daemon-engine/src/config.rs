@@ -14,7 +14,7 @@ mod written;
 use std::collections::BTreeMap;
 
 use messaging_core::code::Failure;
-use messaging_core::ids::{Label, PersonId, RelayUrl, RosterPerson, SessionName};
+use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, RosterPerson, SessionName};
 use messaging_core::json;
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
@@ -47,6 +47,8 @@ pub struct Config {
     pub person: Option<RosterPerson>,
     /// This machine's label; written on joining.
     pub label: Option<Label>,
+    /// The team's id; written on joining, so that a device can recover without its database.
+    pub team_id: Option<Hash>,
     /// The directory realm that this home is in for good; one with a relay and a person of its own is in none.
     pub realm: Option<Pins>,
     /// Who runs the daemon in the person's place; then always in a directory realm.
@@ -136,6 +138,7 @@ impl Default for Config {
             relay: None,
             person: None,
             label: None,
+            team_id: None,
             realm: None,
             deployment: None,
             quota: Quota { items: Some(1_000), bytes: Some(64 << 20) },
@@ -196,6 +199,14 @@ impl Config {
         let mut file = file.clone();
         file.insert("person".into(), person.as_str().into());
         file.insert("label".into(), label.as_str().into());
+        file
+    }
+
+    /// Sets the team's id, and keeps everything else of the file.
+    #[must_use]
+    pub fn with_team(file: &Map<String, Value>, team: &Hash) -> Map<String, Value> {
+        let mut file = file.clone();
+        file.insert("teamId".into(), team.to_string().into());
         file
     }
 

@@ -9,6 +9,7 @@ pub(crate) mod answers;
 pub(crate) mod cards;
 pub(crate) mod grants;
 pub(crate) mod holds;
+pub(crate) mod names;
 pub(crate) mod requests;
 mod sentences;
 pub(crate) mod signers;
@@ -76,6 +77,17 @@ pub(crate) fn judge(
     };
     let receiver = own.as_ref().map_or("", |own| own.as_str());
     Ok(decide(what, &Sender { relation, policy, person: from.as_str(), receiver }))
+}
+
+/// Whether the person has blocked somebody.
+pub(crate) fn is_blocked(
+    engine: &DaemonEngine,
+    work: &crate::work::Work<'_, '_>,
+    person: &PersonId,
+) -> Result<bool, StoreError> {
+    let Some((_, own)) = engine.own() else { return Ok(false) };
+    let (_, policy) = policy(engine, work.tx, &own, person, work.wall())?;
+    Ok(policy.chat == messaging_core::consent::EffectiveChat::Blocked)
 }
 
 /// How `from` stands to this person, and what they may send.

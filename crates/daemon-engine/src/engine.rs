@@ -14,6 +14,7 @@ use crate::appends::{self, Appends};
 use crate::budgets::Budgets;
 use crate::calls::Calls;
 use crate::chats::Pace;
+use crate::clock::Clock;
 use crate::config::Config;
 use crate::consent::{self, Consent};
 use crate::events::{ConfigKey, LogEvent};
@@ -98,6 +99,7 @@ pub struct DaemonEngine {
     pub(crate) home: Home,
     pub(crate) realm: Realm,
     pub(crate) link: Link,
+    pub(crate) clock: Clock,
     pub(crate) outbox: Outbox,
     pub(crate) inbound: Inbound,
     pub(crate) budgets: Budgets,
@@ -175,6 +177,7 @@ impl DaemonEngine {
             home: Home { keys: boot.identity, machine, pairing: boot.pairing },
             realm,
             link: Link::default(),
+            clock: Clock::new(now),
             outbox: Outbox::new(),
             inbound: Inbound::default(),
             budgets: Budgets::default(),
@@ -363,6 +366,9 @@ impl Machine for DaemonEngine {
         let is_calm = self.trouble.is_damaged()
             && (is_about_the_process(&input) || (self.is_stopping() && is_tick));
         let mut work = Work::new(turn, out);
+        if self.clock.observe(work.now) && !self.is_stopping() {
+            link::redial_now(self, &mut work);
+        }
         if is_calm {
             self.take(&mut work, input)?;
             if self.lifecycle.tend(&work, self.outbox.in_flight()) {

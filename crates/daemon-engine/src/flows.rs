@@ -4,6 +4,7 @@
 //! [`guest`] talks to a relay before this machine has a place in a team: founding, joining, claiming, and settling what a
 //! crash or a lost link left open. [`pairing`] makes and drops the keys that wait for a place. [`errands`] are an admin's roster entries, and who is told how they ended.
 //! [`personal`] creates a team without a relay, and [`relocation`] gives a team a relay.
+//! [`recovery`] brings back a device that has lost its database.
 
 mod errands;
 mod guest;
@@ -11,6 +12,7 @@ mod intent;
 mod joining;
 mod pairing;
 mod personal;
+mod recovery;
 mod relocation;
 #[cfg(test)]
 mod tests;
@@ -30,6 +32,7 @@ pub(crate) use guest::claim;
 pub(crate) use joining::{check_free, found, join};
 pub(crate) use pairing::{cancel, outgrown, pair, prepare};
 pub(crate) use personal::create_personal;
+pub(crate) use recovery::{NO_TEAM_ID, record_team};
 pub(crate) use relocation::set_relay;
 
 use errands::Errands;
@@ -129,6 +132,7 @@ pub(crate) fn saved(
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
+    record_team(engine, work);
     pairing::saved(engine, work, token, ok);
     personal::saved(engine, work, token, ok)?;
     relocation::saved(engine, work, token, ok)?;

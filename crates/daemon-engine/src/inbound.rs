@@ -129,6 +129,9 @@ fn take_all(
     // The entries may have removed a device of the person: what it kept out is still kept out of what waited for them.
     consent::signers::tend(engine, work)?;
     for waiting in engine.inbound.room.leave_roster() {
+        if !engine.link.is_ready() {
+            break;
+        }
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
             engine.inbound.room.wait_for_roster(waiting);
         } else if let Some(waiting) = engine.inbound.room.queue_behind_budget(waiting) {
@@ -175,6 +178,8 @@ fn take(
     match judge::arrived(engine, work, env, &glance)? {
         Outcome::Done => acknowledge(engine, work, &glance),
         Outcome::Unacked => {}
+        // The relay accepts the next `hello` once the clock is right, and then delivers it again.
+        Outcome::Mistimed => link::redial_now(engine, work),
         Outcome::Deferred { env, budget, until } => {
             if let Some(device) = glance.device {
                 log_deferred(work, device, &env);

@@ -1,7 +1,7 @@
 //! Everything that can happen to the engine, and everything it can wish for.
 //! Spec: §7, §8.2, D3.2
 
-use messaging_core::ids::{Label, PersonId, RelayUrl, Ulid};
+use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, Ulid};
 use messaging_core::time::Ms;
 use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
 use messaging_ipc::request::Request;
@@ -305,6 +305,12 @@ pub enum Out {
         person: PersonId,
         /// This machine's label.
         label: Label,
+    },
+    /// Writes the team's id into `config.json` and keeps the other members. Nothing waits for it: a write that fails is
+    /// repeated at the next start.
+    SaveTeam {
+        /// The id.
+        team: Hash,
     },
     /// Writes the directory realm into `config.json`, keeps the other members, and answers with [`In::Saved`].
     SaveRealm {

@@ -46,6 +46,8 @@ struct Connection {
     notices: Option<Following>,
     /// Whether it is told of changes of conversations.
     conv: bool,
+    /// Whether it hears of what the person's agents exchange.
+    agents: bool,
 }
 
 /// Whether somebody who hears of notices hears the start of the lines too.
@@ -222,10 +224,22 @@ impl Ipc {
         self.connections.iter().filter(|(_, connection)| connection.conv).map(|(conn, _)| *conn)
     }
 
+    /// From now on a connection hears of what the person's agents exchange.
+    pub(crate) fn follow_agents(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.agents = true;
+        }
+    }
+
+    /// Who hears of that.
+    pub(crate) fn agent_followers(&self) -> impl Iterator<Item = ConnId> {
+        self.connections.iter().filter(|(_, connection)| connection.agents).map(|(conn, _)| *conn)
+    }
+
     /// Who asked for events of any kind.
     pub(crate) fn followers(&self) -> impl Iterator<Item = ConnId> {
         let asked = |connection: &Connection| {
-            let is_told = connection.conv || connection.notices.is_some();
+            let is_told = connection.conv || connection.agents || connection.notices.is_some();
             is_told || connection.held.values().any(|held| held.subscribed)
         };
         self.connections.iter().filter(move |(_, it)| asked(it)).map(|(conn, _)| *conn)
@@ -252,8 +266,14 @@ pub(crate) fn opened(
     tier: Tier,
     lineage: Lineage,
 ) {
-    let connection =
-        Connection { tier, lineage, held: BTreeMap::new(), notices: None, conv: false };
+    let connection = Connection {
+        tier,
+        lineage,
+        held: BTreeMap::new(),
+        notices: None,
+        conv: false,
+        agents: false,
+    };
     engine.ipc.connections.insert(conn, connection);
     work.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }

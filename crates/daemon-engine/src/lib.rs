@@ -36,6 +36,7 @@ mod archive;
 mod budgets;
 mod calls;
 mod chats;
+mod clock;
 pub mod config;
 mod consent;
 mod dealings;

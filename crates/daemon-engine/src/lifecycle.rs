@@ -91,6 +91,7 @@ pub(crate) fn start_once(
     key_directory::resume(engine, work)?;
     sessions::keep_all(work)?;
     restore_config(engine, work)?;
+    flows::record_team(engine, work);
     notices::tell(engine, work)?;
     flows::outgrown(engine, work);
     if engine.is_cut_off() {
@@ -98,6 +99,9 @@ pub(crate) fn start_once(
     }
     engine.lifecycle.stage = Stage::Running;
     link::settle(engine, work);
+    if engine.link.is_off() {
+        engine.clock.unheard();
+    }
     let ms = work.mono().since(facts.started.mono);
     work.log(LogEvent::DaemonRunning { ms });
     Ok(())

@@ -55,6 +55,7 @@ pub(crate) struct Link {
     /// Since when the relay is not reached, over all tries; none while it is, and while there is nothing to dial.
     away: Option<Ms>,
     last_error: Option<LastError>,
+    turned_away: bool,
     /// Whether another copy of this home fights for the link.
     twin: Twin,
     pace: pace::Pace,
@@ -110,6 +111,7 @@ impl Default for Link {
             since: Ms(0),
             away: None,
             last_error: None,
+            turned_away: false,
             twin: Twin::default(),
             pace: pace::Pace::default(),
         }
@@ -129,6 +131,16 @@ impl Link {
             Phase::Welcomed { .. } => LinkState::Connected,
         };
         (state, self.away.unwrap_or(self.since))
+    }
+
+    /// Whether there is no relay to dial.
+    pub(crate) fn is_off(&self) -> bool {
+        self.phase == Phase::Off
+    }
+
+    /// Whether the relay refused this device's last `hello` as a stranger's.
+    pub(crate) fn is_turned_away(&self) -> bool {
+        self.turned_away
     }
 
     /// Whether the link has been welcomed for `ms` without a break.
@@ -173,6 +185,7 @@ impl Link {
     /// Forgets the last error, which was about another relay than the team's.
     pub(crate) fn forget_error(&mut self) {
         self.last_error = None;
+        self.turned_away = false;
     }
 
     /// Notes something worth telling, in our own words.
@@ -438,6 +451,7 @@ fn lost(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, wait: Wait) -> Resul
     {
         engine.link.tries = 0;
     }
+    engine.clock.unheard();
     let was_guest = engine.link.guest.take().is_some();
     engine.link.sync = None;
     forget_link(engine);

@@ -21,8 +21,10 @@ use crate::chats;
 use crate::engine::DaemonEngine;
 use crate::input::Out;
 use crate::realm::Profile;
+use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
 use crate::store::rooms::{Place, RoomKey};
+use crate::store::tasks::TaskRow;
 use crate::store::{channels, lines};
 use crate::work::Work;
 
@@ -45,6 +47,50 @@ pub(crate) fn line(
         line: Some(*id),
         device: None,
         text: None,
+        at: work.wall(),
+    };
+    file(engine, work, row)
+}
+
+/// Files the notice of a message in one of the person's mailboxes.
+pub(crate) fn mail(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    item: &InboxRow,
+) -> Result<(), StoreError> {
+    let Some(agent) = item.from_agent.clone() else { return Ok(()) };
+    let row = NoticeRow {
+        id: format!("m_{}", item.id),
+        category: NoticeCategory::Message,
+        place: Some(Place::Agent(item.from_person.clone(), agent)),
+        person: Some(item.from_person.clone()),
+        line: Some(item.id),
+        device: None,
+        text: None,
+        at: work.wall(),
+    };
+    file(engine, work, row)
+}
+
+/// Acknowledges the notice of a message that the person has read.
+pub(crate) fn mail_read(work: &mut Work<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
+    notices::ack(work.tx, &format!("m_{id}"), work.now.wall).map(drop)
+}
+
+/// Files the notice of a task that the person asked for, and that now waits for their input.
+pub(crate) fn question(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    task: &TaskRow,
+) -> Result<(), StoreError> {
+    let row = NoticeRow {
+        id: format!("q_{}_{}", task.id, task.updated_at),
+        category: NoticeCategory::Message,
+        place: Some(Place::Agent(task.peer_person.clone(), task.peer_agent.clone())),
+        person: Some(task.peer_person.clone()),
+        line: None,
+        device: None,
+        text: Some(format!("A task waits for your input: `messaging task show {}`.", task.id)),
         at: work.wall(),
     };
     file(engine, work, row)
@@ -135,8 +181,11 @@ pub(crate) fn view(
     let line = match (row.text, &row.line) {
         (Some(text), _) => Some(text),
         (None, Some(id)) if with_lines => {
-            let line = lines::get(view, id)?;
-            line.map(|line| one_line(first_line(&line.text), LINE_UNITS))
+            let text = match row.place {
+                Some(Place::Agent(..)) => inbox::by_id(view, id)?.map(|item| item.preview),
+                _ => lines::get(view, id)?.map(|line| line.text),
+            };
+            text.map(|text| one_line(first_line(&text), LINE_UNITS))
         }
         (None, _) => None,
     };
@@ -198,7 +247,9 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
 
 /// The person's counts.
 pub(crate) fn counts(view: &View<'_>, now: Ms) -> Result<Counts, StoreError> {
-    Ok(Counts { unread: chats::unread(view)?, requests: notices::requests(view, now)? })
+    let [mail, questions, alerts] = notices::mail_questions_alerts(view)?;
+    let (unread, requests) = (chats::unread(view)?, notices::requests(view, now)?);
+    Ok(Counts { unread, requests, mail, questions, alerts })
 }
 
 /// The start of a message that a notice shows, UTF-16 units.

@@ -22,7 +22,7 @@ use crate::inbound;
 use crate::key_directory::{self, Freshness};
 use crate::outbox;
 use crate::realm::Device;
-use crate::store::outbox::NewOutbox;
+use crate::store::outbox::{NewOutbox, SealKeys};
 use crate::store::sent::{self, SentRow, Step as Stepped};
 use crate::store::sent_text;
 use crate::store::sessions::SessionRow;
@@ -80,10 +80,11 @@ pub(crate) struct Mail<'a> {
 /// A sealed envelope with what its row needs.
 pub(crate) struct Sealed {
     pub(crate) id: Ulid,
-    ts: Ms,
+    pub(crate) ts: Ms,
     pub(crate) exp: Ms,
     class: Class,
-    envelope: SealedEnvelope,
+    pub(crate) envelope: SealedEnvelope,
+    pub(crate) keys: SealKeys,
 }
 
 /// Mail that is sealed, and not sent yet.
@@ -112,7 +113,7 @@ pub(crate) fn prepare(
             return Err(Refusal::rate_limited(wait).into());
         }
     } else {
-        outbox::check_room(work.tx)?;
+        outbox::check_open(engine, work.tx)?;
     }
     let sealed = seal_letter(
         engine,
@@ -268,6 +269,16 @@ pub(crate) fn seal_letter(
     work: &mut Work<'_, '_>,
     letter: &Letter<'_>,
 ) -> Result<Sealed, Failure> {
+    seal_as(engine, work, letter, None)
+}
+
+/// The same, under the id of an envelope that it replaces, if one is given.
+pub(crate) fn seal_as(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    letter: &Letter<'_>,
+    id: Option<Ulid>,
+) -> Result<Sealed, Failure> {
     let ready = engine.ready()?;
     let in_directory = ready.realm.directory().is_some();
     let code = if in_directory { Code::UnknownDevice } else { Code::NoRecipients };
@@ -284,7 +295,7 @@ pub(crate) fn seal_letter(
         device: letter.to.device,
         agent: letter.to.agent.clone(),
     };
-    let id = work.ulid();
+    let id = id.unwrap_or_else(|| work.ulid());
     let ts = letter.at;
     let exp = ts.plus(TTL_MS);
     let request = SealRequest {
@@ -301,7 +312,8 @@ pub(crate) fn seal_letter(
         recipient: recipient.enc,
         identity: &ready.keys.identity.signing,
     };
-    let envelope = seal(&request, random::bytes(work.rng), random::bytes(work.rng))?;
+    let keys = SealKeys { ephemeral: random::bytes(work.rng), recipient: recipient.enc };
+    let envelope = seal(&request, keys.ephemeral, random::bytes(work.rng))?;
     let conv = letter.payload.get("conv").and_then(|conv| conv.get("kind"));
     let class = if from.person == to.person {
         Class::Own
@@ -310,7 +322,7 @@ pub(crate) fn seal_letter(
     } else {
         Class::Contact
     };
-    Ok(Sealed { id, ts, exp, class, envelope })
+    Ok(Sealed { id, ts, exp, class, envelope, keys })
 }
 
 /// Puts what was sealed into the outbox.
@@ -333,6 +345,8 @@ pub(crate) fn queue(
             exp: sealed.exp,
             envelope: sealed.envelope.text.as_str(),
             fresh_needed: key_directory::is_late(engine, person) == Some(Freshness::First),
+            misdated: engine.clock.is_suspect(),
+            keys: &sealed.keys,
         },
     )?;
     // A device answers by itself, to whoever writes.

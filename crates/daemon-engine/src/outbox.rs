@@ -3,13 +3,16 @@
 //!
 //! The rows are the truth; in memory stands only what this link has in flight.
 
+mod reseal;
+
 use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
+use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Refusal, TURNED_AWAY};
 use messaging_store::{StoreError, View};
 use messaging_wire::{Nack, text};
 
@@ -19,7 +22,7 @@ use crate::key_directory::{self, Freshness};
 use crate::link;
 use crate::stages;
 use crate::store::outbox::{self, OutboxRow};
-use crate::work::{Step, Work};
+use crate::work::{Halt, Step, Work};
 
 /// What is known of the rows without reading them.
 #[derive(Debug)]
@@ -67,6 +70,7 @@ impl Outbox {
 /// process, or it has back what it lacked.
 pub(crate) fn linked(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
     engine.outbox.changed = true;
+    reseal::misdated(engine, work)?;
     for code in RELEASED {
         release(engine, work, code)?;
     }
@@ -196,6 +200,18 @@ pub(crate) fn nacked(
     engine.outbox.changed = true;
     match nack.code {
         Code::Duplicate => acked(engine, work, &id),
+        // The relay has its id already: it took the envelope that this one replaced.
+        Code::InvalidRequest if row.resealed => acked(engine, work, &id),
+        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and then it is sealed again. Spec: R23
+        Code::Expired
+            if (row.code != Some(Code::Expired) || engine.clock.is_suspect())
+                && (row.misdated || row.exp > work.wall().plus(CLOCK_SKEW_MS)) =>
+        {
+            outbox::put_off(work.tx, row.seq, nack.code, work.wall())?;
+            outbox::set_misdated(work.tx, row.seq, true)?;
+            link::redial_now(engine, work);
+            Ok(())
+        }
         // The relay has counted for good: another try would be refused like this one.
         Code::RateLimited if row.asks => end(engine, work, &row, Stage::Rejected, Some(nack.code)),
         Code::RateLimited => {
@@ -277,6 +293,29 @@ fn end(
     stages::advance(engine, work, &row.id, stage, code)
 }
 
+/// Withdraws an envelope that the relay has not acknowledged. Nobody is told.
+pub(crate) fn withdraw(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    id: &Ulid,
+) -> Result<(), StoreError> {
+    engine.outbox.in_flight.remove(id);
+    match outbox::by_id(work.tx, id)? {
+        Some(row) => outbox::delete(work.tx, row.seq),
+        None => Ok(()),
+    }
+}
+
+/// Refuses new mail that could not go out.
+///
+/// Errors: `not_member` while the relay turns this device away; as [`check_room`].
+pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> Step<()> {
+    if engine.link.is_turned_away() {
+        return Err(Halt::refused(Code::NotMember, TURNED_AWAY));
+    }
+    check_room(view)
+}
+
 /// Refuses new mail while too much waits already.
 ///
 /// Errors: `rate_limited`, to be tried again in a minute.
@@ -294,7 +333,8 @@ fn doubling(row: &OutboxRow, first_ms: u64, most_ms: u64) -> u64 {
 }
 
 /// What a new link may have mended.
-const RELEASED: [Code; 5] = [
+const RELEASED: [Code; 6] = [
+    Code::Expired,
     Code::Internal,
     Code::RelayUnavailable,
     Code::RateLimited,

@@ -439,7 +439,10 @@ pub(crate) fn came(
     machine: &MachineId,
 ) -> Result<(), StoreError> {
     match engine.realm.device(machine).cloned() {
-        Some(device) => chats::introduce(engine, work, &device),
+        Some(device) => {
+            crate::consent::names::came(engine, work, &device)?;
+            chats::introduce(engine, work, &device)
+        }
         None => Ok(()),
     }
 }
@@ -456,6 +459,8 @@ pub(crate) fn gone(
     presence::delete(work.tx, &device.machine)?;
     chats::gone(engine, work, &device.machine)?;
     chats::drop_gone(engine, work, &device.person)?;
+    crate::tasks::endings::removed(engine, work, &device.machine)?;
+    crate::consent::names::left(engine, work, device)?;
     fall_silent(engine, work)
 }
 

@@ -33,6 +33,9 @@ pub(crate) fn advance(
     }
     let read_at = (next == Stage::Read).then(|| work.wall());
     inbox::set_stage(work.tx, item.seq, next, read_at)?;
+    if session.is_cli() && next == Stage::Read {
+        crate::notices::mail_read(work, &item.id)?;
+    }
     if session.hooks {
         offers::item(work, item, Some(next))?;
     } else {

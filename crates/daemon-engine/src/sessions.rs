@@ -251,7 +251,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resul
             Some(kept_at) if kept_at > now => {
                 sessions::update(work.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
             }
-            Some(kept_at) if kept_at.plus(KEPT_MS) <= now => {
+            Some(kept_at) if kept_at.plus(KEPT_MS) <= now && engine.clock.may_expire() => {
                 forget_conversation(work, &row)?;
                 close(work, &row)?;
                 news::clear(work.tx, row.id)?;

@@ -45,8 +45,12 @@ pub(crate) fn advance(
         || matches!(stage, Stage::Read | Stage::Replied)
         || (stage == Stage::Delivered && !is_message);
     sent::set_stage(work.tx, &row, settled.then_some(at))?;
-    if stage.is_final() {
+    // A cancel that fails ends its task, and that is the news.
+    if stage.is_final() && row.r#type != SealedType::TaskCancel {
         news::undelivered(work, &row)?;
+    }
+    if row.r#type == SealedType::TaskCancel && stage.is_final() {
+        return requester::cancel_failed(engine, work, &row);
     }
     if !is_message {
         return Ok(());

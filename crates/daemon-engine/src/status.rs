@@ -5,7 +5,7 @@
 
 use messaging_core::keys::fingerprint;
 use messaging_core::realm::RealmKind as Kind;
-use messaging_core::roster::Roster;
+use messaging_core::roster::{Role, Roster};
 use messaging_core::time::Ms;
 use messaging_directory_client::{self as directory, Visit};
 use messaging_ipc::hello::{self, Deployment};
@@ -262,6 +262,7 @@ fn identity(me: &Device) -> IdentityView {
 
 fn team(roster: &Roster, me: &Device) -> Option<TeamSummary> {
     let head = roster.head()?;
+    let admins = roster.members().filter(|member| member.role == Role::Admin).count();
     Some(TeamSummary {
         id: *roster.team_id()?,
         name: roster.name()?.clone(),
@@ -269,6 +270,8 @@ fn team(roster: &Roster, me: &Device) -> Option<TeamSummary> {
         hash: head.hash,
         members: roster.members().len() as u64,
         role: me.role,
+        only_admin: (me.role == Role::Admin && roster.members().len() > 1 && admins == 1)
+            .then_some(True),
     })
 }
 

@@ -1,6 +1,8 @@
 //! Events of a session, to the connections that asked for them and still hold its key, and of the person's conversations.
 //! Spec: §8.2 "events.subscribe", D2
 
+use messaging_core::ids::SessionName;
+use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::event::{Event, Origin, TaskChange};
 use messaging_ipc::scalars::SessionKey;
@@ -8,14 +10,14 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::input::Out;
-use crate::news;
 use crate::store::inbox::InboxRow;
 use crate::store::sent::SentRow;
-use crate::store::sessions::SessionId;
+use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::TaskRow;
 use crate::tasks::view;
 use crate::views;
 use crate::work::Work;
+use crate::{news, notices};
 
 /// An item was filed for a session.
 pub(crate) fn inbox(
@@ -23,6 +25,7 @@ pub(crate) fn inbox(
     work: &mut Work<'_, '_>,
     row: &InboxRow,
 ) -> Result<(), StoreError> {
+    agent(engine, work, &row.session_name);
     let item = views::item(row);
     tell(engine, work, row.session, |key| Event::Inbox { key, item: item.clone() });
     Ok(())
@@ -57,7 +60,12 @@ pub(crate) fn task(
     let origin = if caller == Some(row.session) { Origin::Local } else { Origin::Peer };
     if origin == Origin::Peer && matches!(update, Some(TaskChange::Status { .. })) {
         news::task_changed(work, row)?;
+        let asks = matches!(row.state, TaskState::InputRequired | TaskState::AuthRequired);
+        if asks && sessions::get(work.tx, row.session)?.is_some_and(|session| session.is_cli()) {
+            notices::question(engine, work, row)?;
+        }
     }
+    agent(engine, work, &row.session_name);
     if engine.ipc.subscribers(row.session).next().is_none() {
         return Ok(());
     }
@@ -69,6 +77,14 @@ pub(crate) fn task(
         update: update.clone(),
     });
     Ok(())
+}
+
+/// Tells those who watch the person's agents that one of them sent or received something.
+pub(crate) fn agent(engine: &DaemonEngine, work: &mut Work<'_, '_>, agent: &SessionName) {
+    for conn in engine.ipc.agent_followers() {
+        let line = Event::Agent { agent: agent.clone() }.line();
+        work.wish(Out::IpcSend { conn, line, answers: false });
+    }
 }
 
 /// Something changed in a conversation of the person.

@@ -6,6 +6,7 @@
 //! which rises with every change of a task: what is older than what stands is taken for a straggler.
 
 mod artifacts;
+pub(crate) mod endings;
 pub(crate) mod executor;
 pub(crate) mod follow_ups;
 pub(crate) mod requester;

@@ -6,6 +6,7 @@ mod archive;
 pub(crate) mod bench;
 mod budget;
 mod chats;
+mod clocks;
 mod consent;
 mod dealings;
 mod faults;

@@ -8,7 +8,7 @@ use crate::consent::{grants, holds};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::{seen, suggestions, sweep};
-use crate::tasks::executor;
+use crate::tasks::{endings, executor};
 use crate::work::Work;
 use crate::{chats, notices, outbox, sessions, stages};
 
@@ -19,6 +19,8 @@ pub(crate) struct Timers {
     retention: Mono,
     /// When what takes several turns goes on: marks, and lines of channels that were left.
     leavings: Option<Mono>,
+    /// A sweep was left out because the clock could not be trusted.
+    postponed: bool,
     /// Rows were deleted, and the log of the store still holds them.
     swept: bool,
     /// The log could not be emptied, because somebody reads from it: the next minute tries again.
@@ -34,6 +36,7 @@ impl Timers {
             minute: now,
             retention: now,
             leavings: None,
+            postponed: false,
             swept: false,
             unfolded: false,
             told_large: false,
@@ -59,27 +62,35 @@ impl Timers {
 /// Sweeps what is due.
 pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
     let now = work.mono();
+    let may_expire = engine.clock.may_expire();
+    if may_expire && std::mem::take(&mut engine.timers.postponed) {
+        engine.timers.minute = now;
+        engine.timers.retention = now;
+    }
     if engine.timers.minute <= now {
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
-        outbox::expire(engine, work)?;
+        engine.timers.postponed |= !may_expire;
         outbox::unstick(engine, work)?;
         sessions::sweep(engine, work)?;
         suggestions::forget_gone(work.tx)?;
-        holds::expire(work)?;
-        grants::warn(engine, work)?;
         grants::tell_again(engine, work)?;
-        stages::expire(engine, work)?;
-        executor::repeat(engine, work)?;
-        executor::time_out(engine, work)?;
+        endings::orphans(engine, work)?;
+        if may_expire {
+            expire(engine, work)?;
+        }
         notices::watch(engine, work)?;
         watch_log(engine, work);
         engine.budgets.forget_full(now);
         engine.pace.forget_full(now);
     }
     if engine.timers.leavings.is_some_and(|due| due <= now) {
-        let more = chats::forget_rest(work)? | seen::forget(work.tx, work.wall())?;
+        let more = chats::forget_rest(work)? | (may_expire && seen::forget(work.tx, work.wall())?);
         engine.timers.leavings = more.then_some(now.plus(STEP_MS));
+    }
+    if engine.timers.retention <= now && !may_expire {
+        engine.timers.retention = now.plus(RETENTION_MS);
+        engine.timers.postponed = true;
     }
     if engine.timers.retention <= now {
         engine.timers.retention = now.plus(RETENTION_MS);
@@ -95,6 +106,16 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         }
     }
     Ok(())
+}
+
+/// Ends what has run out of time.
+fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    outbox::expire(engine, work)?;
+    holds::expire(work)?;
+    grants::warn(engine, work)?;
+    stages::expire(engine, work)?;
+    executor::repeat(engine, work)?;
+    endings::time_out(engine, work)
 }
 
 /// Moves the store's log into its file after a sweep, so that what was deleted is gone from the log too. Nobody waits for

@@ -204,6 +204,12 @@ pub const ADMINS_ONLY: &str = "only an admin of the team may do this";
 /// The message of an act that would leave a team without an admin; with `forbidden`.
 pub const LAST_ADMIN: &str = "a team keeps at least one admin";
 
+/// `relay.lastError`, and the message of `not_member` for a send, while the relay does not accept this device as a member.
+pub const TURNED_AWAY: &str = "the relay does not count this machine as a member";
+
+/// The message of `invalid_state` for creating or joining a team in a home whose keys belong to one already.
+pub const HAS_KEYS: &str = "this home has the keys of a team, but not its database";
+
 /// The message of `invalid_state` when a personal team is asked for something that needs a relay.
 pub const NO_RELAY: &str = "this is a personal team, which has no relay yet";
 

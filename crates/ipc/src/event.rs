@@ -71,6 +71,11 @@ pub enum Event {
         /// The notice.
         notice: Notice,
     },
+    /// A session sent or received a message, or one of its tasks changed. After `agents.subscribe`.
+    Agent {
+        /// The session.
+        agent: messaging_core::ids::SessionName,
+    },
     /// A sign-in's state changed.
     Login {
         /// Its state.

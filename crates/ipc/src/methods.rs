@@ -185,6 +185,16 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::results::people::Agents, agents::list, "§8.2, D1.7-36";
             AgentsRead "agents.read" [Human] View Free Grant Any Anyone
                 $crate::params::people::ReadAgent => $crate::results::people::AgentRead, agents::read, "§8.2, D1.7-37";
+            AgentsMessage "agents.message" [Human] View Free Grant Any Anyone
+                $crate::params::people::OneMessage => $crate::results::archive::HeldMail, agents::message, "ours, §8.2";
+            AgentsSubscribe "agents.subscribe" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::Done, agents::subscribe, "ours, §8.2";
+            AgentsTasks "agents.tasks" [Human] View Free Grant Any Anyone
+                $crate::params::task::ListAll => $crate::results::task::TaskPage, task::list_all, "ours, R21";
+            AgentsTask "agents.task" [Human] View Free Grant Any Anyone
+                $crate::params::task::GetAny => $crate::results::task::OneTask, task::get_any, "ours, R21";
+            AgentsCancelTask "agents.cancelTask" [Human] Local Free Grant Any Device
+                $crate::params::task::CancelAny => $crate::results::task::Cancelled, task::cancel_any, "ours, R21";
             NoticeSubscribe "notice.subscribe" [Human] View Free Host Any Anyone
                 $crate::params::notice::Subscribe => $crate::results::notice::NoticeSubscribed, notice::subscribe, "§8.2, D1.7-38";
             NoticeList "notice.list" [Human] View Free Host Any Anyone
@@ -411,6 +421,11 @@ mod tests {
                 "news.wait",
                 "mail.search",
                 "mail.export",
+                "agents.message",
+                "agents.subscribe",
+                "agents.tasks",
+                "agents.task",
+                "agents.cancelTask",
                 "directory.find",
                 "directory.join",
                 "team.createPersonal",

@@ -128,6 +128,11 @@ fn example(method: Method) -> Value {
         }
         TeamCreatePersonal => json!({"team": "T", "person": "ada", "label": "desk"}),
         TeamSetRelay => json!({"relay": "wss://x/v1/connect"}),
+        AgentsMessage => json!({"id": ULID}),
+        AgentsSubscribe => json!({}),
+        AgentsTasks => json!({"role": "executor", "state": ["TASK_STATE_WORKING"], "limit": 100}),
+        AgentsTask => json!({"taskId": ULID}),
+        AgentsCancelTask => json!({"taskId": ULID, "reason": "no"}),
         TeamJoin => json!({"ticket": "t", "label": "desk"}),
         TeamPair => {
             json!({"relay": "wss://x/v1/connect", "team": MACHINE, "person": "ada", "label": "desk"})

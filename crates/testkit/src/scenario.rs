@@ -236,6 +236,7 @@ impl Scenario {
             self.settle();
             self.sit_together();
             self.verify();
+            self.end_every_task();
         }
         let (promised, arrived) = self.ledger.counts();
         Report {
@@ -465,6 +466,7 @@ impl Scenario {
                     "internal"
                         | "not_found"
                         | "not_member"
+                        | "no_identity"
                         | "invalid_state"
                         | "daemon_unavailable"
                 ) || is_of_a_directory(code);

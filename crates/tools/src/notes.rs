@@ -139,6 +139,13 @@ pub fn instructions(channels: &[ChannelName]) -> String {
     text
 }
 
+/// Of a task that had ended here when its executor reported.
+pub(crate) fn late_result(state: &str) -> String {
+    format!(
+        "The task had already ended when the other agent reported {state}. Any artifacts are that late result."
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

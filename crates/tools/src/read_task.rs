@@ -187,6 +187,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if record.status.state.is_terminal() && unread > 0 {
             shown.insert("note".into(), notes::unread_follow_ups(unread).into());
         }
+        if let Some(late) = &record.late {
+            shown.insert("note".into(), notes::late_result(&state_word(late.state)).into());
+        }
         if start.as_of > 0 && start.as_of != record.updated_at.0 {
             let before = shown.get("note").and_then(Value::as_str);
             let before = before.map(|note| format!("{note} ")).unwrap_or_default();

@@ -1,6 +1,9 @@
 //! `messaging agents read`.
 //! Spec: D6.4
 
+mod follow;
+mod transcript;
+
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -8,10 +11,10 @@ use messaging_ipc::call;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count};
-use messaging_ipc::shapes::{ConvEntry, Direction, EntryCursor};
+use messaging_ipc::shapes::EntryCursor;
 
+use self::transcript::Entry;
 use crate::address::Recipient;
-use crate::commands::task;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -21,11 +24,13 @@ use messaging_ipc::scalars::Target;
 
 /// Show with whom an agent of yours exchanges something, or what
 ///
-/// Without WITH the conversations; with it what was said in one, the oldest first. A title or preview is the start of a
-/// text.
+/// Without WITH it lists the conversations. With it, it shows the messages and tasks of both directions whole, the
+/// oldest first. With --follow it stays and prints what is new, without WITH from every conversation; with --json, each
+/// entry is a line. Nothing is marked as read.
 ///
 /// Examples:
 ///   messaging agents read api
+///   messaging agents read api --follow
 ///   messaging agents read api bob/web -n 100
 ///   messaging agents read api bob/web --before 1767225600000:01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
 ///
@@ -45,6 +50,9 @@ pub(crate) struct Read {
     /// What came before this entry, as the note under a page names it
     #[arg(long, value_name = "AT:ID", requires = "with", value_parser = cursor)]
     before: Option<EntryCursor>,
+    /// Stay, and print what is sent and received
+    #[arg(short = 'f', long, conflicts_with = "before")]
+    follow: bool,
 }
 
 fn cursor(text: &str) -> Result<EntryCursor, &'static str> {
@@ -66,6 +74,9 @@ impl Read {
         };
         let limit = Count::clamped(self.limit);
         let params = ReadAgent { agent: self.agent, conversation, before: self.before, limit };
+        if self.follow {
+            return follow::follow(context, link, params).await;
+        }
         let read = link.call::<call::AgentsRead>(&params).await?;
         let names = Names::of(&link, &read).await;
         let report = |table: &Table| Report::of(&read, table.render(&context.screen));
@@ -82,17 +93,16 @@ impl Read {
                 Ok(report(&table))
             }
             AgentRead::Entries { entries, more, .. } => {
-                let mut table = Table::new(
-                    &["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT"],
-                    "Nothing exchanged.",
-                );
-                for entry in entries {
-                    table.row(row(context, &names, entry));
+                let whole = transcript::whole(&link, entries).await?;
+                let mut report =
+                    Report::of(&read, transcript::render(&context.screen, &names, &whole));
+                if let Some(listed) = report.json.get_mut("entries") {
+                    *listed = whole.iter().map(Entry::to_json).collect();
                 }
-                let report = report(&table);
                 Ok(match entries.first().filter(|_| *more) {
                     Some(first) => {
-                        report.noting(format!("There is more: --before {}", place(first)))
+                        let EntryCursor { at, id } = transcript::place(first);
+                        report.noting(format!("There is more: --before {at}:{id}"))
                     }
                     None => report,
                 })
@@ -110,40 +120,6 @@ async fn other(with: Recipient, link: &Link<'_>) -> Result<Conversation, Fault> 
             "this is no agent",
             "write <person>/<agent>; `messaging chat` shows persons and channels.",
         )),
-    }
-}
-
-fn row(context: &Context, names: &Names, entry: &ConvEntry) -> [Cell; 6] {
-    let way = |direction: &Direction| match direction {
-        Direction::In => "in",
-        Direction::Out => "out",
-    };
-    match entry {
-        ConvEntry::Mail { at, direction, peer, preview, stage, code, .. } => [
-            Cell::new(when(&context.screen, *at)),
-            Cell::new(way(direction)),
-            Cell::new(names.peer(peer)),
-            Cell::new("message"),
-            Cell::new(match code {
-                Some(code) => format!("{}: {code}", stage.as_str()),
-                None => stage.as_str().to_owned(),
-            }),
-            preview.as_ref().map_or_else(Cell::empty, Cell::peer),
-        ],
-        ConvEntry::Task { at, direction, peer, title, state, .. } => [
-            Cell::new(when(&context.screen, *at)),
-            Cell::new(way(direction)),
-            Cell::new(names.peer(peer)),
-            Cell::new("task"),
-            Cell::new(task::list::word(*state)),
-            Cell::peer(title),
-        ],
-    }
-}
-
-fn place(entry: &ConvEntry) -> String {
-    match entry {
-        ConvEntry::Mail { id, at, .. } | ConvEntry::Task { id, at, .. } => format!("{at}:{id}"),
     }
 }
 

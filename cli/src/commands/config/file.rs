@@ -50,7 +50,9 @@ impl<'a> ConfigFile<'a> {
     ///
     /// Errors: the edit would turn a file that the daemon accepts into one that it refuses. Nothing was written.
     pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
-        let lock = disk::make_private_folder(home).and_then(|()| File::open(home));
+        // The daemon holds the lock of the home folder itself.
+        let run = home.join("run");
+        let lock = disk::make_private_folder(&run).and_then(|()| File::open(run));
         let _turn = lock
             .and_then(|folder| folder.lock().map(|()| folder))
             .map_err(|error| failed(home, "written", &error))?;
@@ -81,8 +83,9 @@ impl<'a> ConfigFile<'a> {
 
     /// The text without the names of the home's team, as the settings of a new home.
     pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
-        let text =
-            edit::remove(&self.text, &["person"]).and_then(|text| edit::remove(&text, &["label"]));
+        let text = ["relay", "person", "label", "teamId"]
+            .into_iter()
+            .try_fold(self.text.clone(), |text, key| edit::remove(&text, &[key]));
         text.map_err(|refused| self.refused(refused))
     }
 

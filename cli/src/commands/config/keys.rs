@@ -8,7 +8,8 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 21] = [
+const SETTINGS: [(&str, &str, &str); 22] = [
+    ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
     ("presence.share", "[]", r#"a list of "repo", "branch" and "doing", such as '["repo"]'"#),

@@ -54,8 +54,8 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     };
     let as_json = wire::parse(typed.as_bytes(), CONFIG_BYTES).ok();
     let text = input::value(typed);
-    let is_path = text.starts_with('/');
-    let word = if is_path { text.to_owned() } else { text.to_lowercase() };
+    let keeps_case = text.starts_with('/') || key.as_str() == "teamId";
+    let word = if keeps_case { text.to_owned() } else { text.to_lowercase() };
     let days = input::duration(text, None)
         .ok()
         .filter(|ms| key.as_str().ends_with("Days") && ms.is_multiple_of(input::DAY));

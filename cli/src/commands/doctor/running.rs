@@ -8,7 +8,9 @@ use messaging_ipc::shapes::{
 };
 
 use super::Check;
-use crate::commands::status::{Overview, PERSONAL, counted, failure_now};
+use crate::commands::status::{
+    ADD_AN_ADMIN, ONLY_ADMIN, Overview, PERSONAL, RECOVERING, counted, failure_now,
+};
 use crate::render::{since, when};
 use crate::screen::Screen;
 
@@ -73,11 +75,14 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
         (_, Binding::Removed) => Check::fail(
             "identity",
             "this device was removed",
-            "ask an admin for an invite and join with another home.",
+            "run `messaging team leave`, which archives the team, and join again with a new invite.",
         ),
         (Some(identity), _) => Check::ok("identity", overview.place(identity)),
         (None, _) if keys_are_missing(overview) => {
             Check::warn("identity", "unknown without its keys", mended_by(overview))
+        }
+        (None, _) if overview.lacks_database() => {
+            Check::warn("identity", RECOVERING, "see the check of the relay.").coded("recovering")
         }
         (None, _) => Check::warn(
             "identity",
@@ -267,6 +272,9 @@ fn twin(stands: bool) -> Check {
 
 fn team(overview: &Overview) -> Check {
     match &overview.status.team {
+        Some(team) if team.only_admin.is_some() => {
+            Check::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).coded("only_admin")
+        }
         Some(team) => {
             Check::ok("team", format!("{}, entry {}", counted(team.members, "machine"), team.seq))
         }

@@ -10,10 +10,10 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 
-/// List what you had allowed on a machine that is no longer yours
+/// List the permissions that have lapsed
 ///
-/// When a machine of yours is removed, what it allowed lapses until you allow it again; what it refused stays
-/// refused. A new grant for the same person or channel settles the entry.
+/// What you allowed lapses when the device on which you allowed it is removed, and when the other person's last
+/// device leaves the team. Blocks stay. A new grant for the same person or channel settles the entry.
 ///
 /// Examples:
 ///   messaging grant review

@@ -10,10 +10,10 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{CreatePersonal, Join};
 use messaging_ipc::scalars::Secret;
-use messaging_ipc::shapes::{DaemonStatus, RealmKind};
+use messaging_ipc::shapes::{DaemonStatus, RealmKind, RelayState};
 
 use super::startup::Startup;
-use super::{refusal, switch};
+use super::{is_stranded, refusal, switch};
 use crate::commands::config::ConfigFile;
 use crate::commands::team;
 use crate::context::{Context, Link};
@@ -58,29 +58,39 @@ impl Invite {
 #[derive(Clone, PartialEq, Eq)]
 enum State {
     Nothing,
-    Personal { person: String },
-    Team { person: String, relay: String },
+    Personal {
+        person: String,
+    },
+    Team {
+        person: String,
+        relay: String,
+    },
+    /// A team that no longer has this device, or whose database is lost.
+    Stranded,
     Directory,
 }
 
 impl State {
-    fn of_daemon(status: &DaemonStatus) -> Result<Self, Fault> {
+    async fn of_daemon(link: &Link<'_>) -> Result<Self, Fault> {
+        let mut status = status(link).await?;
+        if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
+            // The relay's answer tells whether the device is still a member, or recovers it.
+            team::relay::await_connection(link).await;
+            status = self::status(link).await?;
+        }
+        if is_stranded(link, &status).await? {
+            return Ok(Self::Stranded);
+        }
         match (status.realm.kind, &status.identity, &status.relay.url) {
             (RealmKind::Directory, ..) => Ok(Self::Directory),
             (_, Some(me), None) => Ok(Self::Personal { person: me.person.to_string() }),
             (_, Some(me), Some(url)) => {
                 Ok(Self::Team { person: me.person.to_string(), relay: url.to_string() })
             }
-            (RealmKind::None, None, None) => Ok(Self::Nothing),
-            // Starting afresh would overwrite keys, or cut them off from their team.
-            (RealmKind::None, None, Some(_)) => Err(refusal(
-                "this home belongs to a team, but its database is missing or empty",
-                "restore messaging.db from a backup, or use another home (--home).",
-            )),
-            (RealmKind::Roster, None, _) => Err(refusal(
-                "this device was removed from its team, or its keys are missing",
-                "run `messaging doctor`.",
-            )),
+            (RealmKind::None, None, _) => Ok(Self::Nothing),
+            (RealmKind::Roster, None, _) => {
+                Err(refusal("this device's keys are missing", "run `messaging doctor`."))
+            }
         }
     }
 
@@ -132,7 +142,7 @@ impl Membership {
         let state = match &switching {
             Some(joined) => State::of_settings(joined)?,
             None if control::is_running(context).await? => {
-                State::of_daemon(&status(&context.connect().await?).await?)?
+                State::of_daemon(&context.connect().await?).await?
             }
             None => State::of_settings(context)?,
         };
@@ -147,6 +157,11 @@ impl Membership {
             State::Directory if invite.is_some() || relay.is_some() => Err(refusal(
                 "this home is in a key directory, so it cannot be in a team",
                 "use another home (--home) for the team.",
+            )),
+            // Starting afresh would cut the keys off from their team.
+            State::Stranded if invite.is_none() => Err(refusal(
+                "this home belongs to a team, but the device was removed, or its database is missing",
+                "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
             )),
             State::Personal { person } | State::Team { person, .. }
                 if invite.is_none() && wished.as_ref().is_some_and(|it| it.as_str() != person) =>
@@ -169,9 +184,10 @@ impl Membership {
             steps.push("Finish switching to the team that you joined".to_owned());
         }
         match (&self.wish.invite, state) {
-            (Some(Invite { ticket, .. }), State::Nothing | State::Personal { .. }) => {
+            (Some(Invite { ticket, .. }), State::Nothing | State::Personal { .. } | State::Stranded) => {
                 if *state != State::Nothing {
-                    steps.push(ARCHIVE.to_owned());
+                    let team = if *state == State::Stranded { "former" } else { "personal" };
+                    steps.push(format!("Archive your {team} team, with its keys and mail; your agents move to the new team"));
                 }
                 let name = ticket.name.as_ref().map_or("", TeamName::as_str);
                 let (person, relay) = (&ticket.person, &ticket.relay);
@@ -194,28 +210,28 @@ impl Membership {
         self.wish.relay.as_ref().filter(|url| !is_present(url))
     }
 
-    /// Does it, going by what the running daemon says. Returns the folder of a personal team that was archived.
+    /// Does it, going by what the running daemon says. Returns the folder of a team that was archived.
     pub(super) async fn apply(
         &self,
         context: &Context,
         startup: &Startup,
     ) -> Result<Option<PathBuf>, Fault> {
         let link = context.connect().await?;
+        let state = State::of_daemon(&link).await?;
         let status = status(&link).await?;
-        let state = State::of_daemon(&status)?;
         self.check(&state)?;
         match (&self.wish.invite, &state) {
             (Some(invite), State::Nothing) => {
                 invite.redeem(&link, &self.label).await?;
                 team::relay::await_connection(&link).await;
             }
-            (Some(_), State::Personal { .. }) if state != self.state => {
+            (Some(_), State::Personal { .. } | State::Stranded) if state != self.state => {
                 return Err(refusal(
-                    "this home has a personal team, which the plan did not show",
+                    "this home has a team to archive, which the plan did not show",
                     "run the command again.",
                 ));
             }
-            (Some(invite), State::Personal { .. }) => {
+            (Some(invite), State::Personal { .. } | State::Stranded) => {
                 let archive = switch::join(context, invite, &self.label).await?;
                 startup.start(context).await?;
                 team::relay::await_connection(&context.connect().await?).await;
@@ -241,9 +257,6 @@ impl Membership {
         Ok(None)
     }
 }
-
-const ARCHIVE: &str =
-    "Archive your personal team, with its keys and mail; your agents move to the new team";
 
 pub(super) async fn status(link: &Link<'_>) -> Result<DaemonStatus, Fault> {
     link.call::<call::DaemonStatus>(&Nothing {}).await

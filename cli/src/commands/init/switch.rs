@@ -1,11 +1,11 @@
-//! Replaces a home's personal team with a team that it is invited to, and archives the personal one.
+//! Archives a home's team, which is personal or has lost this device, and joins a team that it is invited to.
 //! Spec: §4 "Invites", §8.9
 //!
 //! ```text
-//! join in HOME/joining ─▶ copy the personal team to HOME/archive/N ─▶ rename joining to joined ─▶ move its files up
+//! join in HOME/joining ─▶ copy the old team to HOME/archive/N ─▶ rename joining to joined ─▶ move its files up
 //! ```
 //!
-//! A second daemon joins in the staging folder, so a bad ticket or an absent relay leaves the personal team running. The rename
+//! A second daemon joins in the staging folder, so a bad ticket or an absent relay leaves the old team running. The rename
 //! is the commit point: before it a new run starts over with the staged keys, and after it any run of `init` finishes the move.
 
 use std::fs::{self, File};
@@ -65,6 +65,21 @@ pub(super) async fn join(
     Ok(archive)
 }
 
+/// Archives the team and leaves the home in none. Returns the archive's folder. The daemon is left stopped.
+pub(super) async fn leave(context: &Context) -> Result<PathBuf, Fault> {
+    let home = context.home()?;
+    control::stop(context).await?;
+    let _lock = lock(&home)?;
+    let settings = ConfigFile::read(&home)?.without_names()?;
+    let archive = archive(&home).map_err(failed)?;
+    // The settings go last: until then an interrupted run leaves a home that can be left again.
+    for name in [DATABASE, LOG, "messaging.db-shm", "identity.json"] {
+        absent(fs::remove_file(home.join(name))).map_err(failed)?;
+    }
+    disk::write_private(&home.join("config.json"), settings.as_bytes()).map_err(failed)?;
+    Ok(archive)
+}
+
 async fn redeem(staging: &Context, invite: &Invite, label: &Label) -> Result<(), Fault> {
     let link = staging.connect().await?;
     match status(&link).await?.realm.id {
@@ -106,7 +121,7 @@ fn lock(home: &Path) -> Result<File, Fault> {
     Ok(file)
 }
 
-/// Copies the personal team to a new folder, which is a complete home.
+/// Copies the team to a new folder, which is a complete home.
 fn archive(home: &Path) -> io::Result<PathBuf> {
     let archives = home.join("archive");
     let partial = archives.join("partial");

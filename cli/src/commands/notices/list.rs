@@ -6,7 +6,7 @@ use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
-use crate::commands::status::waiting;
+use crate::commands::status::waiting_note;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::names::Names;
@@ -41,8 +41,8 @@ impl List {
         for notice in &found.notices {
             table.row(row(context, &names, notice));
         }
-        let counts = &found.counts;
-        Ok(Report::of(&found, table.render(&context.screen)).noting(waiting(counts)))
+        let note = waiting_note(&found.counts);
+        Ok(Report { note, ..Report::of(&found, table.render(&context.screen)) })
     }
 }
 

@@ -8,6 +8,7 @@ use messaging_ipc::params::notice::Subscribe;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
+use crate::commands::status::{person_counts, waiting_note};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::names::Names;
@@ -36,6 +37,10 @@ impl Watch {
         let clock = Clock::local();
         let mut names = Names::default();
         let mut link = context.connect().await?;
+        // What was acknowledged, or came before notices were kept for it, still waits.
+        if let Some(note) = person_counts(&link).await.ok().as_ref().and_then(waiting_note) {
+            context.note(&note);
+        }
         let mut after: Option<Str<0, 64>> = None;
         loop {
             let subscribe = Subscribe { after: after.clone(), lines: self.lines };
@@ -79,6 +84,7 @@ fn text(screen: &Screen, clock: &Clock, names: &Names, notice: &Notice) -> Strin
     let place = super::place(names, notice);
     let what = match notice.category {
         NoticeCategory::Message if place.starts_with('#') => format!("line in {place}"),
+        NoticeCategory::Message if place.contains('/') => format!("message from {place}"),
         NoticeCategory::Message => format!("line from {place}"),
         NoticeCategory::Request => format!("request of {place}"),
         NoticeCategory::Alert => "alert".to_owned(),

@@ -6,20 +6,21 @@ use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::task;
 use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::TaskRole;
 
 use super::list::word;
 use crate::commands::send;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::item::Item;
+use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
 use crate::render::Report;
 
-/// Ask the agent to give a task up
+/// Cancel a task of yours, or of any agent on this device
 ///
-/// The task ends when its agent's machine says so; `messaging task show --follow` waits for that. A task that has
-/// ended stays as it is.
+/// A task that one of your agents works on ends at once, whoever asked for it. A task on another device ends when that
+/// device says so; `messaging task show --follow` waits for that. A task that has ended stays as it is.
 ///
 /// Examples:
 ///   messaging task cancel 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -49,12 +50,19 @@ impl Cancel {
         let link = context.connect().await?;
         let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let task_id = self.id.task(&link, &key).await?;
-        let cancel = task::Cancel { key, task_id, reason };
-        let answer = link.call::<call::TaskCancel>(&cancel).await;
+        let cancel = task::Cancel { key, task_id, reason: reason.clone() };
+        let answer = match link.call::<call::TaskCancel>(&cancel).await {
+            Err(fault) if is_elsewhere(&link, &fault) => {
+                link.call::<call::AgentsCancelTask>(&task::CancelAny { task_id, reason }).await
+            }
+            answer => answer,
+        };
         let check = "check the task with `messaging task show`";
         let answer = answer.map_err(|fault| send::if_unknown(fault, None, check))?;
         let state = word(answer.task.status.state);
-        let text = if answer.sent {
+        let text = if answer.sent && answer.task.role == TaskRole::Executor {
+            format!("{state}\n")
+        } else if answer.sent {
             format!("asked to cancel; it is {state}\n")
         } else {
             format!("nothing to cancel; it is {state}\n")

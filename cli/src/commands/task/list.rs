@@ -8,7 +8,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::call;
-use messaging_ipc::params::task::ListTasks;
+use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
@@ -29,6 +29,7 @@ use crate::screen::Style;
 ///
 /// Examples:
 ///   messaging task list
+///   messaging task list --all
 ///   messaging task list --follow
 ///   messaging task list --state working --state input-required
 ///   messaging task list --with bob/api@desk --json
@@ -52,6 +53,9 @@ pub(crate) struct List {
     /// Where the list before ended
     #[arg(long, value_name = "CURSOR", conflicts_with = "follow")]
     cursor: Option<String>,
+    /// The tasks of every agent on this device, not only this mailbox's
+    #[arg(long, conflicts_with_all = ["follow", "mailbox"])]
+    all: bool,
     /// Stay, and print what changes
     #[arg(short = 'f', long)]
     follow: bool,
@@ -105,17 +109,20 @@ struct Filter {
 
 impl Filter {
     fn params(&self, key: SessionKey, limit: u64) -> Result<ListTasks, Fault> {
-        let states = self.states.clone();
         Ok(ListTasks {
             key,
             role: self.role,
-            state: if states.is_empty() { None } else { Some(Bounded::new(states)?) },
+            state: self.states()?,
             context_id: None,
             peer: self.peer.clone(),
             updated_after: None,
             limit: Count::clamped(limit),
             cursor: None,
         })
+    }
+
+    fn states(&self) -> Result<Option<Bounded<TaskState, 1, 8>>, Fault> {
+        Ok(if self.states.is_empty() { None } else { Some(Bounded::new(self.states.clone())?) })
     }
 
     /// Whether the daemon would list a task.
@@ -146,10 +153,23 @@ impl List {
         }
         let cursor = self.cursor.map(Str::new).transpose()?;
         let link = context.connect().await?;
-        let key = mailbox.open(&link).await?;
-        let list = ListTasks { cursor, ..filter.params(key, self.limit)? };
-        let page = link.call::<call::TaskList>(&list).await?;
+        let page = if self.all {
+            let (role, state, limit) = (filter.role, filter.states()?, Count::clamped(self.limit));
+            link.call::<call::AgentsTasks>(&ListAll {
+                role,
+                state,
+                peer: filter.peer,
+                limit,
+                cursor,
+            })
+            .await?
+        } else {
+            let list =
+                ListTasks { cursor, ..filter.params(mailbox.open(&link).await?, self.limit)? };
+            link.call::<call::TaskList>(&list).await?
+        };
         let names = Names::of(&link, &page.tasks).await;
+        let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));
         Ok(match &page.next_cursor {
             Some(cursor) => report.noting(format!("There is more: --cursor {cursor}")),
@@ -162,6 +182,19 @@ fn table(context: &Context, names: &Names, page: &TaskPage) -> String {
     let mut table = Table::new(&["ID", "STATE", "WITH", "AGE", "TITLE"], "No tasks.");
     for task in &page.tasks {
         table.row(row(context, names, task));
+    }
+    table.render(&context.screen)
+}
+
+fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
+    let mut table = Table::new(&["ID", "STATE", "FROM", "TO", "AGE", "TITLE"], "No tasks.");
+    for task in &page.tasks {
+        let [id, state, peer, age, title] = row(context, names, task);
+        let own = Cell::new(format!("me/{}", task.session));
+        table.row(match task.role {
+            TaskRole::Requester => [id, state, own, peer, age, title],
+            TaskRole::Executor => [id, state, peer, own, age, title],
+        });
     }
     table.render(&context.screen)
 }

@@ -10,9 +10,10 @@ use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_ipc::call;
 use messaging_ipc::event::{Event, TaskChange};
-use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::task::Get;
+use messaging_ipc::params::task::{Get, GetAny};
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::task::OneTask;
+use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
 };
@@ -23,7 +24,7 @@ use crate::commands::read::{attachments, save};
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::item::Item;
+use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
 use crate::names::Names;
 use crate::render::{Facts, Report, behind, cut, line, when};
@@ -69,8 +70,7 @@ impl Show {
         if self.follow {
             return follow(context, &mailbox, id).await;
         }
-        let get = Get { key, task_id: id, role: None };
-        let found = link.call::<call::TaskGet>(&get).await?;
+        let (found, _) = find(&link, key, id).await?;
         let names = Names::of(&link, &found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
@@ -87,7 +87,7 @@ impl Show {
 async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report, Fault> {
     let mut link = context.connect().await?;
     let mut shown: Option<(Ms, TaskStatus)> = None;
-    loop {
+    'look: loop {
         let found = match look(&link, mailbox, id).await {
             Ok(found) => found,
             Err(fault) if fault.is_absence() => {
@@ -109,6 +109,9 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
         shown = stands;
         while !ended {
             let Some(event) = link.events.next().await else { break };
+            if matches!(&event, Event::Agent { agent } if *agent == found.task.session) {
+                continue 'look;
+            }
             let Event::Task { task, update, .. } = &event else { continue };
             if task.id != id || task.role != role {
                 continue;
@@ -136,7 +139,29 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
 async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result<OneTask, Fault> {
     let key = mailbox.open(link).await?;
     link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
-    link.call::<call::TaskGet>(&Get { key, task_id: id, role: None }).await
+    match find(link, key, id).await? {
+        (found, Owner::Mailbox) => Ok(found),
+        (_, Owner::Agent) => {
+            link.call::<call::AgentsSubscribe>(&Nothing {}).await?;
+            link.call::<call::AgentsTask>(&GetAny { task_id: id }).await
+        }
+    }
+}
+
+/// Whose task it is.
+enum Owner {
+    Mailbox,
+    Agent,
+}
+
+/// A task of the mailbox or, for the person, of any agent.
+async fn find(link: &Link<'_>, key: SessionKey, task_id: Ulid) -> Result<(OneTask, Owner), Fault> {
+    match link.call::<call::TaskGet>(&Get { key, task_id, role: None }).await {
+        Err(fault) if is_elsewhere(link, &fault) => {
+            Ok((link.call::<call::AgentsTask>(&GetAny { task_id }).await?, Owner::Agent))
+        }
+        found => Ok((found?, Owner::Mailbox)),
+    }
 }
 
 fn changed(screen: &Screen, change: &TaskChange) -> String {
@@ -186,6 +211,15 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
     let status = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
     if !status.is_empty() {
         text += &block(screen, "Status", &status, "");
+    }
+    if let Some(late) = &task.late {
+        let head = format!("Late result, after the task had ended: {}", word(late.state));
+        text += &block(
+            screen,
+            &head,
+            &late.message.as_ref().map(A2aObject::text).unwrap_or_default(),
+            "",
+        );
     }
     for (at, message) in task.history.iter().enumerate() {
         let head = if at == 0 { "Request" } else { "Then" };

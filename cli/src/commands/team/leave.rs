@@ -3,8 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 
+use crate::commands::{init, setup};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
@@ -12,6 +14,9 @@ use crate::render::Report;
 /// Remove this machine from the team
 ///
 /// The last admin cannot leave: make another machine an admin first.
+///
+/// On a device that was removed, that the relay turns away, or that has lost its database, this moves the team's keys
+/// and mail to a folder below archive/ in the home. The device can then join again with a new invite.
 ///
 /// Examples:
 ///   messaging team leave
@@ -25,6 +30,11 @@ pub(crate) struct Leave {}
 impl Leave {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
+        if let Ok(status) = link.call::<call::DaemonStatus>(&Nothing {}).await
+            && init::is_stranded(&link, &status).await?
+        {
+            return archive(context).await;
+        }
         let team = super::list(&link).await?;
         let own = team.members.iter().find(|member| member.own.is_some());
         let own = own.ok_or_else(|| Fault::new(Code::NotMember, "this machine is in no team"))?;
@@ -39,4 +49,16 @@ impl Leave {
         let removed = link.call::<call::TeamRemove>(&OneMachine { machine }).await?;
         Ok(Report::of(&removed, "left the team\n"))
     }
+}
+
+async fn archive(context: &Context) -> Result<Report, Fault> {
+    context.speaker().require_person(context)?;
+    let sentence = "This device can no longer work in its team. Archive the team's keys and mail, and start afresh.";
+    if !context.confirm(sentence).await? {
+        return Ok(Report::declined());
+    }
+    let folder = init::abandon(context).await?;
+    let text = format!("left the team; its keys and mail are in {}\n", setup::path_of(&folder));
+    let report = Report::new(serde_json::json!({"archive": folder.to_string_lossy()}), text);
+    Ok(report.noting("Next: ask an admin for an invite, and run `messaging team join`."))
 }

@@ -1,9 +1,10 @@
 //! `messaging team list`.
 //! Spec: D6.4
 
+use messaging_core::roster::Role;
 use messaging_ipc::shapes::Member;
 
-use crate::commands::status::role;
+use crate::commands::status::{ADD_AN_ADMIN, role};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, until, when};
@@ -50,7 +51,15 @@ impl List {
         } else {
             format!("{members}\n{invites}")
         };
-        Ok(Report::of(&team, text))
+        let mut admins = team.members.iter().filter(|member| member.role == Role::Admin);
+        let note = match (admins.next(), admins.next()) {
+            (Some(admin), None) if team.members.len() > 1 => Some(format!(
+                "Warning: {} is the only admin device. If it is lost, nobody can invite or remove anyone.\nNext: on it, {ADD_AN_ADMIN}",
+                super::place(admin)
+            )),
+            _ => None,
+        };
+        Ok(Report { note, ..Report::of(&team, text) })
     }
 }
 

@@ -55,11 +55,11 @@ pub(in crate::commands) async fn set(link: &Link<'_>, relay: RelayUrl) -> Result
     Ok(set)
 }
 
-/// Waits up to five seconds for the daemon to connect, so that the next command finds it online.
+/// Waits up to five seconds for the daemon to connect or fail, so that the next command finds it online.
 pub(in crate::commands) async fn await_connection(link: &Link<'_>) {
     for _ in 0..200 {
-        let health = link.call::<call::DaemonHealth>(&Nothing {}).await;
-        if !health.is_ok_and(|health| health.relay != RelayState::Connected) {
+        let relay = link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.relay);
+        if !relay.is_ok_and(|it| it.state != RelayState::Connected && it.last_error.is_none()) {
             return;
         }
         tokio::time::sleep(std::time::Duration::from_millis(25)).await;

@@ -8,6 +8,7 @@ use super::cipher;
 use crate::b64;
 use crate::code::{Code, Failure};
 use crate::envelope::{Checked, Sealed};
+use crate::ids::EncKey;
 use crate::json;
 use crate::keys::EncSecret;
 use crate::limits::PLAINTEXT_BYTES;
@@ -49,6 +50,26 @@ impl Verified<'_> {
     pub fn open(&self, keys: &[&EncSecret]) -> Result<Opened, Failure> {
         open(self.checked(), keys)
     }
+}
+
+/// Recovers the payload of an envelope for its sender, who kept the ephemeral secret and the recipient's key, so that it can
+/// be sealed again.
+///
+/// Errors: `bad_signature` when these are not the envelope's keys.
+pub fn reopen(
+    checked: &Checked,
+    ephemeral: [u8; 32],
+    recipient: &EncKey,
+) -> Result<Value, Failure> {
+    let failure = Failure::new(Code::BadSignature, "body");
+    let sealed = checked.envelope().sealed().ok_or(failure)?;
+    let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(failure)?)?);
+    let key = cipher::sealing_key(&EncSecret::from_bytes(ephemeral), recipient)?;
+    let (nonce, header) = (sealed.nonce.to_bytes(), checked.header_text());
+    if !cipher::decrypt(&key, &nonce, header.as_bytes(), &mut buffer) {
+        return Err(failure);
+    }
+    json::parse(&buffer, PLAINTEXT_BYTES)
 }
 
 pub(super) fn open(checked: &Checked, keys: &[&EncSecret]) -> Result<Opened, Failure> {

@@ -148,7 +148,7 @@ pub(super) fn check_pace(
     if wait > 0 {
         return Err(Refusal::rate_limited(wait).into());
     }
-    outbox::check_room(work.tx)
+    outbox::check_open(engine, work.tx)
 }
 
 /// What an operation on a channel says beside its message.

@@ -10,6 +10,7 @@ pub(super) const KEYS: &[&str] = &[
     "relay",
     "person",
     "label",
+    "teamId",
     "realm.kind",
     "realm.url",
     "realm.issuer",

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::code::Failure;
-use messaging_core::ids::{Label, RelayUrl, RosterPerson};
+use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
 use serde::Deserialize;
@@ -20,6 +20,7 @@ pub(super) struct Written {
     relay: Option<RelayUrl>,
     person: Option<RosterPerson>,
     label: Option<Label>,
+    team_id: Option<Hash>,
     realm: Option<Map<String, Value>>,
     deployment: Option<Deployment>,
     inbound: RawInbound,
@@ -145,6 +146,7 @@ impl Written {
             relay: self.relay,
             person: self.person,
             label: self.label,
+            team_id: self.team_id,
             realm: self.realm.map(realm).transpose()?,
             deployment: self.deployment,
             quota: Quota {

@@ -86,7 +86,10 @@ pub(crate) fn said(
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
     let accepts = match grant.chat {
         Some(ChatLevel::Open) => true,
-        Some(ChatLevel::Blocked) => false,
+        Some(ChatLevel::Blocked) => {
+            crate::tasks::endings::blocked(engine, work, person)?;
+            false
+        }
         Some(ChatLevel::Muted) | None => return Ok(()),
     };
     match contacts::of_person(work.tx, person, work.wall())? {

@@ -28,6 +28,7 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         // of each is told to all of them again, so that they come to the same.
         grants::tell_all_again(work.tx)?;
     }
+    super::names::review(engine, work)?;
     let (again, about) = sign_anew(engine, work)?;
     if !about.is_empty() {
         key_directory::say_discoverable(engine, work)?;

@@ -90,6 +90,7 @@ pub(crate) fn receive(
             Err(code) => work.log(LogEvent::GrantSkipped { device: envelope.from.device, code }),
         }
     }
+    super::names::review(engine, work)?;
     // One of them may be about this person themself.
     key_directory::say_discoverable(engine, work)?;
     if again.is_empty() { Ok(()) } else { tell(engine, work, Sync::Grant, &again) }

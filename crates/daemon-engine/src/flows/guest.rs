@@ -24,13 +24,13 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{Roster, RosterHead};
 use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Mono;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Refusal, TURNED_AWAY};
 use messaging_ipc::results::team::{Claimed, Created, Joined};
 use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::intent::Intent;
-use super::pairing;
+use super::{pairing, recovery};
 use crate::engine::DaemonEngine;
 use crate::home::Standing;
 use crate::identity::IdentityFile;
@@ -216,7 +216,14 @@ pub(super) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resu
     if engine.flows.guest.is_some() || engine.standing() != Standing::Outside {
         return Ok(());
     }
-    let Some(intent) = Intent::load(work.tx)? else { return Ok(()) };
+    let mut intent = Intent::load(work.tx)?;
+    if intent.is_none() && recovery::is_needed(engine) {
+        intent = recovery::intent(engine);
+        if intent.is_none() {
+            engine.link.report(work, recovery::NO_TEAM_ID);
+        }
+    }
+    let Some(intent) = intent else { return Ok(()) };
     match engine.home.keys.clone().filter(|keys| *keys.machine() == intent.machine) {
         Some(keys) => {
             let guest = Guest::new(Goal::Settle, intent, keys, None, work.mono());
@@ -344,9 +351,12 @@ fn lost(
         Step::Greeting { .. } if is_stranger => {
             guest.unsettled = false;
             if matches!(guest.goal, Goal::Settle) {
-                // An entry is taken within the clock skew of its time, and that may have been ahead: after that it never
-                // arrives.
-                if work.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
+                if recovery::is_needed(engine) {
+                    // It keeps asking: a relay that lost the team gets it back from the other members.
+                    engine.link.report(work, TURNED_AWAY);
+                } else if work.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
+                    // An entry is taken within the clock skew of its time, and that may have been ahead: after that it
+                    // never arrives.
                     return end(engine, work, guest);
                 }
                 guest.step = Step::Resting { until: work.mono().plus(LONGEST_REST_MS) };
@@ -428,9 +438,14 @@ fn adopt(
     work: &mut Work<'_, '_>,
     mut guest: Guest,
 ) -> Result<(), StoreError> {
+    let is_recovery = recovery::is_needed(engine);
     engine.home.keys = Some(guest.keys.clone());
     let config = guest.intent.config();
     realm::adopt(engine, work, guest.chain.clone(), &config)?;
+    if is_recovery {
+        engine.link.forget_error();
+        recovery::announce(engine, work)?;
+    }
     Intent::forget(work)?;
     let token = engine.lifecycle.save_token();
     let Intent { relay, person, label, .. } = guest.intent.clone();

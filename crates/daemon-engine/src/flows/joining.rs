@@ -6,12 +6,13 @@ use messaging_core::ids::{Label, PersonId, RosterPerson, TeamName};
 use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Ms;
+use messaging_ipc::error::{HAS_KEYS, TURNED_AWAY};
 use messaging_ipc::params::team::Create;
 use serde_json::Value;
 
 use super::guest::{self, Goal, Guest};
 use super::intent::Intent;
-use super::pairing;
+use super::{pairing, recovery};
 use crate::engine::DaemonEngine;
 use crate::home::Standing;
 use crate::identity::IdentityFile;
@@ -26,10 +27,7 @@ pub(crate) fn found(
     params: &Create,
 ) -> Step<()> {
     check_free(engine)?;
-    let keys = match pairing::founding_keys(engine)? {
-        Some(held) => held.identity(),
-        None => IdentityFile::generate(work.rng),
-    };
+    let keys = founders_keys(engine, work)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
     let chain = Roster::from_entries([&genesis])?;
     let team = *chain.team_id().ok_or_else(unfounded)?;
@@ -43,6 +41,18 @@ pub(crate) fn found(
     let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), work.mono());
     guest::begin(engine, work, guest)?;
     Ok(())
+}
+
+/// The keys of a new team's founder: those that were prepared for it, else the home's.
+pub(super) fn founders_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Step<IdentityFile> {
+    let prepared = pairing::founding_keys(engine)?.map(|held| held.identity());
+    Ok(prepared.unwrap_or_else(|| own_keys(engine, work)))
+}
+
+/// The keys that the home has, or new ones. Existing keys are used again and never overwritten: they may be the only copy
+/// of an admin's.
+pub(super) fn own_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> IdentityFile {
+    engine.home.keys.clone().unwrap_or_else(|| IdentityFile::generate(work.rng))
 }
 
 /// Signs the first entry of a team whose only member and admin has these keys.
@@ -91,7 +101,7 @@ pub(crate) fn join(
     if ticket.expires <= work.wall() {
         return Err(Halt::refused(Code::InviteInvalid, "the ticket has expired"));
     }
-    let keys = IdentityFile::generate(work.rng);
+    let keys = own_keys(engine, work);
     let intent = Intent {
         relay: ticket.relay.clone(),
         team: ticket.team,
@@ -113,9 +123,11 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> Step<()> {
         Standing::Outside if engine.flows.keeping.is_some() || engine.flows.creation.is_some() => {
             "keys are being written or erased"
         }
+        Standing::Outside if recovery::is_needed(engine) => HAS_KEYS,
         Standing::Outside => return Ok(()),
+        Standing::Member if engine.link.is_turned_away() => TURNED_AWAY,
         Standing::Member => "this machine is in a team already",
-        Standing::Removed => "this machine was removed from its team; move the home aside",
+        Standing::Removed => "this machine was removed from its team; leave it first",
         Standing::KeysMissing => "this machine's keys are missing; restore identity.json",
     };
     Err(Halt::refused(Code::InvalidState, words))

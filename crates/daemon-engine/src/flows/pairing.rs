@@ -9,7 +9,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::results::team::{PairCancelled, Paired, Prepared};
 
 use super::guest;
-use super::joining::check_free;
+use super::joining::{check_free, own_keys};
 use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::home::Standing;
@@ -93,7 +93,7 @@ pub(crate) fn cancel(
 }
 
 fn keep(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Reply, purpose: Purpose) {
-    let pairing = Box::new(PairingFile { purpose, keys: Identity::generate(work.rng) });
+    let pairing = Box::new(PairingFile { purpose, keys: own_keys(engine, work).identity });
     let token = engine.lifecycle.save_token();
     work.wish(Out::SavePairing { token, pairing: pairing.clone() });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });

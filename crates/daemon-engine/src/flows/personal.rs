@@ -15,7 +15,7 @@ use messaging_ipc::results::team::Created;
 use messaging_store::StoreError;
 
 use super::intent::Intent;
-use super::joining::{check_free, genesis, unfounded};
+use super::joining::{check_free, founders_keys, genesis, unfounded};
 use super::{guest, pairing};
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
@@ -50,9 +50,7 @@ pub(crate) fn create_personal(
             "config.json names a team's relay, but the database has no team; restore messaging.db";
         return Err(Halt::refused(Code::InvalidState, words));
     }
-    let prepared = pairing::founding_keys(engine)?.map(|held| held.identity());
-    let keys = engine.home.keys.clone().or(prepared);
-    let keys = keys.unwrap_or_else(|| IdentityFile::generate(work.rng));
+    let keys = founders_keys(engine, work)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
     let roster = Roster::from_entries([&genesis])?;
     let created = Created {

@@ -7,18 +7,20 @@ use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::people::ReadAgent;
+use messaging_ipc::params::people::{OneMessage, ReadAgent};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView, Agents};
 use messaging_ipc::scalars::Conversation;
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, field};
-use crate::dealings;
 use crate::engine::DaemonEngine;
 use crate::store::dealings::{self as rows, Part};
 use crate::store::inbox;
 use crate::store::sessions::{self, SessionRow};
 use crate::work::{Halt, Work};
+use crate::{archive, dealings};
 
 /// Every session of this machine, the most recently busy first.
 pub(super) fn list(
@@ -87,4 +89,26 @@ pub(super) fn read(
     let limit = params.limit.as_usize();
     let (entries, more) = dealings::page(work.tx, session, (person, agent), part, limit)?;
     Ok(Answer::Now(AgentRead::Entries { conversation, entries, more }))
+}
+
+/// One message of an agent, whole. Its stage does not change.
+pub(super) fn message(
+    _: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    _: &Call,
+    params: OneMessage,
+) -> Handled<HeldMail> {
+    let unknown = || Halt::refused(Code::NotFound, "this device has no such message");
+    archive::message(work.tx, params.id)?.map(Answer::Now).ok_or_else(unknown)
+}
+
+/// Sends this connection an `agent` event whenever a session sends or receives something.
+pub(super) fn subscribe(
+    engine: &mut DaemonEngine,
+    _: &mut Work<'_, '_>,
+    call: &Call,
+    _: Nothing,
+) -> Handled<Done> {
+    engine.ipc.follow_agents(call.conn());
+    Ok(Answer::Now(Done::OK))
 }

@@ -1,12 +1,13 @@
 //! `msg.send`: mail, a task request, or more about a task, from a session to an agent; or a line to a person or a channel.
 //! Spec: §8.2 "msg.send", D1.7, D3.4, D3.5
 
+mod answered;
 mod draft;
 mod line;
 mod request;
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, PersonId, SessionAddress, Ulid};
+use messaging_core::ids::{Address, PersonId, SessionAddress};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::error::NO_TASKS;
 use messaging_ipc::params::msg::Send;
@@ -18,17 +19,18 @@ use serde_json::{Map, Value, json};
 
 use super::repeat::Repeat;
 use super::{Answer, Call, Handled, field};
-use crate::addresses::{self, Known};
+use crate::addresses::{self, Found, Known};
 use crate::ancestry::{self, Ties};
 use crate::engine::DaemonEngine;
 use crate::key_directory;
 use crate::outbound::{self, Target as Destination};
+use crate::store::news;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
-use crate::store::{inbox, news, sent};
 use crate::tasks::{executor, follow_ups, requester};
 use crate::work::{Halt, Step, Work};
 
+use answered::Answered;
 use draft::Draft;
 
 pub(super) use line::check_size;
@@ -57,7 +59,7 @@ pub(super) fn send(
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let about = about(work, session, &params, kind)?;
-    let answered = answered_context(work, session, params.reply_to.as_ref())?;
+    let answered = Answered::find(work, session, params.reply_to.as_ref())?;
     call.refuse_secrets(work)?;
     let key = params.idempotency_key.as_ref();
     let repeat = Repeat::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
@@ -71,7 +73,11 @@ pub(super) fn send(
         About::Nothing | About::NewTask { .. } => &address.person,
     };
     key_directory::check(engine, work, [addressee])?;
-    let (to, expect) = whither(engine, work, address, &about, params.wake.unwrap_or(true))?;
+    let pinned =
+        answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
+    let (to, expect) =
+        whither(engine, work, (address, pinned), &about, params.wake.unwrap_or(true))?;
+    let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
     let place = ancestry::place(engine, work, session, &to, &ties)?;
     let letter = Draft::new(work, session, &to, &params, &about, answered, place);
@@ -94,6 +100,7 @@ pub(super) fn send(
         news::forget(work.tx, session.id, &row.id)?;
         news::forget(work.tx, session.id, row.task_id.as_ref().unwrap_or(&row.id))?;
     }
+    crate::subscriptions::agent(engine, work, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
     let result = Sent {
@@ -183,7 +190,7 @@ fn ties<'a>(params: &'a Send, about: &'a About) -> Ties<'a> {
 fn whither(
     engine: &DaemonEngine,
     work: &Work<'_, '_>,
-    address: &Address,
+    (address, pinned): (&Address, Option<Destination>),
     about: &About,
     hint: bool,
 ) -> Step<(Destination, Option<Expect>)> {
@@ -196,7 +203,12 @@ fn whither(
         Ok(Some(known.expect(hint && known.wakes(engine, work, &chain)?)))
     };
     let About::Task(task) = about else {
-        let found = addresses::resolve(engine, work.tx, address)?;
+        let found = match pinned {
+            Some(target) => {
+                Found { known: addresses::listed_at(engine, work.tx, &target)?, target }
+            }
+            None => addresses::resolve(engine, work.tx, address)?,
+        };
         let known = found.known.as_ref();
         // Its machine would refuse it too, but only after the sender was told that it is on its way.
         if matches!(about, About::NewTask { .. }) && known.is_some_and(Known::is_terminal) {
@@ -227,22 +239,6 @@ fn chain_persons(task: &TaskRow) -> Vec<PersonId> {
     let chain = task.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok());
     let addresses = chain.into_iter().flat_map(|chain| chain.addresses);
     addresses.filter_map(|address| PersonId::parse(address.person()).ok()).collect()
-}
-
-/// The context of the message that this one answers: an item of this session's inbox, or an envelope that it sent.
-fn answered_context(
-    work: &Work<'_, '_>,
-    session: &SessionRow,
-    reply_to: Option<&Ulid>,
-) -> Step<Option<String>> {
-    let Some(id) = reply_to else { return Ok(None) };
-    if let Some(item) = inbox::by_id(work.tx, id)?.filter(|item| item.session == session.id) {
-        return Ok(Some(item.context_id));
-    }
-    match sent::get(work.tx, id)?.filter(|row| row.session == Some(session.id)) {
-        Some(row) => Ok(Some(row.context_id)),
-        None => Err(Halt::refused(Code::NotFound, "replyTo names nothing of this session")),
-    }
 }
 
 /// What a repeated call must ask for again.

@@ -12,10 +12,11 @@ use crate::events::LogEvent;
 use crate::work::{Step, Work};
 
 /// The methods that send what their caller wrote.
-const SENDING: [Method; 5] = [
+const SENDING: [Method; 6] = [
     Method::MsgSend,
     Method::TaskUpdate,
     Method::TaskCancel,
+    Method::AgentsCancelTask,
     Method::PersonSend,
     Method::ContactRequest,
 ];

@@ -4,8 +4,11 @@
 use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::params::task::{ArtifactParam, Cancel, Get, ListTasks, Update};
+use messaging_ipc::params::task::{
+    ArtifactParam, Cancel, CancelAny, Get, GetAny, ListAll, ListTasks, Update,
+};
 use messaging_ipc::results::task::{Cancelled, OneTask, TaskPage};
+use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
@@ -15,7 +18,7 @@ use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, Filter, Place, TaskRow};
 use crate::tasks::executor::{Artifact, By, Report};
-use crate::tasks::{executor, requester, view};
+use crate::tasks::{endings, executor, requester, view};
 use crate::work::{Halt, Step, Work};
 
 /// One task of a session; of two roles, the executor's unless the other is asked for.
@@ -44,17 +47,79 @@ pub(super) fn list(
     params: ListTasks,
 ) -> Handled<TaskPage> {
     let filter = Filter {
-        session: call.session()?.id,
+        session: Some(call.session()?.id),
         role: params.role,
         states: params.state.as_deref(),
         context_id: params.context_id.as_ref().map(|id| id.as_str()),
         peer: params.peer.as_ref(),
         updated_after: params.updated_after,
     };
-    let after = params.cursor.as_ref().map(|cursor| place(cursor.as_str())).transpose()?;
-    let limit = params.limit.as_usize();
+    page(work, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
+}
+
+/// A page of the tasks of every session, for the person.
+pub(super) fn list_all(
+    _: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    _: &Call,
+    params: ListAll,
+) -> Handled<TaskPage> {
+    let filter = Filter {
+        session: None,
+        role: params.role,
+        states: params.state.as_deref(),
+        context_id: None,
+        peer: params.peer.as_ref(),
+        updated_after: None,
+    };
+    page(work, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
+}
+
+/// One task of any session, for the person.
+pub(super) fn get_any(
+    _: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    _: &Call,
+    params: GetAny,
+) -> Handled<OneTask> {
+    Ok(Answer::Now(OneTask { task: view::record(work.tx, &any(work, &params.task_id)?)? }))
+}
+
+/// The person cancels a task of any session: as its requester, or else as its executor. Spec: R21
+pub(super) fn cancel_any(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: &Call,
+    params: CancelAny,
+) -> Handled<Cancelled> {
+    let row = any(work, &params.task_id)?;
+    call.refuse_secrets(work)?;
+    let reason = params.reason.as_ref().map(Str::as_str);
+    let (row, sent) = match row.role {
+        TaskRole::Requester => requester::cancel(engine, work, None, row, reason)?,
+        TaskRole::Executor => {
+            let is_open = !row.state.is_terminal();
+            executor::cancel(engine, work, row, reason.or(Some(endings::BY_PERSON)))?;
+            (any(work, &params.task_id)?, is_open)
+        }
+    };
+    Ok(Answer::Now(Cancelled { task: view::record(work.tx, &row)?, sent }))
+}
+
+fn any(work: &Work<'_, '_>, id: &Ulid) -> Step<TaskRow> {
+    tasks::find(work.tx, id)?
+        .ok_or_else(|| Halt::refused(Code::NotFound, "this device has no such task"))
+}
+
+fn page(
+    work: &Work<'_, '_>,
+    filter: &Filter<'_>,
+    after: Option<&str>,
+    limit: usize,
+) -> Handled<TaskPage> {
+    let after = after.map(place).transpose()?;
     // One more than asked for says whether there are more.
-    let mut rows = tasks::page(work.tx, &filter, after.as_ref(), limit + 1)?;
+    let mut rows = tasks::page(work.tx, filter, after.as_ref(), limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
     let next_cursor = match rows.last() {
@@ -63,7 +128,7 @@ pub(super) fn list(
     };
     Ok(Answer::Now(TaskPage {
         tasks: rows.iter().map(view::item).collect::<Result<_, _>>()?,
-        total: tasks::count(work.tx, &filter)?,
+        total: tasks::count(work.tx, filter)?,
         next_cursor,
     }))
 }
@@ -103,7 +168,7 @@ pub(super) fn cancel(
     let row = requester::owned(work, session, &params.task_id)?;
     call.refuse_secrets(work)?;
     let reason = params.reason.as_ref().map(|reason| reason.as_str());
-    let (row, sent) = requester::cancel(engine, work, session, row, reason)?;
+    let (row, sent) = requester::cancel(engine, work, Some(session.id), row, reason)?;
     Ok(Answer::Now(Cancelled { task: view::record(work.tx, &row)?, sent }))
 }
 

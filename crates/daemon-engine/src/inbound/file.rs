@@ -378,6 +378,9 @@ pub(super) fn keep(
         stages::replied(engine, work, &row.from_device, reply_to, task)?;
     }
     subscriptions::inbox(engine, work, &row)?;
+    if session.is_cli() {
+        crate::notices::mail(engine, work, &row)?;
+    }
     work.stir(session.id);
     wake::arrived(engine, work, &row, &session)
 }

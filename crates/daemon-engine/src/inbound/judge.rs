@@ -6,7 +6,7 @@
 //! there is marked as seen, so that it is answered once and never taken later.
 
 use messaging_core::code::Code;
-use messaging_core::envelope::{Checked, EnvelopeType, Glance, SealedType, signed_head};
+use messaging_core::envelope::{Checked, Envelope, EnvelopeType, Glance, SealedType, signed_head};
 use messaging_core::ids::{HostedPerson, MachineId, PersonId};
 use messaging_core::limits::{BODY_CHARS, CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::payload::Payload;
@@ -33,7 +33,9 @@ pub(super) enum Outcome {
     Done,
     /// Done with, and nothing to acknowledge.
     Unacked,
-    /// Its sender's budget is spent until then.
+    /// It cannot be judged before the relay has confirmed this device's clock.
+    Mistimed,
+    /// Its sender's budget is spent, or its date is too early, until then.
     Deferred { env: Value, budget: Budget, until: Mono },
     /// Something of the key directory has to be known first.
     Lacks { env: Value, need: Need },
@@ -136,6 +138,23 @@ pub(super) fn judge(
                 return Ok(Outcome::Unacked);
             }
             Some(Ok(())) => {}
+        }
+    }
+    // When only the time check fails, the fault may be this device's clock. Spec: R23
+    let &Envelope { ts, exp, .. } = checked.envelope();
+    if via == Via::Relay
+        && !is_presence
+        && judged.as_ref().is_err_and(|failure| failure.code == Code::Expired)
+        && verify(&checked, &*view, ts, None, None).is_ok()
+    {
+        let early = ts.since(work.wall().plus(CLOCK_SKEW_MS));
+        if engine.clock.is_suspect() {
+            return Ok(Outcome::Mistimed);
+        }
+        // The sender's clock and this one may each be off the relay's by the skew.
+        if exp > work.wall() && early <= CLOCK_SKEW_MS {
+            let (budget, until) = (Budget::of(checked.envelope()), work.mono().plus(early));
+            return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
         }
     }
     let verified = match judged {

@@ -119,6 +119,8 @@ fn record(
         created_at: at,
         updated_at: at,
         touched_at: at,
+        ended_here: false,
+        late: None,
     };
     (row, contents)
 }

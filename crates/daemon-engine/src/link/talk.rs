@@ -52,8 +52,7 @@ pub(crate) fn frame(
         (Phase::Greeting { .. }, RelayFrame::Directory(reply))
             if matches!(*reply, DirReply::Welcome(_)) =>
         {
-            let at = work.mono();
-            engine.link.become_phase(work, Phase::Welcomed { at, roster_first: true });
+            admitted(engine, work);
             key_directory::heard(engine, work, *reply)
         }
         (Phase::Visiting, RelayFrame::Directory(reply)) => {
@@ -67,6 +66,11 @@ pub(crate) fn frame(
             RelayFrame::Error(error),
         ) => {
             engine.link.report(work, words::of_hello(error.code));
+            match error.code {
+                Code::Expired => engine.clock.contradict(),
+                Code::NotMember => engine.link.turned_away = engine.realm.team().is_some(),
+                _ => {}
+            }
             key_directory::turned_away(engine, work, error.code)
         }
         (Phase::Welcomed { .. }, frame) => served(engine, work, frame),
@@ -108,14 +112,20 @@ pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Op
     Some(ClientFrame::Hello(hello).print())
 }
 
+/// The relay accepted the `hello`, and with it this device's clock.
+fn admitted(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    engine.link.become_phase(work, Phase::Welcomed { at: work.mono(), roster_first: true });
+    engine.link.turned_away = false;
+    engine.clock.confirm(work.now);
+}
+
 fn welcomed(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
     welcome: Welcome,
 ) -> Result<(), StoreError> {
     work.log(LogEvent::RelayWelcome { head: welcome.head.seq });
-    let at = work.mono();
-    engine.link.become_phase(work, Phase::Welcomed { at, roster_first: true });
+    admitted(engine, work);
     engine.realm.set_online(welcome.online);
     // What it lacked on the last link is not known of it now.
     engine.link.lack = None;

@@ -2,6 +2,7 @@
 //! Spec: D3.30 "Every `reason`"
 
 use messaging_core::code::Code;
+use messaging_ipc::error::TURNED_AWAY;
 use messaging_wire::CloseCode;
 
 use crate::input::LinkFault;
@@ -27,6 +28,10 @@ pub enum Cause {
     CertificateIsCa,
     /// The relay says that it is another one.
     OtherRelay,
+    /// The relay does not count this device as a member: it was probably removed while it was offline.
+    TurnedAway,
+    /// The home has lost its database, and its settings do not say which team to recover.
+    NoTeamId,
     /// The relay lacks entries of the team, and takes no mail of those who have seen them.
     Behind,
 }
@@ -54,6 +59,10 @@ pub fn cause_of(words: &str) -> Option<Cause> {
         Some(Cause::CertificateIsCa)
     } else if words == OTHER_ORIGIN {
         Some(Cause::OtherRelay)
+    } else if words == TURNED_AWAY {
+        Some(Cause::TurnedAway)
+    } else if words == crate::flows::NO_TEAM_ID {
+        Some(Cause::NoTeamId)
     } else if words == BEHIND {
         Some(Cause::Behind)
     } else {
@@ -85,7 +94,7 @@ pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str 
 /// Why a hello was refused.
 pub(crate) fn of_hello(code: Code) -> &'static str {
     match code {
-        Code::NotMember => "the relay does not count this machine as a member",
+        Code::NotMember => TURNED_AWAY,
         Code::Expired => FAR_APART,
         Code::BadSignature => "the relay did not accept this machine's signature",
         Code::RateLimited => "the relay is full",

@@ -116,6 +116,23 @@ pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     Ok(count.unwrap_or_default())
 }
 
+/// Counts the unread mail of the person's mailboxes, their tasks that wait for input, and the alerts not acknowledged.
+pub(crate) fn mail_questions_alerts(view: &View<'_>) -> Result<[u64; 3], StoreError> {
+    let counts = view.row(
+        "WITH own AS (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL) SELECT
+           (SELECT count(*) FROM inbox WHERE session_id IN own AND stage <> 'read'),
+           (SELECT count(*) FROM tasks WHERE session_id IN own AND role = 'requester'
+              AND state IN ('TASK_STATE_INPUT_REQUIRED', 'TASK_STATE_AUTH_REQUIRED')),
+           (SELECT count(*) FROM notices WHERE category = 'alert' AND acked_at IS NULL)",
+        (),
+        |row| {
+            let mut c = Columns::of(row);
+            Ok([c.count()?, c.count()?, c.count()?])
+        },
+    )?;
+    Ok(counts.unwrap_or_default())
+}
+
 fn category_word(category: NoticeCategory) -> &'static str {
     match category {
         NoticeCategory::Message => "message",

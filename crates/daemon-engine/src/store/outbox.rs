@@ -1,11 +1,12 @@
 //! `outbox`: sealed envelopes that the relay has not taken yet, oldest first.
 //! Spec: §7 "send", D3.7
 //!
-//! The text of an envelope never changes once it is here: a resend is the identical envelope.
+//! A resend is the identical envelope, unless a wrong clock dated it. For that case a row keeps the keys that open it again.
 
+use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
-use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_core::ids::{EncKey, MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, Tx, View, params};
 
@@ -28,6 +29,29 @@ pub(crate) struct OutboxRow {
     pub(crate) exp: Ms,
     /// It was sealed to an older view of its person than a first message may be: that is looked at again before it goes.
     pub(crate) fresh_needed: bool,
+    /// The clock may have been wrong when it was sealed.
+    pub(crate) misdated: bool,
+    /// An earlier envelope with its id may be at the relay.
+    pub(crate) resealed: bool,
+}
+
+/// The keys with which a sender opens its own envelope.
+#[derive(Clone, Copy)]
+pub(crate) struct SealKeys {
+    pub(crate) ephemeral: [u8; 32],
+    pub(crate) recipient: EncKey,
+}
+
+impl SealKeys {
+    fn text(&self) -> String {
+        format!("{}.{}", b64::encode(&self.ephemeral), self.recipient)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let (ephemeral, recipient) = text.split_once('.')?;
+        let ephemeral = b64::decode(ephemeral).ok()?.try_into().ok()?;
+        Some(Self { ephemeral, recipient: recipient.parse().ok()? })
+    }
 }
 
 /// A new envelope.
@@ -42,10 +66,12 @@ pub(crate) struct NewOutbox<'a> {
     pub(crate) envelope: &'a str,
     /// As in [`OutboxRow`].
     pub(crate) fresh_needed: bool,
+    /// As in [`OutboxRow`].
+    pub(crate) misdated: bool,
+    pub(crate) keys: &'a SealKeys,
 }
 
-const COLUMNS: &str =
-    "seq, id, to_device, to_person, class = 'request', bytes, attempts, code, exp, fresh_needed";
+const COLUMNS: &str = "seq, id, to_device, to_person, class = 'request', bytes, attempts, code, exp, fresh_needed, misdated, resealed";
 
 fn read(row: &Row<'_>) -> Read<OutboxRow> {
     let mut c = Columns::of(row);
@@ -60,14 +86,17 @@ fn read(row: &Row<'_>) -> Read<OutboxRow> {
         code: c.word_or_none(Code::parse)?,
         exp: c.ms()?,
         fresh_needed: c.flag()?,
+        misdated: c.flag()?,
+        resealed: c.flag()?,
     })
 }
 
 /// Adds an envelope at the end.
 pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)",
+        "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed,
+           misdated, seal_keys)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
         params![
             new.id.as_str(),
             new.to_device.as_str(),
@@ -78,10 +107,62 @@ pub(crate) fn insert(tx: &mut Tx<'_>, new: &NewOutbox<'_>) -> Result<(), StoreEr
             new.created_at.as_i64(),
             new.exp.as_i64(),
             new.envelope,
-            new.fresh_needed
+            new.fresh_needed,
+            new.misdated,
+            new.keys.text()
         ],
     )?;
     Ok(())
+}
+
+/// The first row that was dated by a wrong clock or later than `latest`, and all rows after it.
+pub(crate) fn since_misdated(view: &View<'_>, latest: Ms) -> Result<Vec<OutboxRow>, StoreError> {
+    let first = "SELECT min(seq) FROM outbox WHERE misdated OR created_at > ?1";
+    let sql = format!("SELECT {COLUMNS} FROM outbox WHERE seq >= ({first}) ORDER BY seq");
+    view.rows(&sql, params![latest.as_i64()], read)
+}
+
+/// The keys that open the envelope at `seq`; none for a row of an older version.
+pub(crate) fn seal_keys(view: &View<'_>, seq: i64) -> Result<Option<SealKeys>, StoreError> {
+    let sql = "SELECT seal_keys FROM outbox WHERE seq = ?1";
+    Ok(view.row(sql, params![seq], |row| Columns::of(row).word_or_none(SealKeys::parse))?.flatten())
+}
+
+/// Says whether a row has to be sealed again.
+pub(crate) fn set_misdated(tx: &mut Tx<'_>, seq: i64, misdated: bool) -> Result<(), StoreError> {
+    tx.execute("UPDATE outbox SET misdated = ?2 WHERE seq = ?1", params![seq, misdated]).map(drop)
+}
+
+/// Replaces a row's envelope by one with new times, also in the records of its delivery.
+pub(crate) fn replace(
+    tx: &mut Tx<'_>,
+    id: &Ulid,
+    (ts, exp): (Ms, Ms),
+    envelope: &str,
+    keys: &SealKeys,
+) -> Result<(), StoreError> {
+    let (id, ts, exp) = (id.as_str(), ts.as_i64(), exp.as_i64());
+    tx.execute(
+        "UPDATE outbox SET created_at = ?2, exp = ?3, envelope = ?4, bytes = ?5, seal_keys = ?6, misdated = 0,
+           resealed = 1, next_at = 0 WHERE id = ?1",
+        params![id, ts, exp, envelope, stored(envelope.len() as u64), keys.text()],
+    )?;
+    tx.execute("UPDATE sent SET ts = ?2, exp = ?3 WHERE id = ?1", params![id, ts, exp])?;
+    tx.execute("UPDATE line_copies SET exp = ?2 WHERE envelope_id = ?1", params![id, exp])?;
+    Ok(())
+}
+
+/// The updates of tasks that wait for a person's devices, each with its task.
+pub(crate) fn task_updates(
+    view: &View<'_>,
+    person: &PersonId,
+) -> Result<Vec<(Ulid, Ulid)>, StoreError> {
+    let sql = "SELECT o.id, s.task_id FROM outbox AS o JOIN sent AS s ON s.id = o.id
+               WHERE o.to_person = ?1 AND o.type IN ('task.status', 'task.artifact') ORDER BY o.seq";
+    view.rows(sql, params![person.as_str()], |row| {
+        let mut c = Columns::of(row);
+        Ok((c.value()?, c.value()?))
+    })
 }
 
 /// The envelope `id`, when it still waits.

@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 2,
+    schema: 3,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2],
+    growth: &[SCHEMA_2, SCHEMA_3],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -37,6 +37,18 @@ const SCHEMA_2: Growth = Growth {
              ) STRICT",
         ),
         Step::Create("CREATE INDEX IF NOT EXISTS news_session ON news(session_id, offered, seq)"),
+    ],
+};
+
+/// Adds what is needed to seal an envelope again, and a task's late result.
+const SCHEMA_3: Growth = Growth {
+    schema: 3,
+    steps: &[
+        Step::Column { table: "outbox", name: "seal_keys", decl: "TEXT" },
+        Step::Column { table: "outbox", name: "misdated", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "outbox", name: "resealed", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "tasks", name: "ended_here", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "tasks", name: "late", decl: "TEXT" },
     ],
 };
 
@@ -222,7 +234,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_2", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_3", store.shape().unwrap());
     }
 
     #[test]
@@ -271,7 +283,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "2")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "3")]
         );
     }
 }

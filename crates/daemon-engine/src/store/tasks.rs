@@ -49,6 +49,10 @@ pub(crate) struct TaskRow {
     /// The executor's side: when anybody last did something about the task. The requester's: when the executor last
     /// sent the status that stands here.
     pub(crate) touched_at: Ms,
+    /// The requester's side ended it without the executor's word.
+    pub(crate) ended_here: bool,
+    /// The status that the executor reported after that.
+    pub(crate) late: Option<Value>,
 }
 
 /// How far a request got.
@@ -85,7 +89,8 @@ pub(crate) struct Piece {
 /// Which tasks a list is of.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Filter<'a> {
-    pub(crate) session: SessionId,
+    /// None for every session.
+    pub(crate) session: Option<SessionId>,
     pub(crate) role: Option<TaskRole>,
     pub(crate) states: Option<&'a [TaskState]>,
     pub(crate) context_id: Option<&'a str>,
@@ -119,7 +124,8 @@ fn role_of(text: &str) -> Option<TaskRole> {
 }
 
 const COLUMNS: &str = "id, role, session_id, session_name, peer_person, peer_device, peer_label, peer_agent, context_id,
-  request_id, title, state, status, delivery, chain, bytes, created_at, updated_at, touched_at";
+  request_id, title, state, status, delivery, chain, bytes, created_at, updated_at, touched_at,
+  ended_here, late";
 
 fn read(row: &Row<'_>) -> Read<TaskRow> {
     let mut c = Columns::of(row);
@@ -143,6 +149,8 @@ fn read(row: &Row<'_>) -> Read<TaskRow> {
         created_at: c.ms()?,
         updated_at: c.ms()?,
         touched_at: c.ms()?,
+        ended_here: c.flag()?,
+        late: c.json_or_none()?,
     })
 }
 
@@ -227,8 +235,8 @@ pub(crate) fn grants(view: &View<'_>, row: &TaskRow) -> Result<Option<Value>, St
 /// Writes everything that changes about a task but what it holds.
 pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, touched_at = ?8
-         WHERE id = ?1 AND role = ?2",
+        "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, touched_at = ?8,
+           ended_here = ?9, late = ?10 WHERE id = ?1 AND role = ?2",
         params![
             row.id.as_str(),
             role_word(row.role),
@@ -237,10 +245,18 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &TaskRow) -> Result<(), StoreError> {
             row.delivery.map(|delivery| json_text(&delivery)).transpose()?,
             stored(row.bytes),
             row.updated_at.as_i64(),
-            row.touched_at.as_i64()
+            row.touched_at.as_i64(),
+            row.ended_here,
+            row.late.as_ref().map(Value::to_string)
         ],
     )?;
     Ok(())
+}
+
+/// Writes the summary of a request's chain, after it was signed again.
+pub(crate) fn set_chain(tx: &mut Tx<'_>, id: &Ulid, chain: &Value) -> Result<(), StoreError> {
+    let sql = "UPDATE tasks SET chain = ?2 WHERE id = ?1 AND role = 'requester'";
+    tx.execute(sql, params![id.as_str(), chain.to_string()]).map(drop)
 }
 
 /// Writes the pieces of a task's artifacts.
@@ -285,6 +301,44 @@ pub(crate) fn abandoned(view: &View<'_>, before: Ms) -> Result<Vec<TaskRow>, Sto
     )
 }
 
+const OPEN: &str =
+    "state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING', 'TASK_STATE_INPUT_REQUIRED',
+  'TASK_STATE_AUTH_REQUIRED')";
+
+/// The tasks of a role that have not ended.
+pub(crate) fn open(view: &View<'_>, role: TaskRole) -> Result<Vec<TaskRow>, StoreError> {
+    let sql =
+        format!("SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = ?1 ORDER BY created_at, id");
+    view.rows(&sql, params![role_word(role)], read)
+}
+
+/// The open tasks whose executing session has ended.
+pub(crate) fn without_session(view: &View<'_>) -> Result<Vec<TaskRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
+           AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL)"
+    );
+    view.rows(&sql, (), read)
+}
+
+/// The tasks whose request expired before an agent of this device was shown it.
+pub(crate) fn untaken(view: &View<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' AND artifacts = '[]'
+           AND EXISTS (SELECT 1 FROM inbox WHERE inbox.id = request_id AND stage = 'delivered' AND exp <= ?1)"
+    );
+    view.rows(&sql, params![now.as_i64()], read)
+}
+
+/// A task by its id or its request's; the requester's record when this device has both.
+pub(crate) fn find(view: &View<'_>, id: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM tasks WHERE id IN (?1, (SELECT task_id FROM inbox WHERE id = ?1),
+           (SELECT task_id FROM sent WHERE id = ?1)) ORDER BY role DESC LIMIT 1"
+    );
+    view.row(&sql, params![id.as_str()], read)
+}
+
 /// The requests that sessions of these names have made and that have not ended, the one with the latest news first.
 pub(crate) fn awaited(
     view: &View<'_>,
@@ -303,9 +357,20 @@ pub(crate) fn awaited(
 }
 
 /// What a filter selects; the states stand as one text, each between commas.
-const FILTER: &str = "session_id = ?1 AND (?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ',' || state || ',') > 0)
+const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ',' || state || ',') > 0)
   AND (?4 IS NULL OR context_id = ?4)
   AND (?5 IS NULL OR peer_person || '/' || peer_agent || '@' || peer_label = ?5) AND updated_at >= ?6";
+
+/// Selects the filter's sessions. Over all of them, a task between two sessions of this device counts once.
+fn sessions(filter: &Filter<'_>) -> &'static str {
+    match filter.session {
+        Some(_) => "session_id = ?1",
+        None => {
+            "?1 IS NULL AND (?2 IS NOT NULL OR role = 'requester'
+               OR NOT EXISTS (SELECT 1 FROM tasks AS own WHERE own.id = tasks.id AND own.role = 'requester'))"
+        }
+    }
+}
 
 /// A page of tasks after a place, most recently updated first.
 pub(crate) fn page(
@@ -316,12 +381,13 @@ pub(crate) fn page(
 ) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM tasks WHERE {FILTER}
+            "SELECT {COLUMNS} FROM tasks WHERE {} AND {FILTER}
                AND (?7 IS NULL OR (updated_at, id, role) < (?7, ?8, ?9))
-             ORDER BY updated_at DESC, id DESC, role DESC LIMIT ?10"
+             ORDER BY updated_at DESC, id DESC, role DESC LIMIT ?10",
+            sessions(filter)
         ),
         params![
-            filter.session.0,
+            filter.session.map(|session| session.0),
             filter.role.map(role_word),
             state_list(filter.states),
             filter.context_id,
@@ -339,9 +405,9 @@ pub(crate) fn page(
 /// How many tasks a filter selects.
 pub(crate) fn count(view: &View<'_>, filter: &Filter<'_>) -> Result<u64, StoreError> {
     let row = view.row(
-        &format!("SELECT count(*) FROM tasks WHERE {FILTER}"),
+        &format!("SELECT count(*) FROM tasks WHERE {} AND {FILTER}", sessions(filter)),
         params![
-            filter.session.0,
+            filter.session.map(|session| session.0),
             filter.role.map(role_word),
             state_list(filter.states),
             filter.context_id,

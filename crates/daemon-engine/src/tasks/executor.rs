@@ -7,7 +7,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::jcs;
-use messaging_core::limits::{PLAINTEXT_BYTES, TASK_INPUT_TIMEOUT_MS, TTL_MS};
+use messaging_core::limits::{PLAINTEXT_BYTES, TTL_MS};
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::event::TaskChange;
@@ -16,6 +16,7 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{EXECUTOR_BYTES, MOST_ARTIFACTS, artifacts, view};
+use crate::consent;
 use crate::engine::DaemonEngine;
 use crate::outbound::{self, Letter, Sealed, Target};
 use crate::store::sent;
@@ -187,18 +188,6 @@ pub(crate) fn never_began(
     Ok(())
 }
 
-/// Ends the tasks that wait for somebody and were left alone for a day.
-pub(crate) fn time_out(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    let before = work.wall().minus(TASK_INPUT_TIMEOUT_MS);
-    for row in tasks::abandoned(work.tx, before)? {
-        end(engine, work, row, TaskState::Failed, Some(json!([{"text": TIMED_OUT}])))?;
-    }
-    Ok(())
-}
-
 /// Says once more, from the beginning, how those tasks stand of which an update has just expired: a requester that was away
 /// for longer than envelopes live still learns the end.
 ///
@@ -215,10 +204,23 @@ pub(crate) fn repeat(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resu
     Ok(())
 }
 
-fn say_again(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, row: &TaskRow) -> Step<()> {
+/// Sends a task's results and state again. A person who is blocked gets the state alone. Spec: R21
+pub(super) fn say_again(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    row: &TaskRow,
+) -> Step<()> {
     let mut known = BTreeSet::new();
     let mut changes = Vec::new();
-    for piece in tasks::contents(work.tx, row)?.artifacts {
+    let mut row = row.clone();
+    let pieces = if consent::is_blocked(engine, work, &row.peer_person)? {
+        row.status = super::status(row.state, None, row.updated_at);
+        Vec::new()
+    } else {
+        tasks::contents(work.tx, &row)?.artifacts
+    };
+    let row = &row;
+    for piece in pieces {
         let id = piece.artifact.get("artifactId").cloned().unwrap_or_default().to_string();
         // The first piece replaces whatever had arrived.
         let append = !known.insert(id);
@@ -249,7 +251,7 @@ fn say_again(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, row: &TaskRow) 
 }
 
 /// The daemon ends a task. Its own words always fit; a record that is full says less.
-fn end(
+pub(super) fn end(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
     row: TaskRow,
@@ -396,6 +398,3 @@ fn target(row: &TaskRow) -> Target {
 pub(crate) fn of(work: &Work<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
     tasks::get(work.tx, task, TaskRole::Executor)
 }
-
-/// What the record of a task says that was left alone. Fixed by §6.3.
-const TIMED_OUT: &str = "timed out waiting for input";

@@ -17,10 +17,10 @@ use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
 use crate::engine::DaemonEngine;
 use crate::outbound::{self, Letter, Target};
 use crate::store::sent::SentRow;
-use crate::store::sessions::SessionRow;
+use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
 use crate::subscriptions;
-use crate::work::{Step, Work};
+use crate::work::{Step, Work, judged};
 
 /// The record of a task that a session of this machine asked for.
 pub(crate) fn of(work: &Work<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
@@ -45,16 +45,20 @@ pub(crate) fn undelivered(
     code: Option<Code>,
     at: Ms,
 ) -> (TaskState, Value) {
-    let (state, text) = match code {
+    let (state, text) = undelivered_words(code);
+    (state, super::own_status(work, row, state, &text, at))
+}
+
+fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
+    match code {
         Some(code) => (TaskState::Rejected, format!("delivery rejected: {}", code.as_str())),
         None => (TaskState::Failed, EXPIRED.to_owned()),
-    };
-    (state, super::own_status(work, row, state, &text, at))
+    }
 }
 
 /// How far the request got. One that never arrived ends the task.
 pub(crate) fn delivery(
-    engine: &DaemonEngine,
+    engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
     sent: &SentRow,
 ) -> Result<(), StoreError> {
@@ -63,15 +67,61 @@ pub(crate) fn delivery(
         return Ok(());
     };
     let at = work.wall();
+    let had_arrived = has_arrived(&row);
     row.delivery = Some(Delivery { stage: sent.stage, code: sent.code, at });
+    // A cancel overtook this request and found nothing.
+    if row.ended_here && row.state == TaskState::Canceled && has_arrived(&row) && !had_arrived {
+        judged(send_cancel(engine, work, &row, None))?.ok();
+    }
     if row.state != TaskState::Submitted || !sent.stage.is_final() {
         return tasks::update(work.tx, &row);
     }
     let code = sent.code.filter(|_| sent.stage == Stage::Rejected);
-    let at = super::next_change(&row, at);
-    let (state, status) = undelivered(work, &row, code, at);
+    let (state, text) = undelivered_words(code);
+    end_here(engine, work, row, state, &text)
+}
+
+/// Whether the executor's device has confirmed the request.
+fn has_arrived(row: &TaskRow) -> bool {
+    row.delivery.is_some_and(|it| {
+        !it.stage.is_final() && !matches!(it.stage, Stage::Accepted | Stage::Relayed)
+    })
+}
+
+/// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: R22
+pub(crate) fn cancel_failed(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    sent: &SentRow,
+) -> Result<(), StoreError> {
+    let Some(task) = &sent.task_id else { return Ok(()) };
+    let Some(row) = of(work, task)?.filter(|row| !row.state.is_terminal()) else { return Ok(()) };
+    // The cancel may have overtaken the request, which has arrived since.
+    if sent.code == Some(Code::NotFound) && has_arrived(&row) {
+        judged(send_cancel(engine, work, &row, None))?.ok();
+    }
+    let why = sent.code.unwrap_or(Code::Expired).as_str();
+    end_here(
+        engine,
+        work,
+        row,
+        TaskState::Canceled,
+        &format!("the cancel was not confirmed: {why}"),
+    )
+}
+
+/// Ends a task without the executor's word. What that says later is kept as late. Spec: R22
+pub(super) fn end_here(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut row: TaskRow,
+    state: TaskState,
+    text: &str,
+) -> Result<(), StoreError> {
+    let at = super::next_change(&row, work.wall());
+    let status = super::own_status(work, &row, state, text, at);
     set_status(&mut row, state, status);
-    row.updated_at = at;
+    (row.updated_at, row.ended_here) = (at, true);
     tasks::update(work.tx, &row)?;
     let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
     subscriptions::task(engine, work, &row, Some(change), None)
@@ -91,17 +141,22 @@ pub(crate) fn status(
     metadata: Option<Map<String, Value>>,
     ts: Ms,
 ) -> Result<Taken, StoreError> {
-    let Some(state) = status.get("state").and_then(Value::as_str).and_then(TaskState::parse) else {
-        return Ok(Err(Code::InvalidRequest));
-    };
+    let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
     if is_older || !standing(&row).may_become(state) {
         // The end, said once more: the results that are dated before it now are those that expired on their way.
-        if state.is_terminal() && state == row.state && ts > row.touched_at {
+        if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
             row.touched_at = ts;
             tasks::update(work.tx, &row)?;
         }
         return Ok(Ok(()));
+    }
+    if has_ended_here(&row) {
+        let fits = row.bytes.saturating_add(super::length(&status)) <= REQUESTER_BYTES;
+        row.late = Some(if fits { status } else { super::status(state, None, ts) });
+        (row.updated_at, row.touched_at) = (super::next_change(&row, work.wall()), ts);
+        tasks::update(work.tx, &row)?;
+        return subscriptions::task(engine, work, &row, None, None).map(Ok);
     }
     let full = row.clone();
     set_status(&mut row, state, status);
@@ -144,6 +199,9 @@ pub(crate) fn artifact(
     if row.bytes > REQUESTER_BYTES || artifacts::count(&pieces) > MOST_ARTIFACTS {
         return Ok(Err(Code::TooLarge));
     }
+    if has_ended_here(&row) && row.late.is_none() {
+        row.late = Some(super::status(TaskState::Working, None, ts));
+    }
     row.updated_at = super::next_change(&row, work.wall());
     tasks::set_artifacts(work.tx, &row, &pieces)?;
     tasks::update(work.tx, &row)?;
@@ -181,11 +239,11 @@ pub(crate) fn told_here(
 
 /// Asks the executor to end a task; the executor's status ends it here. Returns the record, and whether anything was asked.
 ///
-/// A task whose executor's machine was removed can only end here. Errors: those of sealing.
+/// `caller` is none for the person. A task whose executor's machine was removed can only end here. Errors: those of sealing.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
-    session: &SessionRow,
+    caller: Option<SessionId>,
     mut row: TaskRow,
     reason: Option<&str>,
 ) -> Step<(TaskRow, bool)> {
@@ -193,7 +251,7 @@ pub(crate) fn cancel(
         return Ok((row, false));
     }
     if engine.is_me(&row.peer_device) {
-        subscriptions::task(engine, work, &row, None, Some(session.id))?;
+        subscriptions::task(engine, work, &row, None, caller)?;
         if let Some(executor) = executor::of(work, &row.id)? {
             executor::cancel(engine, work, executor, reason)?;
         }
@@ -206,9 +264,20 @@ pub(crate) fn cancel(
         row.updated_at = at;
         tasks::update(work.tx, &row)?;
         let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
-        subscriptions::task(engine, work, &row, Some(change), Some(session.id))?;
+        subscriptions::task(engine, work, &row, Some(change), caller)?;
         return Ok((row, false));
     }
+    send_cancel(engine, work, &row, reason)?;
+    subscriptions::task(engine, work, &row, None, caller)?;
+    Ok((row, true))
+}
+
+fn send_cancel(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    row: &TaskRow,
+    reason: Option<&str>,
+) -> Step<()> {
     let mut payload = json!({"taskId": row.id.as_str()});
     if let Some(reason) = reason {
         payload["reason"] = reason.into();
@@ -221,26 +290,33 @@ pub(crate) fn cancel(
     };
     let letter = Letter {
         kind: SealedType::TaskCancel,
-        from_agent: Some(&session.name),
+        from_agent: Some(&row.session_name),
         to: &to,
         reply_to: Some(row.request_id),
         payload: &payload,
         at: work.wall(),
     };
     let sealed = outbound::seal_letter(engine, work, &letter)?;
-    outbound::post_about(engine, work, &to, SealedType::TaskCancel, &row, sealed)?;
-    subscriptions::task(engine, work, &row, None, Some(session.id))?;
-    Ok((row, true))
+    Ok(outbound::post_about(engine, work, &to, SealedType::TaskCancel, row, sealed)?)
 }
 
-/// The state that the executor's next word is judged by. That a request expired is what this machine concluded; an
-/// executor that speaks nevertheless had received it.
+/// The executor's state as far as it is known here, by which its next word is judged.
 fn standing(row: &TaskRow) -> TaskState {
+    match has_ended_here(row) {
+        true => row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted),
+        false => row.state,
+    }
+}
+
+/// Whether this side ended the task. Older versions marked an expired request only by its text.
+fn has_ended_here(row: &TaskRow) -> bool {
     let text = row.status.pointer("/message/parts/0/text").and_then(Value::as_str);
-    let concluded = row.state == TaskState::Failed
-        && row.delivery.is_some_and(|delivery| delivery.stage == Stage::Expired)
-        && text == Some(EXPIRED);
-    if concluded { TaskState::Submitted } else { row.state }
+    let has_expired = row.delivery.is_some_and(|delivery| delivery.stage == Stage::Expired);
+    row.ended_here || (row.state == TaskState::Failed && has_expired && text == Some(EXPIRED))
+}
+
+fn state_of(status: &Value) -> Option<TaskState> {
+    TaskState::parse(status.get("state")?.as_str()?)
 }
 
 fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {

@@ -40,6 +40,7 @@ pub(crate) fn record(view: &View<'_>, row: &TaskRow) -> Result<TaskRecord, Store
         peer: head.peer,
         title: head.title,
         status: head.status,
+        late: row.late.as_ref().map(status).transpose()?,
         request,
         history,
         artifacts: artifacts::whole(&contents.artifacts)

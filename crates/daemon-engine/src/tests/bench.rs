@@ -70,6 +70,8 @@ pub(crate) struct Daemon {
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
     /// The copy that is being made, or held.
     pub(crate) copying: Option<SaveToken>,
+    /// How far its wall clock is ahead, ms.
+    pub(crate) clock: i64,
     calls: u64,
     seed: u64,
     /// The address of its person, in a key directory.
@@ -243,8 +245,9 @@ impl Bench {
 
     pub(crate) fn turn(&mut self, at: usize, inputs: impl IntoIterator<Item = In>) {
         let daemon = &mut self.daemons[at];
+        let now = Now { wall: Ms(self.now.wall.0.saturating_add_signed(daemon.clock)), ..self.now };
         if let Some(running) = &mut daemon.running {
-            daemon.wishes.extend(running.turn(self.now, inputs));
+            daemon.wishes.extend(running.turn(now, inputs));
         }
     }
 
@@ -349,6 +352,7 @@ impl Bench {
                 let answer = self.directory.as_ref().expect("a team has no directory").web();
                 self.turn(at, [In::Answered { id, answer: Some(answer) }]);
             }
+            Out::SaveTeam { team } => self.daemons[at].config.team_id = Some(team),
             Out::SaveRealm { .. } => panic!("every home of a test has its realm"),
             Out::TakeSnapshot { token, .. } => {
                 // A copy takes its time: a test says when it is whole.
@@ -570,6 +574,7 @@ impl Daemon {
             log: Vec::new(),
             wakes: Vec::new(),
             copying: None,
+            clock: 0,
             calls: 0,
             seed,
             email: None,

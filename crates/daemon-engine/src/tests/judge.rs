@@ -54,8 +54,8 @@ fn nothing_before_a_verified_signature_is_answered_or_remembered() {
             env["anchor"] = json!({"kind": "epoch", "size": 1, "root": env["realm"]});
         }),
         ("from the future", |env, now| {
-            env["ts"] = json!(now.plus(CLOCK_SKEW_MS + 1));
-            env["exp"] = json!(now.plus(CLOCK_SKEW_MS + 2));
+            env["ts"] = json!(now.plus(2 * CLOCK_SKEW_MS + 1));
+            env["exp"] = json!(now.plus(2 * CLOCK_SKEW_MS + 2));
         }),
         ("expired", |env, now| {
             env["ts"] = json!(now.minus(10));

@@ -254,6 +254,11 @@ impl Relay {
             }
         }
         match frame {
+            ClientFrame::Hello(hello)
+                if hello.ts.distance(now) > messaging_core::limits::CLOCK_SKEW_MS =>
+            {
+                self.hang_up(at, Code::Expired, 4001);
+            }
             ClientFrame::Hello(hello) if self.is_stranger(&hello.machine) => {
                 self.hang_up(at, Code::NotMember, 4001);
                 if self.slower > 0 {

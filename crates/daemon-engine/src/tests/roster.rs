@@ -115,7 +115,7 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     bench.settle();
     assert_eq!(seq(&bench, 1), 3);
 
-    bench.now.wall = bench.now.wall.plus(3 * CLOCK_SKEW_MS);
+    bench.advance(3 * CLOCK_SKEW_MS);
     let op = invite(&mut bench);
     let stale = entry(&bench, &op, bench.now.wall.minus(2 * CLOCK_SKEW_MS + 1));
     bench.relay.append(&stale);

@@ -183,11 +183,10 @@ fn a_clock_that_went_wrong_erases_nothing_until_the_relay_agrees() {
     let mut bench = manual();
     let old = current(&bench);
     rotate(&mut bench).unwrap();
-    let right = bench.now.wall;
-    bench.now.wall = right.plus(365 * DAY);
+    bench.daemons[1].clock = (365 * DAY).cast_signed();
     bench.advance(10 * 60_000);
     assert!(bench.daemons[1].keys.holds(&old), "the link was welcomed at another time");
-    bench.now.wall = right.plus(10 * 60_000);
+    bench.daemons[1].clock = 0;
     bench.advance(60_000);
     assert!(bench.daemons[1].keys.holds(&old));
     pass(&mut bench, WINDOW + 60_000);

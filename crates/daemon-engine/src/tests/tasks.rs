@@ -7,6 +7,7 @@ mod follow_ups;
 mod here;
 mod lists;
 mod requests;
+mod stopping;
 mod updates;
 
 use serde_json::{Value, json};

@@ -118,6 +118,16 @@ pub struct ReadAgent {
     pub limit: Count<1, 100, 30>,
 }
 
+/// One message that an agent of this device sent or received.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OneMessage {
+    /// Its envelope.
+    pub id: messaging_core::ids::Ulid,
+}
+
+impl Params for OneMessage {}
+
 impl Params for ReadAgent {
     fn check(&self) -> Result<(), &'static str> {
         match &self.conversation {

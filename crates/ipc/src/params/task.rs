@@ -139,6 +139,52 @@ pub struct Cancel {
 
 keyed!(Get, ListTasks, Cancel);
 
+/// The tasks of every session of this device, for its person. A task between two of them is listed once, as the requester's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ListAll {
+    /// Only with this part in it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub role: Option<TaskRole>,
+    /// Only in these states.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub state: Option<List<TaskState, 1, 8>>,
+    /// Only with this agent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer: Option<SessionAddress>,
+    /// At most this many.
+    #[serde(default)]
+    pub limit: Count<1, 100, 50>,
+    /// Where the last page ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<Str<1, 512>>,
+}
+
+impl Params for ListAll {}
+
+/// One task of any session of this device, for its person.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct GetAny {
+    /// The task, or the envelope of its request.
+    pub task_id: Ulid,
+}
+
+impl Params for GetAny {}
+
+/// The person cancels a task of any session of this device.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct CancelAny {
+    /// The task.
+    pub task_id: Ulid,
+    /// Why.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Str<0, CANCEL_REASON_CHARS>>,
+}
+
+impl Params for CancelAny {}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,6 +20,19 @@ pub struct Counts {
     pub unread: u64,
     /// Requests to answer.
     pub requests: u64,
+    /// Unread messages in the person's mailboxes, such as `me/cli`. Absent when there are none, as the next two are.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub mail: u64,
+    /// Tasks that the person asked for, and that wait for their input.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub questions: u64,
+    /// Alerts that were not acknowledged.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub alerts: u64,
+}
+
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// The notices not yet seen, newest first.

@@ -73,6 +73,9 @@ pub struct TeamSummary {
     pub members: u64,
     /// This machine's role.
     pub role: Role,
+    /// Present when the team has several devices, and this is its only admin.
+    #[serde(rename = "onlyAdmin", skip_serializing_if = "Option::is_none")]
+    pub only_admin: Option<True>,
 }
 
 /// Whether the relay is reached.

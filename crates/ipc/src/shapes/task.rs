@@ -104,6 +104,10 @@ pub struct TaskRecord {
     pub title: PeerText,
     /// Where it stands.
     pub status: TaskStatus,
+    /// What the executor reported after the task had ended here without it; requester only. `status` never changes then,
+    /// and `artifacts` may be late too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late: Option<TaskStatus>,
     /// The request; with provenance on the executor's side.
     pub request: A2aObject,
     /// The request, then the requester's follow-ups, at most 100.

@@ -195,7 +195,6 @@ fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
 #[test]
 fn keys_are_never_overwritten() {
     let house = House::new();
-    let ticket = house.founder("alice", "laptop").ok(&["team", "invite", "bob"]);
     let user = User::with_mail();
     let lose_database = || {
         user.json(&["daemon", "stop"]);
@@ -207,8 +206,7 @@ fn keys_are_never_overwritten() {
     assert_eq!(user.read(".messaging/identity.json"), keys);
 
     lose_database();
-    assert_eq!(user.run(&["init", "--yes", "--quiet"]).failure().1, "invalid_state");
-    assert!(user.join(&ticket).stderr.contains("restore messaging.db"));
+    assert_eq!(user.json(&["init", "--yes"])["relay"], house.relay.url());
     assert_eq!(user.read(".messaging/identity.json"), keys);
 }
 

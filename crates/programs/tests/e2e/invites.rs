@@ -156,10 +156,13 @@ fn a_ticket_of_another_relay_leads_nowhere() {
         sealed(&ticket)
     };
     let bob = here.machine("bob");
-    // A relay that knows nothing of the team; the right one under a name that it does not go by; and none at all.
+    // A relay that knows nothing of the team; one under a name that it does not go by; and none at all.
     assert_eq!(bob.join(&moved(there.relay.url()), "desk").failure(), failure(5, "invite_invalid"));
-    let alias = here.relay.url().replace("127.0.0.1", "localhost");
-    assert_eq!(bob.join(&moved(alias), "desk").failure(), failure(7, "relay_unavailable"));
+    let renamed = House::with(&["--relay-id", "wss://relay.example"]);
+    assert_eq!(
+        bob.join(&moved(renamed.relay.url()), "desk").failure(),
+        failure(7, "relay_unavailable")
+    );
     let port = there.relay.port();
     drop(there);
     let nobody = moved(format!("ws://127.0.0.1:{port}/v1/connect"));

@@ -77,7 +77,7 @@ fn a_member_that_is_offline_is_removed() {
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     carol.roster("the removal", |list| has(list, &["alice@laptop admin", "carol@pc member"]));
 
-    // The relay's word alone proves nothing: it works on, and nothing of it reaches anybody.
+    // The relay's word alone proves nothing: it keeps its place, and accepts no mail that cannot leave.
     bob.start();
     let words = wait("the relay's refusal", || {
         let status = bob.json(&["status"]);
@@ -85,12 +85,10 @@ fn a_member_that_is_offline_is_removed() {
     });
     assert_eq!(words, "the relay does not count this machine as a member");
     assert_eq!(binding(&bob), "bound");
-    let sent = bob.json(&["send", "carol/reader@pc", "from outside"]);
-    assert_eq!(sent["stage"], "accepted");
+    assert_eq!(bob.fails(&["send", "carol/reader@pc", "from outside"]), failure(4, "not_member"));
     assert!(bob.agent("api").texts().is_empty(), "its queue is gone");
     writer.send("carol/reader@pc", "from inside");
     assert_eq!(reader.holds(1), ["from inside"]);
-    assert_eq!(bob.stages(sent["envelopeId"].as_str().unwrap()), ["accepted"]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn every_status_of_the_table_is_met() {
     let mut house = House::new();
     let alone = house.machine("alone");
     // 1: the code has no row of its own. 2: usage. 4: not set up.
-    assert_eq!(alone.fails(&["send", "Bob/Api", "x"]), failure(2, "invalid_request"));
+    assert_eq!(alone.fails(&["send", "bob/a b", "x"]), failure(2, "invalid_request"));
     assert_eq!(alone.fails(&["inbx"]).0, 2);
     assert_eq!(alone.fails(&["send", "bob/api", "x"]), failure(4, "no_identity"));
     assert_eq!(alone.fails(&["team", "list"]), failure(4, "no_identity"));
@@ -265,7 +265,7 @@ fn messagingd_alone_is_the_command_line_too() {
 fn each_program_says_what_it_is() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 2, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 3, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = Process::command(executable(), name);
         command.arg("--version");

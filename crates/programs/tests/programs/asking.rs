@@ -111,7 +111,7 @@ fn a_device_that_is_not_set_up_says_so() {
 }
 
 #[test]
-fn a_device_that_was_removed_is_not_told_to_join_with_the_same_home() {
+fn a_device_that_was_removed_is_told_to_leave_first() {
     let daemon = FakeDaemon::start(|method, _| match method {
         "daemon.status" => Step::Result(status(false)),
         "daemon.health" => Step::Result(health()),
@@ -119,7 +119,7 @@ fn a_device_that_was_removed_is_not_told_to_join_with_the_same_home() {
         _ => Step::Result(json!({"kind": "roster", "binding": "removed"})),
     });
     let said = with(&daemon, &["status"]).stdout;
-    assert!(said.contains("another home") && !said.contains("not set up"), "{said}");
+    assert!(said.contains("team leave") && !said.contains("not set up"), "{said}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{Winsize, tcsetwinsize};
 use serde_json::json;
 
-use crate::asking::{MACHINE, ULID, held};
+use crate::asking::{MACHINE, ULID};
 use crate::run::{clean, messaging};
 
 /// The longest that a command at a terminal may take.
@@ -174,14 +174,16 @@ fn an_inbox_says_what_is_held_for_its_person() {
         "session.register" => Step::Result(
             json!({"key": params["key"], "name": params["name"], "takenOver": false, "unread": 0}),
         ),
-        "request.list" => Step::Result(json!({"requests": [held()]})),
+        "notice.list" => {
+            Step::Result(json!({"notices": [], "counts": {"unread": 0, "requests": 1}}))
+        }
         _ => Step::Result(json!({"unread": 0, "more": false, "items": []})),
     });
-    for (mailbox, is_told) in [("cli", true), ("work", false)] {
-        let (screen, _) = typed(command(&daemon, &["inbox", "--as", mailbox]), "", "");
-        assert!(screen.contains("No mail."), "{screen}");
-        assert_eq!(screen.contains("1 request waits for your answer"), is_told, "{screen}");
-    }
+    let (screen, _) = typed(command(&daemon, &["inbox"]), "", "");
+    assert!(
+        screen.contains("No mail.") && screen.contains("1 request (`messaging request list`)"),
+        "{screen}"
+    );
 }
 
 #[test]

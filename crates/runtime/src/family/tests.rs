@@ -182,7 +182,7 @@ fn this_process_lives_and_one_that_had_its_id_does_not() {
 fn the_real_table_describes_a_child() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path().canonicalize().unwrap();
-    let script = "exec 3<&0 </dev/null; echo ready; read line <&3";
+    let script = "exec 3<&0 </dev/null; echo ready; read -u 3 line";
     let mut command = Command::new("bash");
     command.args(["-c", script, "name", "--print=x", "mkdir -p y"]).current_dir(&folder);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

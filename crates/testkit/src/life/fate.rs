@@ -100,11 +100,11 @@ impl Life {
             Kind::Clock { relay, by } => {
                 let party = if relay { Party::Relay } else { Party::Daemon(victim) };
                 self.world.set_clock(party, by);
-                self.letters.excuse(Some(victim).filter(|_| !relay));
-                self.relay_wrong = relay;
-                if !relay {
-                    self.disturbed.insert(victim);
+                // A device's wrong clock loses no mail (R23). The relay's decides what has expired.
+                if relay {
+                    self.letters.excuse(None);
                 }
+                self.relay_wrong = relay;
             }
             Kind::AdminRekey => {
                 self.with_host(|life, host| {
@@ -228,9 +228,10 @@ impl Life {
             Kind::Clock { relay, .. } => {
                 let party = if relay { Party::Relay } else { Party::Daemon(victim) };
                 self.world.set_clock(party, 0);
-                self.letters.excuse(Some(victim).filter(|_| !relay));
+                if relay {
+                    self.letters.excuse(None);
+                }
                 self.relay_wrong = false;
-                self.disturbed.remove(&victim);
             }
             Kind::AdminRekey => {
                 self.wake(victim);

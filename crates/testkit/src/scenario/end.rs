@@ -251,9 +251,8 @@ impl Scenario {
                 .position(|seat| seat.machine.as_deref() == Some(sent.to_device.as_str()));
             let item = to.and_then(|to| self.rows(to)).and_then(|rows| item_stage(&rows, id));
             arrived += usize::from(item.is_some());
-            let excused = self.profile.has_wild_clocks()
-                || self.parted(chain, from)
-                || to.is_none_or(|to| self.parted(chain, to));
+            // A wrong clock is no excuse: it has been corrected by now. Spec: R23
+            let excused = self.parted(chain, from) || to.is_none_or(|to| self.parted(chain, to));
             if !in_order(&sent.history) {
                 found.push(format!("{} ({id}): its stages are {}", message.token, sent.history));
             }

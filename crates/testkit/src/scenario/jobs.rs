@@ -23,6 +23,8 @@ pub(super) struct Job {
     pub(super) chain: Value,
     /// The last state that the executor was told.
     pub(super) state: String,
+    /// The terminal state that an agent has seen, by its role.
+    pub(super) ended: BTreeMap<String, String>,
     /// Reports made so far.
     pub(super) reports: u32,
     /// Its executor means to do something about it.
@@ -83,6 +85,7 @@ impl Jobs {
             parent,
             wish,
             pieces: Vec::new(),
+            ended: BTreeMap::new(),
             chain: Value::Null,
             state: String::new(),
             reports: 0,

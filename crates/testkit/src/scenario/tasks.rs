@@ -102,6 +102,15 @@ impl Scenario {
         let peer = record["peer"]["address"].as_str().unwrap_or_default();
         self.check_follow_ups(agent, record);
         let Some(job) = self.jobs.get_mut(number) else { return };
+        if has_ended {
+            let role = record["role"].as_str().unwrap_or_default();
+            let before = job.ended.insert(role.to_owned(), state.to_owned());
+            if let Some(before) = before.filter(|before| before != state) {
+                self.world
+                    .watch
+                    .violation(format!("task {number} was {before} at its {role}, and is {state}"));
+            }
+        }
         if record["role"] == "requester" {
             peer.clone_into(&mut job.asked_of);
             let waits = state == INPUT_REQUIRED;

@@ -382,6 +382,8 @@ impl World {
                 let config = Config::with_names(daemon.files.config_map(), &person, &label);
                 self.save(machine, token, Write::Config(config));
             }
+            // No scenario loses a database, which alone makes a daemon read it.
+            Out::SaveTeam { .. } => {}
             Out::SaveRealm { token, realm } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let config = Config::with_realm(daemon.files.config_map(), &realm);

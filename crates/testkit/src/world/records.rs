@@ -127,7 +127,8 @@ impl Task {
         if role == "requester" {
             return self.touched != before.touched || self.pieces != before.pieces;
         }
-        let was_cancelled = self.state != before.state && self.state == CANCELED;
+        let was_cancelled =
+            self.state != before.state && self.state == CANCELED && self.said != BY_PERSON;
         self.follow_ups != before.follow_ups || was_cancelled
     }
 }
@@ -170,11 +171,9 @@ fn became(before: &Task, after: &Task, role: &str) -> Option<String> {
         "executor" => old == new || old.may_become(new),
         _ => old == new || !old.is_terminal(),
     };
-    // What this side concluded by itself yields to the executor's word.
-    let was_concluded = role == "requester" && old == TaskState::Failed && before.said == EXPIRED;
     let again = old == new && old.is_terminal() && before.said != after.said;
-    let holds = (may_follow && !again) || was_concluded;
-    (!holds).then(|| format!("went from {} ({}) to {}", before.state, before.said, after.state))
+    (!may_follow || again)
+        .then(|| format!("went from {} ({}) to {}", before.state, before.said, after.state))
 }
 
 fn json(text: &str) -> Value {
@@ -182,7 +181,7 @@ fn json(text: &str) -> Value {
 }
 
 const CANCELED: &str = "TASK_STATE_CANCELED";
-const EXPIRED: &str = "delivery failed: expired";
+const BY_PERSON: &str = "canceled by the agent's person";
 
 #[cfg(test)]
 mod tests {
@@ -211,8 +210,8 @@ mod tests {
             assert!(!ok(&done, &task("COMPLETED", "done again"), role));
         }
         assert!(!ok(&working, &task("REJECTED", ""), "executor"));
-        let expired = task("FAILED", EXPIRED);
-        assert!(ok(&expired, &done, "requester"));
+        let expired = task("FAILED", "delivery failed: expired");
+        assert!(!ok(&expired, &done, "requester"));
         assert!(!ok(&expired, &done, "executor"));
     }
 

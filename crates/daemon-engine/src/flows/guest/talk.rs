@@ -12,8 +12,10 @@ use messaging_wire::{
 };
 use serde_json::Value;
 
-use super::{Goal, Guest, Step, Talk, adopt, claim, dial, fail, lost};
+use super::{Goal, Guest, Step, Talk, adopt, begin, claim, dial, fail, lost};
 use crate::engine::DaemonEngine;
+use crate::flows::recovery;
+use crate::identity::IdentityFile;
 use crate::link;
 use crate::work::Work;
 
@@ -162,6 +164,19 @@ fn paged(
     if page.more {
         return ask_page(engine, work, guest, talk);
     }
+    // The keys that the home had before this join may be known to the team.
+    if let Some(member) = guest.chain.member(&guest.intent.machine) {
+        guest.intent.person = PersonId::from(&member.person);
+        guest.intent.label = member.label.clone();
+        return adopt(engine, work, guest);
+    }
+    if guest.chain.was_removed(&guest.intent.machine) {
+        // A removed key can never be used again, so nothing is lost with it.
+        guest.keys = IdentityFile::generate(work.rng);
+        guest.intent.machine = *guest.keys.machine();
+        link::hang_up(engine, work);
+        return begin(engine, work, guest);
+    }
     match redeem(&guest, work) {
         Ok(entry) => append(engine, work, guest, talk, entry),
         Err(failure) => fail(engine, work, guest, failure.into()),
@@ -309,7 +324,8 @@ fn take_place(
     guest: Guest,
 ) -> Result<(), StoreError> {
     let is_ours = guest.chain.member(&guest.intent.machine).is_some_and(|member| {
-        member.enc == *guest.keys.identity.enc.public()
+        // Restored keys may be older than the last rotation; the device then raises the alarm `restored`.
+        (member.enc == *guest.keys.identity.enc.public() || recovery::is_needed(engine))
             && PersonId::from(&member.person) == guest.intent.person
             && member.label == guest.intent.label
     });

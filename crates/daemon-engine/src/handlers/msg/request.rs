@@ -135,6 +135,8 @@ fn record(
         created_at: at,
         updated_at: at,
         touched_at: Ms(0),
+        ended_here: false,
+        late: None,
     };
     (row, contents)
 }

@@ -128,11 +128,11 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
 }
 
 #[test]
-fn a_follow_up_of_a_task_comes_in_whatever_the_person_says_meanwhile() {
+fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
     let mut town = Town::new();
     town.says("alice", json!({"ask": "open"}));
     let (_, task) = town.asks("do this");
-    town.says("alice", json!({"chat": "blocked", "ask": "no"}));
+    town.says("alice", json!({"ask": "no"}));
     let params = json!({"to": "bob/web", "taskId": task, "parts": [{"text": "and this"}]});
     town.bench.ask(&town.alice, "msg.send", params).unwrap();
     town.bench.advance(1_000);

@@ -141,6 +141,7 @@ fn a_chain_that_ended_or_lost_a_signer_goes_no_further() {
     let (mut bench, s) = team(&THREE);
     let first = asked(&request(&mut bench, &s[0], "bob/api", "x", json!({})));
     bench.advance(1_000);
+    super::update(&mut bench, &s[1], &first, json!({"state": "TASK_STATE_WORKING"})).unwrap();
     bench.skip(7 * 86_400_000);
     bench.advance(5_000);
     let result = hand_on(&mut bench, &s[1], "carol/api", &first, json!({}));

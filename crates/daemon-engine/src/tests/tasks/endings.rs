@@ -168,7 +168,7 @@ fn a_request_that_nobody_took_in_time_has_failed() {
 }
 
 #[test]
-fn an_executor_that_speaks_after_all_had_received_the_request() {
+fn an_executor_that_speaks_after_its_request_expired_changes_no_state() {
     let mut pair = Pair::new();
     // The request reaches Bob, and nothing of what Bob says reaches Alice.
     let asked = pair.ask("x");
@@ -189,9 +189,10 @@ fn an_executor_that_speaks_after_all_had_received_the_request() {
     pair.bench.relay.holds_back = false;
     pair.bench.relay.redeliver();
     pair.bench.advance(1_000);
-    assert_eq!(pair.state(&asked), "WORKING");
-    pair.say(&asked, "FAILED");
-    assert_eq!(pair.state(&asked), "FAILED");
+    pair.say(&asked, "COMPLETED");
+    let [after, _] = pair.records(&asked);
+    assert_eq!(after["status"], record["status"]);
+    assert_eq!(after["late"]["state"], "TASK_STATE_COMPLETED");
     let late = pair.update(&asked, json!({"state": "TASK_STATE_WORKING"}));
     assert_eq!(late, Err("invalid_state".into()));
 }
@@ -307,20 +308,6 @@ fn updates_that_expire_one_after_the_other_are_said_again_once() {
     let [requester, _] = pair.records(&asked);
     let parts = json!([{"text": "a"}, {"text": "b"}, {"text": "c"}]);
     assert_eq!(requester["artifacts"][0]["parts"], parts);
-}
-
-#[test]
-fn a_task_whose_executor_was_removed_can_be_ended() {
-    let (mut pair, asked) = Pair::asked();
-    pair.say(&asked, "WORKING");
-    pair.bench.admin(0);
-    let machine = pair.bench.machine(1);
-    let remove = json!({"machine": machine});
-    pair.bench.call(0, crate::tests::bench::CONN, "team.remove", remove).unwrap();
-    pair.bench.advance(1_000);
-    let answer = pair.cancel(&asked);
-    assert_eq!(answer["sent"], false);
-    assert_eq!(answer["task"]["status"]["state"], "TASK_STATE_CANCELED");
 }
 
 #[test]

@@ -1,20 +1,22 @@
 //! What must hold of tasks: what their agents are told is true, and in the end both sides say the same.
-//! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7, D3.15, D3.16
+//! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7, D3.15, D3.16, R21, R22
 
-use super::super::Scenario;
 use super::super::jobs::Job;
 use super::super::ledger::{About, Fate, rank};
+use super::super::{Asked, Scenario};
 use super::{Chain, sent_row};
 use crate::world::pieces;
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
 use messaging_store::{View, params};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// One side's record, as its daemon keeps it.
 struct Record {
     state: String,
     status: Value,
+    /// Whether a requester ended the task without the executor's word.
+    ended_here: bool,
     follow_ups: Vec<String>,
     /// Each artifact's texts, the artifacts in the order in which they began.
     results: Vec<(String, Vec<String>)>,
@@ -85,18 +87,75 @@ impl Scenario {
             if let Some(fault) = job.check_results(&done.pieces) {
                 found.push(format!("task {number} ({task}) at machine {to}: {fault}"));
             }
-            let excused = self.profile.has_wild_clocks()
-                || self.parted(chain, from)
-                || self.parted(chain, to);
-            if excused {
+            for (role, record) in [("requester", &asked), ("executor", &done)] {
+                if let Some(seen) = job.ended.get(role).filter(|seen| **seen != record.state) {
+                    found.push(format!(
+                        "task {number} was {seen} at its {role}, and is {}",
+                        record.state
+                    ));
+                }
+            }
+            if self.parted(chain, from) || self.parted(chain, to) {
                 continue;
             }
-            for fault in asked.differs(&done) {
+            // A block withdraws the results that have not left, and only the state is told. Blocks happen in circles.
+            let is_withheld = self.profile.circle && asked.state == done.state;
+            for fault in asked.differs(&done).into_iter().filter(|_| !is_withheld) {
                 found.push(format!("task {number} ({task}) from machine {from} to {to}: {fault}"));
             }
             self.verify_follow_ups(number, (from, to), &done, found);
         }
         self.verify_timeouts(found);
+    }
+
+    /// Every task can be ended: after each person has canceled what their agents asked for, and then what those were
+    /// asked by devices that are gone, none is open on either side.
+    pub(in crate::scenario) fn end_every_task(&mut self) {
+        let chain = self.chain();
+        let members: Vec<usize> =
+            (0..self.seats.len()).filter(|seat| !self.parted(&chain, *seat)).collect();
+        for role in ["requester", "executor"] {
+            let mut canceled = false;
+            for &seat in &members {
+                let Some(client) = self.seats.get(seat).and_then(|seat| seat.client) else {
+                    continue;
+                };
+                for (task, peer) in self.open_tasks(seat, role) {
+                    let is_orphan = self.seat_of(&peer).is_none_or(|peer| !members.contains(&peer));
+                    if role == "requester" || is_orphan {
+                        self.request(
+                            client,
+                            "agents.cancelTask",
+                            json!({"taskId": task}),
+                            Asked::Said,
+                        );
+                        canceled = true;
+                    }
+                }
+            }
+            if canceled {
+                self.rest(10_000);
+            }
+        }
+        for seat in members {
+            for role in ["requester", "executor"] {
+                for (task, _) in self.open_tasks(seat, role) {
+                    self.world
+                        .watch
+                        .violation(format!("task {task} never ends at its {role}, machine {seat}"));
+                }
+            }
+        }
+    }
+
+    /// The tasks of a machine that have not ended, each with the device at its other end.
+    fn open_tasks(&self, seat: usize, role: &str) -> Vec<(String, String)> {
+        let sql = "SELECT id, peer_device FROM tasks WHERE role = ?1 AND state NOT IN
+                   ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')";
+        let read = |rows: View<'_>| {
+            rows.rows(sql, params![role], |row| Ok((row.get(0)?, row.get(1)?))).ok()
+        };
+        self.rows(seat).and_then(read).unwrap_or_default()
     }
 
     fn seat_of(&self, machine: &str) -> Option<usize> {
@@ -188,7 +247,7 @@ impl Scenario {
 
 impl Record {
     fn read(rows: &View<'_>, task: &str, role: &str) -> Option<Self> {
-        let sql = "SELECT state, status, history, artifacts, chain FROM tasks WHERE id = ?1 AND role = ?2";
+        let sql = "SELECT state, status, history, artifacts, chain, ended_here FROM tasks WHERE id = ?1 AND role = ?2";
         let read = |row: &messaging_store::Row<'_>| {
             let json = |text: String| serde_json::from_str::<Value>(&text).unwrap_or_default();
             let history = json(row.get(2)?);
@@ -197,6 +256,7 @@ impl Record {
             Ok(Self {
                 state: row.get(0)?,
                 status: json(row.get(1)?),
+                ended_here: row.get(5)?,
                 follow_ups: history.as_array().into_iter().flatten().filter_map(said).collect(),
                 results: whole(&pieces),
                 pieces,
@@ -209,11 +269,9 @@ impl Record {
     /// What the two sides do not agree on.
     fn differs(&self, done: &Self) -> Vec<String> {
         let mut faults = Vec::new();
-        // Whoever let a request in says nothing of it before an agent takes it: in the end its requester gives it up, until the
-        // executor's first word.
-        let text = self.status.pointer("/message/parts/0/text").and_then(Value::as_str);
-        let is_open = self.state == SUBMITTED || text == Some("delivery failed: expired");
-        if self.status != done.status && !(is_open && done.state == SUBMITTED) {
+        // Whoever let a request in says nothing of it before an agent takes it.
+        let is_untaken = self.state == SUBMITTED && done.state == SUBMITTED;
+        if self.status != done.status && !is_untaken && !self.ended_here {
             faults.push(format!("one side says {}, the other {}", self.status, done.status));
         }
         if self.results != done.results {

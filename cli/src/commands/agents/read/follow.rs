@@ -1,0 +1,129 @@
+//! `messaging agents read --follow`.
+
+use std::collections::HashMap;
+use std::slice;
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use messaging_ipc::call;
+use messaging_ipc::event::Event;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::people::ReadAgent;
+use messaging_ipc::results::people::AgentRead;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::{ConvEntry, Direction};
+
+use super::transcript;
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::names::Names;
+use crate::render::Report;
+
+/// The entries that were seen, each with the time of its last change.
+#[derive(Default)]
+struct Seen(HashMap<(Ulid, bool), Ms>);
+
+impl Seen {
+    /// Records an entry, and returns when it had last changed before; none for a new one.
+    fn replace(&mut self, entry: &ConvEntry) -> Option<Ms> {
+        let (ConvEntry::Mail { id, direction, .. } | ConvEntry::Task { id, direction, .. }) = entry;
+        self.0.insert((*id, *direction == Direction::In), changed_at(entry))
+    }
+}
+
+fn changed_at(entry: &ConvEntry) -> Ms {
+    match entry {
+        ConvEntry::Mail { at, .. } | ConvEntry::Task { updated_at: at, .. } => *at,
+    }
+}
+
+/// Prints the newest entries, and then each new one and each change of a task. It waits for a daemon that went away.
+pub(super) async fn follow<'c>(
+    context: &'c Context,
+    mut link: Link<'c>,
+    params: ReadAgent,
+) -> Result<Report, Fault> {
+    let mut seen = Seen::default();
+    let mut most = Some(params.limit.as_usize());
+    let mut names = Names::default();
+    loop {
+        let entries = match news(&link, &params, &mut seen, most).await {
+            Err(fault) if fault.is_absence() => {
+                link = context.connect_again().await?;
+                continue;
+            }
+            entries => entries?,
+        };
+        most = None;
+        for entry in &entries {
+            let json = entry.to_json();
+            names.learn(&link, &json).await;
+            let screen = crate::screen::Screen {
+                now: messaging_runtime::clock::wall(),
+                header: false,
+                ..context.screen.clone()
+            };
+            if context
+                .print_event(&json, &transcript::render(&screen, &names, slice::from_ref(entry)))
+                .is_err()
+            {
+                return Ok(Report::printed());
+            }
+        }
+        loop {
+            match link.events.next().await {
+                Some(Event::Agent { agent }) if agent == params.agent => break,
+                Some(_) => {}
+                None => {
+                    link = context.connect_again().await?;
+                    break;
+                }
+            }
+        }
+    }
+}
+
+/// Subscribes, and then fetches what is new or has changed, the oldest first. At the start, `most` limits how far back it goes.
+async fn news(
+    link: &Link<'_>,
+    params: &ReadAgent,
+    seen: &mut Seen,
+    most: Option<usize>,
+) -> Result<Vec<transcript::Entry>, Fault> {
+    link.call::<call::AgentsSubscribe>(&Nothing {}).await?;
+    let mut page = ReadAgent { limit: Count::clamped(100), ..params.clone() };
+    let mut conversations = Vec::from_iter(params.conversation.clone());
+    if conversations.is_empty()
+        && let AgentRead::Conversations { conversations: all } =
+            link.call::<call::AgentsRead>(&page).await?
+    {
+        conversations.extend(all.into_iter().map(|one| one.conversation));
+    }
+    // Entries count as seen only once they are fetched whole, so a restart of the daemon in between loses none.
+    let mut now_seen = Seen(seen.0.clone());
+    let mut news = Vec::new();
+    for conversation in conversations {
+        (page.conversation, page.before) = (Some(conversation), None);
+        while let AgentRead::Entries { entries, more, .. } =
+            link.call::<call::AgentsRead>(&page).await?
+        {
+            page.before = entries.first().map(transcript::place);
+            let mut goes_on = more && most.is_none();
+            for entry in entries {
+                let before = now_seen.replace(&entry);
+                goes_on &= before.is_none();
+                if before != Some(changed_at(&entry)) {
+                    news.push(entry);
+                }
+            }
+            if !goes_on {
+                break;
+            }
+        }
+    }
+    news.sort_by_key(|entry| (changed_at(entry), transcript::place(entry).id));
+    news.drain(..news.len().saturating_sub(most.unwrap_or(usize::MAX)));
+    let whole = transcript::whole(link, &news).await?;
+    *seen = now_seen;
+    Ok(whole)
+}

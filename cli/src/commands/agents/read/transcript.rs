@@ -1,0 +1,140 @@
+//! The entries of an agent's conversation, each with its whole text.
+
+use messaging_core::code::Code;
+use messaging_core::jcs;
+use messaging_ipc::call;
+use messaging_ipc::params::people::OneMessage;
+use messaging_ipc::params::task::GetAny;
+use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction, EntryCursor};
+use serde_json::{Map, Value, json};
+
+use crate::commands::read::attachments;
+use crate::commands::task::list::word;
+use crate::context::Link;
+use crate::fault::Fault;
+use crate::names::Names;
+use crate::render::{Cell, Table, behind, line, when};
+use crate::screen::{Screen, Style};
+
+/// A message or a task.
+pub(super) struct Entry {
+    listed: ConvEntry,
+    /// The message, or the task's request and follow-ups. Empty when no copy was kept (`retention.sentText`).
+    said: Vec<A2aObject>,
+    /// A task's status message and artifacts.
+    results: Vec<A2aObject>,
+}
+
+/// Fetches the texts one by one, since a page of whole messages could exceed the limit of an IPC line.
+pub(super) async fn whole(link: &Link<'_>, entries: &[ConvEntry]) -> Result<Vec<Entry>, Fault> {
+    let mut whole = Vec::new();
+    for listed in entries {
+        let (said, results) = match contents(link, listed).await {
+            // It was deleted after it was listed.
+            Err(fault) if fault.code == Code::NotFound => {
+                (Vec::from_iter(start(listed)), Vec::new())
+            }
+            contents => contents?,
+        };
+        whole.push(Entry { listed: listed.clone(), said, results });
+    }
+    Ok(whole)
+}
+
+/// The start of an entry's text, which the list has.
+fn start(listed: &ConvEntry) -> Option<A2aObject> {
+    let text = match listed {
+        ConvEntry::Mail { preview, .. } => preview.as_ref()?,
+        ConvEntry::Task { title, .. } => title,
+    };
+    let parts = json!([{"text": text.as_untrusted()}]);
+    Some(A2aObject::new(Map::from_iter([("parts".to_owned(), parts)])))
+}
+
+async fn contents(
+    link: &Link<'_>,
+    listed: &ConvEntry,
+) -> Result<(Vec<A2aObject>, Vec<A2aObject>), Fault> {
+    Ok(match *listed {
+        ConvEntry::Mail { id, .. } => {
+            let mail = link.call::<call::AgentsMessage>(&OneMessage { id }).await?;
+            (mail.message.into_iter().collect(), Vec::new())
+        }
+        ConvEntry::Task { id, .. } => {
+            let task = link.call::<call::AgentsTask>(&GetAny { task_id: id }).await?.task;
+            (task.history, task.status.message.into_iter().chain(task.artifacts).collect())
+        }
+    })
+}
+
+/// Where an entry stands in its conversation.
+pub(super) fn place(entry: &ConvEntry) -> EntryCursor {
+    let (ConvEntry::Mail { id, at, .. } | ConvEntry::Task { id, at, .. }) = *entry;
+    EntryCursor { at, id }
+}
+
+/// Paragraphs on a terminal, and one row for each entry in a pipe.
+pub(super) fn render(screen: &Screen, names: &Names, entries: &[Entry]) -> String {
+    if screen.tty && !entries.is_empty() {
+        return entries.iter().map(|entry| entry.paragraph(screen, names)).collect();
+    }
+    let mut table = Table::new(
+        &["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT", "RESULT"],
+        "Nothing exchanged.",
+    );
+    for entry in entries {
+        let [at, way, peer, kind, state] = entry.head(screen, names);
+        table.row(
+            [at, way, peer, kind, state, text(&entry.said), text(&entry.results)].map(Cell::new),
+        );
+    }
+    table.render(screen)
+}
+
+impl Entry {
+    /// The listed entry with `text`, and a task's `result`.
+    pub(super) fn to_json(&self) -> Value {
+        let mut json = jcs::to_value(&self.listed).unwrap_or_default();
+        for (key, parts) in [("text", &self.said), ("result", &self.results)] {
+            if let Some(members) = json.as_object_mut().filter(|_| !parts.is_empty()) {
+                members.insert(key.to_owned(), text(parts).into());
+            }
+        }
+        json
+    }
+
+    fn head(&self, screen: &Screen, names: &Names) -> [String; 5] {
+        let (ConvEntry::Mail { at, direction, peer, .. }
+        | ConvEntry::Task { at, direction, peer, .. }) = &self.listed;
+        let (kind, state) = match &self.listed {
+            ConvEntry::Mail { stage, code: Some(code), .. } => {
+                ("message", format!("{}: {code}", stage.as_str()))
+            }
+            ConvEntry::Mail { stage, .. } => ("message", stage.as_str().to_owned()),
+            ConvEntry::Task { state, .. } => ("task", word(*state).to_owned()),
+        };
+        let way = if *direction == Direction::In { "in" } else { "out" };
+        [when(screen, *at), way.to_owned(), names.peer(peer), kind.to_owned(), state]
+    }
+
+    /// The text stands behind a margin, so that none of it can look like the head of an entry.
+    fn paragraph(&self, screen: &Screen, names: &Names) -> String {
+        let [at, way, peer, kind, state] = self.head(screen, names);
+        let way = if way == "in" { "from" } else { "to" };
+        let head = line(&format!("{at}  {kind} {way} {peer} ({state})"));
+        let mut paragraph = screen.paint(Style::Strong, &head) + "\n";
+        for (margin, parts) in [("  ", &self.said), ("  > ", &self.results)] {
+            for part in parts {
+                for row in behind(screen.columns(), margin, margin, &part.text()) {
+                    paragraph += &(row + "\n");
+                }
+                paragraph += &attachments(screen, part);
+            }
+        }
+        paragraph + "\n"
+    }
+}
+
+fn text(parts: &[A2aObject]) -> String {
+    parts.iter().map(A2aObject::text).collect::<Vec<_>>().join("\n")
+}

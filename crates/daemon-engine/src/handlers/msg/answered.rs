@@ -1,0 +1,65 @@
+//! The message that a reply answers, and the device that the reply must reach.
+//! Spec: §3 "Resolution", R27
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, Ulid};
+
+use crate::engine::DaemonEngine;
+use crate::handlers::field;
+use crate::outbound::Target;
+use crate::store::sessions::SessionRow;
+use crate::store::{inbox, sent};
+use crate::work::{Halt, Step, Work};
+
+/// An item of a session's inbox, or an envelope that the session sent.
+pub(super) struct Answered {
+    pub(super) context: String,
+    /// The agent at its other end.
+    peer: Target,
+}
+
+impl Answered {
+    /// Errors: `not_found` when `reply_to` names nothing of this session.
+    pub(super) fn find(
+        work: &Work<'_, '_>,
+        session: &SessionRow,
+        reply_to: Option<&Ulid>,
+    ) -> Step<Option<Self>> {
+        let Some(id) = reply_to else { return Ok(None) };
+        if let Some(item) = inbox::by_id(work.tx, id)?.filter(|item| item.session == session.id) {
+            let (person, device, label) = (item.from_person, item.from_device, item.from_label);
+            let peer = Target { person, device, label, agent: item.from_agent };
+            return Ok(Some(Self { context: item.context_id, peer }));
+        }
+        let Some(row) = sent::get(work.tx, id)?.filter(|row| row.session == Some(session.id))
+        else {
+            return Err(Halt::refused(Code::NotFound, "replyTo names nothing of this session"));
+        };
+        let (person, device, label) = (row.to_person, row.to_device, row.to_label);
+        let peer = Target { person, device, label, agent: row.to_agent };
+        Ok(Some(Self { context: row.context_id, peer }))
+    }
+
+    /// Where a reply to the agent of that name goes: to its device, never to a namesake. None for a reply to another agent.
+    ///
+    /// Errors: `no_recipients` when the device was removed; `invalid_request` when the address names another device.
+    pub(super) fn pin(&self, engine: &DaemonEngine, address: &Address) -> Step<Option<Target>> {
+        let peer = &self.peer;
+        if address.person != peer.person || Some(&address.session) != peer.agent.as_ref() {
+            return Ok(None);
+        }
+        let machine = engine.realm.successor(&peer.device).unwrap_or(peer.device);
+        let Some(device) = engine.realm.device(&machine) else {
+            let words = "the device of the message that this answers was removed; send a new message instead of a reply";
+            return Err(Halt::refused(Code::NoRecipients, words));
+        };
+        if address
+            .label
+            .as_ref()
+            .is_some_and(|label| ![&device.label, &peer.label].contains(&label))
+        {
+            return Err(field("to", "a reply goes to the device of the message that it answers"));
+        }
+        Ok(Some(Target::of(device, peer.agent.clone())))
+    }
+}

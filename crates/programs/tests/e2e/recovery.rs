@@ -1,0 +1,154 @@
+//! A device that lost its database or its place, and names whose keys change.
+//! Spec: §8.9, R24, R27
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::harness::{House, Machine, failure, wait};
+
+/// Starts again from `identity.json`, and from `config.json` as `edit` leaves it.
+fn lose_database(machine: &mut Machine, edit: impl FnOnce(&mut Value)) {
+    machine.stop();
+    fs::remove_file(machine.home().join("messaging.db")).unwrap();
+    let file = machine.home().join("config.json");
+    let mut config = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    edit(&mut config);
+    fs::write(file, config.to_string()).unwrap();
+    machine.start();
+}
+
+fn device(machine: &Machine) -> Value {
+    machine.json(&["status"])["status"]["identity"]["device"].clone()
+}
+
+fn says(machine: &Machine, command: &[&str], words: &str) {
+    wait(words, || machine.run(command).stdout.contains(words).then_some(()));
+}
+
+/// Ends the daemon that a command started in a home.
+struct Restarted<'a>(&'a Machine);
+
+impl Drop for Restarted<'_> {
+    fn drop(&mut self) {
+        self.0.run(&["daemon", "stop"]);
+    }
+}
+
+#[test]
+fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
+    let mut house = House::new();
+    let (mut alice, bob) = house.two();
+    let ticket = alice.ok(&["team", "invite", "carol"]);
+    let keys = |machine: &Machine| fs::read(machine.home().join("identity.json")).unwrap();
+    let (before, url) = (keys(&alice), house.relay.url());
+    house.relay.stop().unwrap();
+    lose_database(&mut alice, |_| {});
+    let status = alice.ok(&["status"]);
+    assert!(status.contains("its database is missing") && !status.contains("init"), "{status}");
+    let create = ["team", "create", "--relay", &url, "--name", "new", "--person", "alice"];
+    assert_eq!(alice.fails(&create), failure(1, "invalid_state"));
+    assert_eq!(alice.join(&ticket, "laptop").failure(), failure(1, "invalid_state"));
+
+    house.relay.start_again().unwrap();
+    alice.connected();
+    assert_eq!(keys(&alice), before);
+    says(&alice, &["notices"], "recovered from the relay");
+    alice.ok(&["team", "invite", "dave"]);
+    bob.connected();
+    bob.ok(&["send", "alice", "welcome back"]);
+    says(&alice, &["chat", "bob"], "welcome back");
+}
+
+#[test]
+fn settings_from_before_the_team_id_say_how_to_add_it() {
+    let house = House::new();
+    let (mut alice, bob) = house.two();
+    let before = device(&alice);
+    lose_database(&mut alice, |config| drop(config.as_object_mut().unwrap().remove("teamId")));
+    says(&alice, &["status"], "config set teamId");
+    let team = bob.json(&["status"])["status"]["team"]["id"].as_str().unwrap().to_owned();
+    alice.stop();
+    alice.ok(&["config", "set", "teamId", "--", &team]);
+    alice.start();
+    alice.connected();
+    assert_eq!(device(&alice), before);
+}
+
+#[test]
+fn keys_without_settings_are_used_again() {
+    let house = House::new();
+    let (mut alice, mut bob) = house.two();
+    let before = [device(&alice), device(&bob)];
+    lose_database(&mut bob, |config| *config = json!({}));
+    assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "other").status, 0);
+    lose_database(&mut alice, |config| *config = json!({}));
+    alice.ok(&[
+        "team",
+        "create",
+        "--relay",
+        &house.relay.url(),
+        "--name",
+        "new",
+        "--person",
+        "alice",
+    ]);
+    assert_eq!([device(&alice), device(&bob)], before);
+}
+
+#[test]
+fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
+    let house = House::new();
+    let (alice, mut bob) = house.two();
+    bob.stop();
+    alice.ok(&["team", "remove", "bob@desk", "--yes"]);
+    bob.start();
+    says(&bob, &["status"], "messaging team leave");
+    says(&bob, &["doctor"], "probably removed");
+    for to in ["alice", "alice/api@laptop"] {
+        assert_eq!(bob.fails(&["send", to, "hello"]), failure(4, "not_member"), "{to}");
+    }
+    let _restarted = Restarted(&bob);
+    bob.ok(&["team", "leave", "--yes"]);
+    assert!(bob.home().join("archive/1/identity.json").exists());
+    assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "desk").status, 0);
+    bob.connected();
+}
+
+#[test]
+fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let carol = house.guest(&alice, "carol", "pc");
+    bob.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
+    bob.ok(&["grant", "trust", "carol", "--yes"]);
+    let mut web = bob.agent("web");
+    let first = carol.agent("api").send("bob/web@desk", "first");
+    web.holds(1);
+
+    alice.ok(&["team", "remove", "carol@pc", "--yes"]);
+    let other = house.stranger(&alice, "carol", "new");
+    says(&bob, &["notices"], "permissions that you gave them have lapsed");
+    says(&bob, &["notices"], "with new keys");
+    says(&bob, &["grant", "review"], "carol");
+    let mut namesake = other.agent("api");
+    let id = namesake.send("bob/web@desk", "second");
+    namesake.reaches(&id, "held");
+
+    let reply = json!({"to": "carol/api", "replyTo": first, "parts": [{"text": "secret"}]});
+    assert_eq!(web.try_call("msg.send", reply).unwrap_err().code, "no_recipients");
+}
+
+#[test]
+fn the_only_admin_is_warned_until_there_is_another() {
+    let house = House::new();
+    let (alice, _bob) = house.two();
+    let is_warned = |command: &[&str]| {
+        let ran = alice.run(command);
+        (ran.stdout + &ran.stderr).contains("messaging team role")
+    };
+    let commands: [&[&str]; 3] = [&["status"], &["doctor"], &["team", "list"]];
+    assert_eq!(commands.map(is_warned), [true; 3]);
+    alice.ok(&["team", "role", "bob@desk", "admin"]);
+    assert_eq!(commands.map(is_warned), [false; 3]);
+}

@@ -9,7 +9,8 @@ use messaging_core::input;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::Subject;
-use messaging_ipc::params::people::{FindContacts, OnePerson, PeopleQuery, Search};
+use messaging_ipc::params::people::{OnePerson, PeopleQuery, Search};
+use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Person, Relation};
 
@@ -155,12 +156,11 @@ async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
         return Ok(name);
     }
     let query = Str::new(name.to_string()).map(PeopleQuery::Name)?;
-    let found = search(link, query).await?;
     let is_called =
         |one: &Person| one.handle.as_ref().is_some_and(|it| it.as_untrusted() == name.as_str());
     // A handle comes from an address that its owner chose: a stranger is named by the whole of it.
-    let known = found.iter().filter(|one| is_called(one) && one.relation != Relation::Stranger);
-    only(name.as_str(), known)
+    let fits = |one: &Person| is_called(one) && one.relation != Relation::Stranger;
+    lookup(link, name.as_str(), query, fits).await
 }
 
 /// The person whom a whole address means.
@@ -171,21 +171,44 @@ async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
             "write their name, as in bob; `messaging people search` lists who there is.",
         ));
     }
-    let found = search(link, PeopleQuery::Email(email.clone())).await?;
-    only(email.as_str(), found.iter())
+    lookup(link, email.as_str(), PeopleQuery::Email(email.clone()), |_| true).await
 }
 
-/// Searches the directory. While this device is offline, the persons known here are searched first.
-async fn search(link: &Link<'_>, query: PeopleQuery) -> Result<Vec<Person>, Fault> {
-    let limit = Count::clamped(u64::MAX);
-    if link.is_offline().await {
-        let local = FindContacts { query: query.clone(), limit, local: true };
-        let known = link.call::<call::ContactsFind>(&local).await.map(|found| found.persons);
-        if let Some(known) = known.ok().filter(|persons| !persons.is_empty()) {
-            return Ok(known);
+/// The one person of a search who `fits` the name. Without the directory, that is somebody known on this device.
+async fn lookup(
+    link: &Link<'_>,
+    name: &str,
+    query: PeopleQuery,
+    fits: impl Fn(&Person) -> bool,
+) -> Result<PersonId, Fault> {
+    let (found, failed) = search(link, query, Count::clamped(u64::MAX)).await?;
+    let mut fitting = found.persons.iter().filter(|one| fits(one)).peekable();
+    match failed {
+        Some(fault) if fitting.peek().is_none() => {
+            let message = format!("\"{name}\" is not known on this device, and {}", fault.message);
+            Err(Fault { message: message.into(), ..fault })
         }
+        _ => only(name, fitting),
     }
-    Ok(link.call::<call::PeopleSearch>(&Search { query, limit }).await?.persons)
+}
+
+/// Searches the directory. If it does not answer, the result has only the persons known on this device, and comes with the
+/// directory's failure. Spec: R28
+pub(crate) async fn search(
+    link: &Link<'_>,
+    query: PeopleQuery,
+    limit: Count<1, 25, 10>,
+) -> Result<(People, Option<Fault>), Fault> {
+    let search = Search { query, limit, local: false };
+    match link.call::<call::PeopleSearch>(&search).await {
+        Err(fault) if matches!(fault.code, Code::DirectoryUnavailable | Code::RateLimited) => {
+            match link.call::<call::PeopleSearch>(&Search { local: true, ..search }).await {
+                Ok(known) => Ok((known, Some(fault))),
+                Err(_) => Err(fault),
+            }
+        }
+        found => Ok((found?, None)),
+    }
 }
 
 /// The only one whom a name fits.

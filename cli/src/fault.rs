@@ -8,7 +8,7 @@ use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_ipc::error::{
     ADMINS_ONLY, AGENTS_SHELL, HAS_KEYS, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS,
-    REMOVED, TURNED_AWAY, UNBOUND,
+    RELAY_DOWN, REMOVED, RESTORED, RETRY_IN, RETRY_UNTIMED, TURNED_AWAY, UNBOUND,
 };
 use serde_json::json;
 
@@ -150,6 +150,11 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
             "see `messaging status`: the device is recovered from its relay. To give the team up, run `messaging team leave`."
         }
         UNBOUND => ELSEWHERE,
+        RESTORED => {
+            "run `messaging doctor`. In a key directory, `messaging replace` gives this device new keys."
+        }
+        RELAY_DOWN => "check `messaging status`, and try again when the relay is back.",
+        _ if code == Code::RateLimited && !message.contains(RETRY_IN) => RETRY_UNTIMED,
         _ if code == Code::RelayUnavailable => {
             crate::remedy::explained(messaging_daemon_engine::cause_of(message)?).2
         }

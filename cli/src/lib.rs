@@ -42,5 +42,6 @@ mod screen;
 mod setup;
 mod speaker;
 mod usage;
+mod waiting;
 
 pub use program::{Siblings, main};

@@ -13,7 +13,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_ipc::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::{Conversation, Email, Room};
-use messaging_ipc::shapes::{PeerRef, Person, Relation};
+use messaging_ipc::shapes::{NoticeFrom, PeerRef, Person, Relation};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -68,7 +68,12 @@ impl Names {
             let called = match link.call::<call::PeopleGet>(&one).await {
                 Ok(detail) => Some(Called::of(&detail.person)),
                 Err(fault) => {
-                    self.silent = fault.code != Code::NotFound;
+                    // Without a relay each answer comes at once, and known persons still have their names.
+                    self.silent = match fault.code {
+                        Code::NotFound => false,
+                        Code::DirectoryUnavailable => !link.is_offline().await,
+                        _ => true,
+                    };
                     None
                 }
             };
@@ -160,6 +165,11 @@ impl Called {
             name: name.filter(|name| !name.is_empty()),
         }
     }
+}
+
+/// The sender of a request in a directory. The verified part comes first, because the sender chose the name.
+pub(crate) fn requester(from: &NoticeFrom) -> String {
+    line(&format!("{}, \"{}\"", from.verified(), from.name.one_line(NAME / 2)))
 }
 
 /// The persons of a directory that a document names: by their id alone, or at the beginning of an address or a conversation.

@@ -56,6 +56,14 @@ pub(crate) const fn of(code: Code) -> &'static str {
     }
 }
 
+/// The next step after a sent message ended as rejected.
+pub(crate) const fn of_rejected(code: Code) -> &'static str {
+    match code {
+        Code::RateLimited => messaging_ipc::error::RETRY_REJECTED,
+        _ => of(code),
+    }
+}
+
 /// The next step when a call found nothing under the name or id that it was given: where the right one can be seen.
 pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
     Some(match method {

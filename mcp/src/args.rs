@@ -34,7 +34,7 @@ pub(crate) struct Args {
     /// Start the daemon first, unless it is running
     #[arg(long, conflicts_with = "run")]
     pub(crate) start_daemon: bool,
-    /// The name to register under [default: mcp]
+    /// The name to register under [default: the ticket's name, or mcp]
     #[arg(long, value_name = "SESSION", value_parser = name)]
     name: Option<SessionName>,
     /// Without --name or MESSAGING_SESSION_NAME, register under the name of the repository or worktree
@@ -154,6 +154,11 @@ impl Args {
         };
         SessionName::parse(&input::address(text))
             .map_err(|_| "MESSAGING_SESSION_NAME is no session name")
+    }
+
+    /// Whether an option or a variable gives the name.
+    pub(crate) fn is_named(&self, environment: &Environment) -> bool {
+        self.name.is_some() || environment.name.is_some()
     }
 
     /// The file of the session's ticket.

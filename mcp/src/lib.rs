@@ -118,6 +118,7 @@ impl Prepared {
         let place = args.place(environment)?;
         let wish = Wish {
             name: args.name(environment)?,
+            is_named: args.is_named(environment),
             agent: args.agent.clone(),
             ticket_file: args.ticket_file(environment),
             files: args.attachable(environment, &place),

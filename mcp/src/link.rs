@@ -40,6 +40,8 @@ pub(crate) enum Heard {
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
     pub(crate) name: SessionName,
+    /// Whether the user gave the name. Otherwise a host's ticket decides it.
+    pub(crate) is_named: bool,
     pub(crate) agent: ClientKind,
     pub(crate) ticket_file: Option<PathBuf>,
     pub(crate) files: Attachable,
@@ -232,8 +234,9 @@ impl DaemonLink {
 
     async fn register(&self, client: Client) -> Result<Open, ClientError> {
         let (key, tier) = (self.key(), self.tier());
+        let asks_name = self.wish.is_named || self.wish.ticket_file.is_none();
         let register = Register {
-            name: Some(self.wish.name.clone()),
+            name: asks_name.then(|| self.wish.name.clone()),
             tier: Some(tier),
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.wish.agent.clone())

@@ -697,6 +697,22 @@ fn without_a_program_of_the_daemons_release_a_call_says_the_one_step() {
     assert_eq!(host.close(), Some(0));
 }
 
+#[test]
+fn a_ticket_names_the_session_unless_an_option_does() {
+    let ticket = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&ticket, "a.ticket.of-the-host\n").unwrap();
+    for (flags, name) in [(&[][..], Value::Null), (&["--name", "api"], json!("api"))] {
+        let daemon = daemon(answer);
+        let mut host =
+            spawn(program(daemon.home()).args(flags).arg("--ticket-file").arg(ticket.path()));
+        host.initialize("2025-11-25");
+        host.call("inbox", json!({}));
+        let register = daemon.seen().into_iter().find(|(method, _)| method == "session.register");
+        assert_eq!(register.unwrap().1["name"], name);
+        assert_eq!(host.close(), Some(0));
+    }
+}
+
 /// A daemon with one item, told of when somebody subscribes.
 fn telling(wake: bool) -> FakeDaemon {
     daemon(move |method, params| {

@@ -162,9 +162,10 @@ fn load_directory(
     let (mut witness, last) = WitnessFile::open(&settings.witness).map_err(StartError::Witness)?;
     let store =
         with_records(relay_id, &directory, |records| open(config, &DIRECTORY_RELAY, records))?;
-    let (engine, mut missing) =
+    let (mut engine, mut missing) =
         RelayEngine::load_directory(engine, directory, &store, last.as_ref(), clock.now())
             .map_err(StartError::Directory)?;
+    engine.pace_same_org(settings.pace_same_org);
     while let Some(last) = missing.last().copied() {
         witness.append(&missing).map_err(|error| StartError::Witness(error.into()))?;
         missing = engine

@@ -218,7 +218,7 @@ async fn report(
         }
         Outcome::Ended => {
             exit = look.code.map_or(Exit::NotFound, Exit::of);
-            note = look.code.map(|code| format!("Next: {}", remedy::of(code)));
+            note = look.code.map(|code| format!("Next: {}", remedy::of_rejected(code)));
             match (&look.task, look.code) {
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit = Exit::Failed;

@@ -126,6 +126,9 @@ impl View {
             mark_read(&link, &room, last.seq).await?;
         }
         transcript.learn(&link, &page.lines).await;
+        // A terminal shows it below each line.
+        let piped = page.lines.last().filter(|_| !context.screen.tty);
+        let advice = piped.and_then(|last| transcript.advice(&context.screen, last));
         let text = transcript.page(&context.screen, &page.lines);
         let note = match (page.lines.first(), page.lines.last()) {
             _ if skipped.is_some() => skipped,
@@ -135,6 +138,7 @@ impl View {
             (Some(first), _) if page.more => Some(format!("There is more: --before {}", first.seq)),
             _ => None,
         };
+        let note = advice.into_iter().chain(note).reduce(|first, next| format!("{first}\n{next}"));
         let report = Report::of(&page.into_result(room), text);
         Ok(match note {
             Some(note) => report.noting(note),

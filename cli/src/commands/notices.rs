@@ -5,12 +5,13 @@ mod ack;
 mod list;
 mod watch;
 
+use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
-use crate::render::Report;
+use crate::names::{Names, requester};
+use crate::render::{Report, line};
 
 /// What happened that you may want to know
 ///
@@ -56,6 +57,18 @@ const fn category(notice: &Notice) -> &'static str {
         NoticeCategory::Message => "message",
         NoticeCategory::Request => "request",
         NoticeCategory::Alert => "alert",
+    }
+}
+
+/// Who it is from. A request in a directory names the verified email and organisation.
+fn from(notice: &Notice) -> String {
+    let Some(from) = &notice.from else { return String::new() };
+    match (&notice.conversation, notice.category) {
+        (
+            Some(Conversation::Room(Room::Dm(person)) | Conversation::Agent { person, .. }),
+            NoticeCategory::Request,
+        ) if person.is_hosted() => requester(from),
+        _ => line(from.name.as_untrusted()),
     }
 }
 

@@ -107,8 +107,11 @@ impl Read {
                 Code::NotFound,
                 "no copy of this sent message was kept, so there is no text of it",
             )),
-            ItemRead::Sent { to, history, message, .. } => {
+            ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = sent(context, &names.typed(to), history);
+                if let Some(waiting) = waiting {
+                    text += &(crate::waiting::reason(&context.screen, waiting) + "\n");
+                }
                 if let Some(message) = message {
                     text += &body(&context.screen, message);
                 }

@@ -14,10 +14,11 @@ use messaging_ipc::call;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::msg::{self, OnBehalfOf};
+use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{List, Printable, Room, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Expect, Part, SendResult, TaskOrMessage};
+use messaging_ipc::shapes::{Expect, Part, Relation, SendResult, TaskOrMessage};
 use tokio::time::{Instant, timeout_at};
 
 use crate::address::Recipient;
@@ -32,6 +33,7 @@ use crate::names::Names;
 use crate::remedy;
 use crate::render::Report;
 use crate::speaker::Speaker;
+use crate::waiting;
 
 /// Send a message to an agent, a person or a channel
 ///
@@ -105,6 +107,7 @@ enum Wanted {
 }
 
 const WAIT: Duration = Duration::from_secs(60);
+const NO_RELAY: &str = "it waits until the relay can be reached";
 const FILES: usize = 8;
 /// Agents that are named when another one is not known.
 const AGENTS: usize = 5;
@@ -200,7 +203,11 @@ impl Letter {
         }
         let asks_first = !answers && !context.globals.json && asks_first(&link, &result).await;
         let to = Names::of(&link, &result.to).await.typed(&result.to);
-        Ok(report(&result, &to, exit, asks_first))
+        let sent = report(&result, &to, exit, asks_first);
+        Ok(match waiting::after_send(&link, result.envelope_id).await {
+            Some(waiting) => waiting::report(&context.screen, sent, &to, &waiting),
+            None => sent,
+        })
     }
 
     /// Sends it to an agent, and hears of its delivery when `follows` says so.
@@ -302,15 +309,23 @@ impl Letter {
                 ..msg::Send::new(key, to, parts)
             };
             let sent = one(link.call::<call::MsgSend>(&line).await.map_err(unknown)?)?;
-            let (word, waits) = on_its_way(&link).await;
-            let text = format!("{word} {} as the agent {name}{waits}\n", input::address(&self.to));
-            return Ok(Report::of(&sent, text));
+            let head = format!("{} as the agent {name}", input::address(&self.to));
+            return Ok(
+                line_report(context, &link, Report::of(&sent, ""), sent.envelope_id, &head).await
+            );
         }
         let conversation = to.room(&link).await?;
         let line = PersonSend { conversation, text, thread, client_id };
         let sent = link.call::<call::PersonSend>(&line).await.map_err(unknown)?;
-        let (word, waits) = on_its_way(&link).await;
-        Ok(Report::of(&sent, format!("{word} {}{waits}\n", input::address(&self.to))))
+        let head = input::address(&self.to);
+        let report = line_report(context, &link, Report::of(&sent, ""), sent.id, &head).await;
+        Ok(match stranger(&link, &sent.conversation).await {
+            Some(email) => report.noting(format!(
+                "{email} is not a contact, so the message will probably be refused.\n\
+                 Next: send a request first, with `messaging contact request {email} <text>`."
+            )),
+            None => report,
+        })
     }
 }
 
@@ -334,13 +349,34 @@ async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
     known.is_ok_and(|known| known.may_ask_first(&result.to))
 }
 
-/// How a line that was taken is told, before and behind whom it is for: without the relay it has gone nowhere yet.
-async fn on_its_way(link: &Link<'_>) -> (&'static str, &'static str) {
-    if link.is_offline().await {
-        ("accepted to", " (it waits until the relay can be reached)")
-    } else {
-        ("sent to", "")
+/// Says how far the line `id` to `head` got: without the relay it has gone nowhere yet.
+async fn line_report(
+    context: &Context,
+    link: &Link<'_>,
+    sent: Report,
+    id: Ulid,
+    head: &str,
+) -> Report {
+    if let Some(waiting) = waiting::after_send(link, id).await {
+        return waiting::report(&context.screen, sent, head, &waiting);
     }
+    let text = if link.is_offline().await {
+        format!("accepted to {head} ({NO_RELAY})\n")
+    } else {
+        format!("sent to {head}\n")
+    };
+    Report { text, ..sent }
+}
+
+/// The email of the other person of a conversation, if they are neither a colleague nor a contact.
+async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
+    let person = match room {
+        Room::Dm(person) if person.is_hosted() => person.clone(),
+        _ => return None,
+    };
+    let found = link.call::<call::PeopleGet>(&OnePerson { person }).await.ok()?.person;
+    let is_stranger = found.relation == Relation::Stranger;
+    is_stranger.then(|| Names::found(std::slice::from_ref(&found)).short(&found.person))
 }
 
 /// The failure of a letter to an agent that nobody knows, with the person's agents that are known. Other machines hear of a
@@ -464,8 +500,12 @@ pub(in crate::commands) fn report(
     asks_first: bool,
 ) -> Report {
     let mut text = format!("{} {to}", word(result.stage));
-    if let Some(code) = result.code {
+    // Mail that waits for the directory has a code too. It is queued, and must not be sent again.
+    let refusal = result.code.filter(|_| result.stage != Stage::Accepted);
+    if let Some(code) = refusal {
         text += &format!(": {code}");
+    } else if result.code.is_some() {
+        text += &format!(" ({NO_RELAY})");
     } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
         let asks = asks_first.then_some("its person may be asked first");
         let hints: Vec<&str> = result.expect.map(hint).into_iter().chain(asks).collect();
@@ -477,10 +517,11 @@ pub(in crate::commands) fn report(
         text += &format!("\ntask {task}");
     }
     let report = Report::of(result, text + "\n");
-    match result.code {
+    match refusal {
         // The result stands on stdout; the step that follows from its code is for the person.
         Some(code) => {
-            Report { exit: Exit::of(code), ..report }.noting(format!("Next: {}", remedy::of(code)))
+            let step = remedy::of_rejected(code);
+            Report { exit: Exit::of(code), ..report }.noting(format!("Next: {step}"))
         }
         None if result.stage == Stage::Expired => Report { exit: Exit::Failed, ..report },
         None => Report { exit, ..report },

@@ -16,6 +16,7 @@ use crate::mailbox::Mailbox;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use crate::waiting;
 
 /// List what this terminal's mailbox sent to agents, newest first
 ///
@@ -63,20 +64,23 @@ impl Sent {
             table.row(row(context, &names, item));
         }
         let report = Report::of(&page, table.render(&context.screen));
-        Ok(match page.items.last() {
-            Some(last) if page.more => {
-                report.noting(format!("There is more: --before {}:{}", last.at, last.id))
-            }
-            _ => report,
-        })
+        let waits = page.items.iter().find_map(|item| item.waiting.as_ref());
+        let more = page.items.last().filter(|_| page.more);
+        let notes = [
+            waits.map(|waits| waiting::reason(&context.screen, waits)),
+            more.map(|last| format!("There is more: --before {}:{}", last.at, last.id)),
+        ];
+        let notes: Vec<String> = notes.into_iter().flatten().collect();
+        Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })
     }
 }
 
 fn row(context: &Context, names: &Names, item: &SentItem) -> [Cell; 5] {
     let style = if item.stage.is_final() { Style::Dim } else { Style::Plain };
-    let stage = match item.code {
-        Some(code) => format!("{}: {code}", item.stage.as_str()),
-        None => item.stage.as_str().to_owned(),
+    let stage = match (item.waiting, item.code) {
+        (Some(waiting), _) => format!("waiting: {}", waiting.code),
+        (None, Some(code)) => format!("{}: {code}", item.stage.as_str()),
+        (None, None) => item.stage.as_str().to_owned(),
     };
     let text = item.preview.as_ref().map_or_else(Cell::empty, Cell::peer);
     [

@@ -27,7 +27,7 @@ use crate::{news, notices, subscriptions};
 pub(crate) use channels::{
     Applied, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
 };
-pub(crate) use delivery::{advance, expire, gone, receipt};
+pub(crate) use delivery::{advance, expire, explain, gone, put_off, receipt};
 pub(crate) use fold::fold;
 pub(crate) use naming::name;
 pub(crate) use pace::Pace;

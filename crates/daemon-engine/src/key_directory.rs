@@ -104,7 +104,12 @@ impl KeyDirectory {
 /// When the client, or what waits for it, wants to be looked at.
 pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let client = engine.realm.directory()?.client.deadline();
-    let own = [parked::deadline(engine), login::deadline(engine), keys::deadline(engine)];
+    let own = [
+        acts::deadline(engine),
+        parked::deadline(engine),
+        login::deadline(engine),
+        keys::deadline(engine),
+    ];
     client.into_iter().chain(own.into_iter().flatten()).min()
 }
 
@@ -415,6 +420,7 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
     }
     keys::tend(engine, work)?;
     login::tend(engine, work);
+    acts::tend(engine, work)?;
     parked::tend(engine, work)
 }
 

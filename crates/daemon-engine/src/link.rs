@@ -54,6 +54,8 @@ pub(crate) struct Link {
     since: Ms,
     /// Since when the relay is not reached, over all tries; none while it is, and while there is nothing to dial.
     away: Option<Ms>,
+    /// Since when the relay has not even sent a challenge, over all tries.
+    silent_since: Option<Mono>,
     last_error: Option<LastError>,
     turned_away: bool,
     /// Whether another copy of this home fights for the link.
@@ -110,6 +112,7 @@ impl Default for Link {
             last_req: 0,
             since: Ms(0),
             away: None,
+            silent_since: None,
             last_error: None,
             turned_away: false,
             twin: Twin::default(),
@@ -131,6 +134,11 @@ impl Link {
             Phase::Welcomed { .. } => LinkState::Connected,
         };
         (state, self.away.unwrap_or(self.since))
+    }
+
+    /// Since when every try to connect has failed; none while the relay talks to this device.
+    pub(crate) fn silent_since(&self) -> Option<Mono> {
+        self.silent_since
     }
 
     /// Whether there is no relay to dial.
@@ -233,6 +241,9 @@ impl Link {
             Phase::Off | Phase::Welcomed { .. } => None,
             _ => self.away.or(Some(work.wall())),
         };
+        let is_silent =
+            matches!(phase, Phase::Waiting { .. } | Phase::Dialing { .. } | Phase::Open { .. });
+        self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(work.mono()));
     }
 
     /// Dials for a guest. A link that is open is given up.

@@ -1,5 +1,5 @@
 //! The outbox: sealed envelopes go to the relay oldest first, and stay until it has them.
-//! Spec: §7 "send", §8.4, D3.7
+//! Spec: §7 "send", §8.4, D3.7, R25
 //!
 //! The rows are the truth; in memory stands only what this link has in flight.
 
@@ -8,14 +8,16 @@ mod reseal;
 use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
 use messaging_ipc::error::{Refusal, TURNED_AWAY};
+use messaging_ipc::shapes::Waiting;
 use messaging_store::{StoreError, View};
 use messaging_wire::{Nack, text};
 
+use crate::chats;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::key_directory::{self, Freshness};
@@ -83,6 +85,35 @@ pub(crate) fn looked_up(
     work: &mut Work<'_, '_>,
 ) -> Result<(), StoreError> {
     release(engine, work, Code::DirectoryUnavailable)
+}
+
+/// A person wrote, which ends the relay's pacing of mail to them: that mail is tried again now.
+pub(crate) fn answered(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &PersonId,
+) -> Result<(), StoreError> {
+    let (code, now) = (Code::RateLimited, work.wall());
+    if outbox::has_put_off(work.tx, code, now)? {
+        engine.outbox.changed |= outbox::release_to(work.tx, person, code, now)? > 0;
+    }
+    Ok(())
+}
+
+/// Whether a rate limit of the relay holds back a message, or a copy of a line.
+pub(crate) fn waiting(work: &Work<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
+    let mut holds = outbox::holds(work.tx, id, work.wall())?.into_iter().flatten();
+    let limit = holds.find(|(code, _)| *code == Code::RateLimited);
+    Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
+}
+
+/// Whether the relay is about to take or refuse a message, or a copy of a line.
+pub(crate) fn is_pending(
+    engine: &DaemonEngine,
+    work: &Work<'_, '_>,
+    id: &Ulid,
+) -> Result<bool, StoreError> {
+    Ok(engine.link.takes_mail() && outbox::holds(work.tx, id, work.wall())?.contains(&None))
 }
 
 /// Lets go what was put off with `code`.
@@ -218,7 +249,8 @@ pub(crate) fn nacked(
             let wait = nack.retry_after_ms.unwrap_or_else(|| doubling(&row, 5_000, 300_000));
             // Whatever the relay says: later mail to the same machine waits behind this.
             let wait = wait.min(LONGEST_WAIT_MS);
-            outbox::put_off(work.tx, row.seq, nack.code, work.wall().plus(wait))
+            outbox::put_off(work.tx, row.seq, nack.code, work.wall().plus(wait))?;
+            if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(engine, work, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
             // What it refuses again, though it stores other mail, keeps to its own growing wait: else all of that would go once

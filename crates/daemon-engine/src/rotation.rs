@@ -393,7 +393,7 @@ fn tell(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, refusal: &Refusal) {
 }
 
 /// The refusal of what a home that runs from an older copy does not do.
-pub(crate) const RESTORED: &str = "this device runs from an older copy; replace it first";
+pub(crate) const RESTORED: &str = messaging_ipc::error::RESTORED;
 /// How long a caller waits for the relay.
 const ANSWER_MS: u64 = 25_000;
 /// How often the clock is looked at.

@@ -77,7 +77,8 @@ impl Record {
             None => None,
         };
         let register = Register {
-            name: Some(self.name.clone()),
+            // A ticket names its session.
+            name: ticket.is_none().then(|| self.name.clone()),
             tier: Some(self.tier),
             state: Some(state),
             ticket,

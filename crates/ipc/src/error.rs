@@ -40,6 +40,19 @@ pub struct ErrorData {
     pub kind: Option<String>,
 }
 
+/// Precedes the time in a `rate_limited` refusal that has one.
+pub const RETRY_IN: &str = "try again in";
+/// The next step after a `rate_limited` refusal that has no time.
+pub const RETRY_UNTIMED: &str =
+    "wait a minute, then try once more. If too many of something exist, remove one first.";
+/// The next step after the recipient's device refused a message as `rate_limited`. A receipt has no time.
+pub const RETRY_REJECTED: &str =
+    "wait a minute, then send it again. If the recipient's limit refuses it again, wait an hour.";
+/// The refusal of an act on a device that was restored from a backup.
+pub const RESTORED: &str = "this device runs from an older copy; replace it first";
+/// The refusal of a call that needs the key directory while its relay is down.
+pub const RELAY_DOWN: &str = "the relay cannot be reached, so the key directory cannot be asked";
+
 /// Why a call is refused, before it is put into numbers and words.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refusal {
@@ -82,9 +95,16 @@ impl Refusal {
     /// `rate_limited`, with when to try again.
     pub fn rate_limited(retry_after_ms: u64) -> Self {
         let retry_after_ms = retry_after_ms.max(1);
+        let seconds = retry_after_ms.div_ceil(1_000);
+        let about = match seconds {
+            0..120 => String::new(),
+            120..7_200 => format!(" (about {} minutes)", seconds.div_ceil(60)),
+            7_200..172_800 => format!(" (about {} hours)", seconds.div_ceil(3_600)),
+            _ => format!(" (about {} days)", seconds.div_ceil(86_400)),
+        };
         Self::Call {
             code: Code::RateLimited,
-            message: format!("too many; try again in {} s", retry_after_ms.div_ceil(1_000)).into(),
+            message: format!("too many; {RETRY_IN} {seconds} s{about}").into(),
             field: None,
             retry_after_ms: Some(retry_after_ms),
             kind: None,

@@ -135,6 +135,8 @@ macro_rules! for_each_method {
             // This implementation's own; the specification does not have them.
             SentList "sent.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::inbox::ListSent => $crate::results::inbox::SentPage, sent::list, "ours, §8.4";
+            OutboxStatus "outbox.status" [Agent] Local Free Grant Any Anyone
+                $crate::params::inbox::OneSent => $crate::results::inbox::OutboxState, sent::outbox_status, "ours, R25";
             ContactsFind "contacts.find" [Agent] Local Free Grant Any Device
                 $crate::params::people::FindContacts => $crate::results::people::FoundContacts, people::find_contacts, "ours, R28";
             NewsList "news.list" [Agent] Local Key Grant Any Anyone
@@ -414,6 +416,7 @@ mod tests {
             names,
             [
                 "sent.list",
+                "outbox.status",
                 "contacts.find",
                 "news.list",
                 "news.ack",

@@ -141,6 +141,7 @@ fn directory(issuer: &str, db: &Path) -> DirectorySettings {
         issuer: issuer.to_owned(),
         resource: RESOURCE.to_owned(),
         org_domains: vec!["example.org".to_owned()],
+        pace_same_org: false,
         epoch_key: KeyFile::new(epoch_key()),
         previous_epoch_key: None,
         service_keys: vec![KeyFile::new(SigningKey::from_seed(&[2; 32]))],

@@ -192,6 +192,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         put(&mut shown, "thread", line.thread.as_ref().map(|id| id.as_str()));
         put(&mut shown, "notice", line.notice.map(|_| true));
         put(&mut shown, "state", line.state.map(|state| json!(state)));
+        put(&mut shown, "code", line.code.map(|code| code.as_str()));
+        put(&mut shown, "waiting", line.waiting.map(|waiting| json!(waiting)));
         shown
     }
 

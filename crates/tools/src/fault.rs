@@ -3,6 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::json::Misshape;
+use messaging_ipc::error::{RETRY_IN, RETRY_UNTIMED};
 use serde_json::{Value, json};
 
 use crate::link::LinkError;
@@ -50,7 +51,8 @@ impl ToolError {
 
 impl From<LinkError> for ToolError {
     fn from(error: LinkError) -> Self {
-        Self::new(error.code, error.message)
+        let is_untimed = error.code == Code::RateLimited && !error.message.contains(RETRY_IN);
+        Self { step: is_untimed.then_some(RETRY_UNTIMED), ..Self::new(error.code, error.message) }
     }
 }
 

@@ -86,8 +86,8 @@ impl<L: AgentLink> AgentLink for Guarded<'_, L> {
                 Conversation::Agent { person, .. } => self.check(&person)?,
                 Conversation::Room(_) => return Err(refused()),
             },
-            // The tools use the last two only for ids that passed a check above.
-            Method::DaemonStatus | Method::InboxAck | Method::SentList => {}
+            // The tools use the last three only for ids that passed a check above.
+            Method::DaemonStatus | Method::InboxAck | Method::SentList | Method::OutboxStatus => {}
             _ => return Err(refused()),
         }
         self.link.call(method, params).await

@@ -3,6 +3,7 @@
 
 use messaging_core::ids::ChannelName;
 use messaging_core::stage::Stage;
+use messaging_ipc::error::RETRY_REJECTED;
 use messaging_ipc::shapes::{Expect, SendResult};
 
 use crate::fault::remedy;
@@ -28,6 +29,9 @@ pub(crate) const CHANGED: &str = "This task has changed since the page before. F
 /// Of a message that waits for this machine's own connection.
 pub(crate) const CUT_OFF: &str =
     "Your own machine is offline. The message goes out when it connects again.";
+/// Of a message that a rate limit of the relay holds back.
+pub(crate) const WAITING: &str = "It waits on this device: the relay limits messages to a person who has not answered or \
+    whose queue is full. It goes out when they write, or when the limit ends. Do not send it again.";
 pub(crate) const ENDED: &str = "This task has ended. There is nothing to do.";
 pub(crate) const UPDATED: &str = "Sent to the requester.";
 pub(crate) const CANCEL_SENT: &str = "Asked the executor to stop.";
@@ -88,6 +92,9 @@ pub(crate) const fn nobody(
 pub(crate) fn of_stage(stage: Stage, code: Option<messaging_core::code::Code>) -> String {
     let text = match stage {
         Stage::Rejected => match code {
+            Some(messaging_core::code::Code::RateLimited) => {
+                return format!("It was not delivered. Next: {RETRY_REJECTED}");
+            }
             Some(code) => return format!("It was not delivered. Next: {}", remedy(code)),
             None => "It was not delivered.",
         },

@@ -123,7 +123,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let params = ReadItem { key: session.key.clone(), id: *id };
         match self.ask::<ItemRead>(&params).await? {
-            Item::Sent { envelope_id, to, stage, code, history, message } => {
+            Item::Sent { envelope_id, to, stage, code, waiting, history, message } => {
                 let history: Vec<Value> = history
                     .iter()
                     .map(|step| {
@@ -141,7 +141,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 shown.insert("stage".into(), json!(stage));
                 put(&mut shown, "code", code.map(Code::as_str));
                 shown.insert("history".into(), history.into());
-                shown.insert("note".into(), notes::of_stage(stage, code).into());
+                put(&mut shown, "waiting", waiting.map(|waiting| json!(waiting)));
+                let note =
+                    waiting.map_or_else(|| notes::of_stage(stage, code), |_| notes::WAITING.into());
+                shown.insert("note".into(), note.into());
                 let text = message.as_ref().map(A2aObject::text).filter(|text| !text.is_empty());
                 if let Some(text) = text {
                     let (start, whole) = head(&text, OWN);

@@ -10,11 +10,14 @@ use messaging_core::jcs;
 use messaging_core::limits::PARTS_PER_MESSAGE;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::call::{MsgSend, TaskGet};
+use messaging_ipc::call::{MsgSend, OutboxStatus, TaskGet};
+use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::msg::{ContactWish, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::{Printable, Target};
-use messaging_ipc::shapes::{Expect, Part, SendResult, TaskOrMessage, TaskRecord, TaskRole};
+use messaging_ipc::shapes::{
+    Expect, Part, SendResult, TaskOrMessage, TaskRecord, TaskRole, Waiting,
+};
 use serde_json::{Map, Value, json};
 
 use crate::Tools;
@@ -24,6 +27,10 @@ use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
 use crate::notes;
 use crate::shown::put;
+
+/// How long a send waits for the relay's answer, ms.
+const RELAY_ANSWER_MS: u64 = 1_000;
+const POLL_MS: u64 = 10;
 
 /// Parts of a call: at least one, at most as many as a message may have.
 pub(crate) type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
@@ -137,6 +144,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let note = format!("{} {note}", notes::FIRST);
             shown.insert("note".into(), note.into());
         }
+        if let Some(waiting) = self.waiting(session, &result).await {
+            shown.insert("waiting".into(), json!(waiting));
+            shown.insert("note".into(), notes::WAITING.into());
+        }
         let Some(until) = until else { return Ok(Value::Object(shown)) };
         let key = params.idempotency_key;
         let awaited = self.awaited(session, &result, key.clone(), until, shown.clone()).await;
@@ -147,6 +158,22 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("note".into(), notes::wait_failed(error.code).into());
             Value::Object(shown)
         }))
+    }
+
+    /// Whether a directory's relay puts off what was sent just now. Spec: R25
+    async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<Waiting> {
+        if sent.stage != Stage::Accepted || !session.person()?.is_hosted() {
+            return None;
+        }
+        let end = self.link.now().saturating_add(RELAY_ANSWER_MS);
+        loop {
+            let state = self.ask::<OutboxStatus>(&OneSent { id: sent.envelope_id }).await.ok()?;
+            let now = self.link.now();
+            if state.waiting.is_some() || !state.pending || now >= end {
+                return state.waiting;
+            }
+            self.link.quiet(now.saturating_add(POLL_MS)).await;
+        }
     }
 
     fn sent(

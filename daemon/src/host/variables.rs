@@ -6,8 +6,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use messaging_core::ids::{Label, MachineId, RelayUrl};
-use messaging_core::json;
 use messaging_core::url::{dialled, origin};
+use messaging_core::{input, json};
 use messaging_directory_client::Pins;
 use serde_json::Value;
 
@@ -17,6 +17,7 @@ use super::{HostFault, Supervision};
 pub(crate) const ACTION_KEY: &str = "JELLY_ACTION_KEY";
 const LABEL: &str = "JELLY_DEVICE_LABEL";
 const SOCKET_GROUP: &str = "JELLY_SOCKET_GROUP";
+const SNAPSHOT_GROUP: &str = "JELLY_SNAPSHOT_GROUP";
 const ISSUER: &str = "JELLY_ID_ISSUER";
 const RESOURCES: &str = "JELLY_RESOURCES";
 const ANCHOR: &str = "JELLY_SERVICE_ANCHOR";
@@ -25,8 +26,8 @@ const HOME: &str = "STATE_DIRECTORY";
 const RUN: &str = "RUNTIME_DIRECTORY";
 
 /// The variables that only a host sets, the one that begins a start first.
-pub(crate) const MEANT_FOR_A_HOST: [&str; 6] =
-    [ACTION_KEY, LABEL, SOCKET_GROUP, ISSUER, RESOURCES, ANCHOR];
+pub(crate) const MEANT_FOR_A_HOST: [&str; 7] =
+    [ACTION_KEY, LABEL, SOCKET_GROUP, SNAPSHOT_GROUP, ISSUER, RESOURCES, ANCHOR];
 
 /// A home and its host, as the environment names them. An empty variable counts as none.
 ///
@@ -52,6 +53,12 @@ pub(crate) fn read(
             Some(group.ok_or(wrong(SOCKET_GROUP, "the number of a group"))?)
         }
     };
+    let shares_snapshots = match set(SNAPSHOT_GROUP) {
+        None => false,
+        Some(_) => (text(SNAPSHOT_GROUP).and_then(|text| input::switch(&text)))
+            .filter(|shares| !shares || socket_group.is_some())
+            .ok_or(wrong(SNAPSHOT_GROUP, "off, or on together with JELLY_SOCKET_GROUP"))?,
+    };
     let service = text(RESOURCES).and_then(|text| messaging(&text));
     let (resource, url) = service.ok_or(wrong(RESOURCES, ONE_SERVICE))?;
     let issuer = text(ISSUER).ok_or(wrong(ISSUER, ISSUER_URL))?;
@@ -63,14 +70,8 @@ pub(crate) fn read(
         "key" => wrong(ANCHOR, ED25519),
         _ => wrong(RESOURCES, ONE_SERVICE),
     })?;
-    let supervision = Supervision {
-        action_key,
-        label,
-        run,
-        socket_group,
-        shares_snapshots: false,
-        realm: Some(realm),
-    };
+    let supervision =
+        Supervision { action_key, label, run, socket_group, shares_snapshots, realm: Some(realm) };
     Ok((home, supervision))
 }
 
@@ -162,6 +163,12 @@ mod tests {
         let (_, host) = read(&more).unwrap();
         assert_eq!(host.run, Some(PathBuf::from("/run/jelly-messaging")));
         assert_eq!((host.socket_group, host.shares_snapshots), (Some(1001), false));
+        more.insert(SNAPSHOT_GROUP, "1".to_owned());
+        assert_eq!(read(&more).unwrap().1.snapshot_readers(), Some(1001));
+        assert_eq!(
+            [fault(SNAPSHOT_GROUP, "on"), fault(SNAPSHOT_GROUP, "1001")],
+            [SNAPSHOT_GROUP; 2]
+        );
     }
 
     #[test]

@@ -216,6 +216,7 @@ mod tests {
                 issuer: "http://127.0.0.1:1".to_owned(),
                 resource: "https://messaging.example".to_owned(),
                 org_domains: Vec::new(),
+                pace_same_org: false,
                 epoch_key: KeyFile::new(SigningKey::from_seed(&[epoch_key; 32])),
                 previous_epoch_key: None,
                 service_keys: Vec::new(),

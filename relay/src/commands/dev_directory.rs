@@ -69,6 +69,7 @@ impl DevDirectory {
                 issuer: issuer.url().to_owned(),
                 resource: RESOURCE.to_owned(),
                 org_domains: vec!["example.org".to_owned()],
+                pace_same_org: false,
                 epoch_key: fresh_key(),
                 previous_epoch_key: None,
                 service_keys: vec![service_key],

@@ -23,6 +23,8 @@ pub struct DirectorySettings {
     pub resource: String,
     /// Domains of verified addresses whose persons are of one organisation.
     pub org_domains: Vec<String>,
+    /// Whether two persons of one organisation are paced like strangers.
+    pub pace_same_org: bool,
     /// The key that signs tree heads from now on.
     pub epoch_key: KeyFile,
     /// The key that signed the last one, when another one did.
@@ -100,6 +102,19 @@ pub(crate) struct DirectoryFlags {
     )]
     org_domains: Vec<Listed<String>>,
 
+    /// Apply the daily limits on unanswered messages within an organisation too
+    #[arg(
+        long,
+        value_name = "on|off",
+        env = "MESSAGING_RELAY_PACE_SAME_ORG",
+        num_args = 0..=1,
+        default_value = "off",
+        default_missing_value = "on",
+        value_parser = switch,
+        action = ArgAction::Set
+    )]
+    pace_same_org: bool,
+
     /// The file that remembers every tree head; keep it out of the database's backups [default: <db>.sth-witness]
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_STH_WITNESS")]
     sth_witness: Option<PathBuf>,
@@ -157,6 +172,7 @@ impl DirectoryFlags {
             issuer,
             resource,
             org_domains: Listed::all(self.org_domains),
+            pace_same_org: self.pace_same_org,
             epoch_key,
             previous_epoch_key: self.previous_epoch_key,
             service_keys: self.service_key,

@@ -35,6 +35,7 @@ pub(crate) fn settings(issuer: &DevIssuer, folder: &Path) -> DirectorySettings {
         issuer: issuer.url().to_owned(),
         resource: RESOURCE.to_owned(),
         org_domains: vec!["example.org".to_owned()],
+        pace_same_org: false,
         epoch_key: key(1),
         previous_epoch_key: None,
         service_keys: vec![key(2)],

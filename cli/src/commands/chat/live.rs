@@ -86,6 +86,11 @@ impl Live {
             let text = format!("{} {refusal}: {start}", mark(of));
             out += &self.say(&text, Style::Bad, editor);
         }
+        if let Some(advice) = self.transcript.advice(&self.screen, of) {
+            let rows = crate::render::behind(self.screen.columns(), "-- ", "   ", &advice);
+            let rows: Vec<_> = rows.iter().map(|row| self.screen.paint(Style::Warn, row)).collect();
+            out += &self.show(rows, editor);
+        }
         out
     }
 

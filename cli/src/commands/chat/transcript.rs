@@ -4,12 +4,14 @@
 //! A row of a terminal begins with the time, or with the margin of a text that goes on; both are ours, so that no text can
 //! look like a line of somebody else's.
 
+use messaging_core::code::Code;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::Link;
 use crate::names::Names;
 use crate::render::{Clock, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
+use crate::waiting;
 
 /// The column that a delivery mark stands in.
 pub(super) const MARK: usize = 6;
@@ -117,13 +119,18 @@ impl Transcript {
             let row = format!("{}{refusal}", " ".repeat(MARGIN.len() - 2));
             rows.push(screen.paint(Style::Bad, &cut(&row, screen.width)));
         }
+        if let Some(advice) = self.advice(screen, of) {
+            let margin = " ".repeat(MARGIN.len() - 2);
+            let said = behind(screen.columns(), &margin, &margin, &advice);
+            rows.extend(said.iter().map(|row| screen.paint(Style::Warn, row)));
+        }
         rows
     }
 
     /// A line for a pipe, under its header when that is wished.
     pub(super) fn tabbed(&mut self, of: &ChatLine) -> String {
         let header = std::mem::take(&mut self.header);
-        let state = of.state.map_or("", state_word);
+        let state = if of.waiting.is_some() { "waiting" } else { of.state.map_or("", state_word) };
         let cells = [
             of.seq.to_string(),
             stamp(of.at),
@@ -134,6 +141,18 @@ impl Transcript {
         ];
         let row = cells.join("\t") + "\n";
         if header { COLUMNS.to_owned() + &row } else { row }
+    }
+
+    /// Why a line waits, or what to do about a stranger's refusal.
+    pub(super) fn advice(&self, screen: &Screen, line: &ChatLine) -> Option<String> {
+        if let Some(waiting) = &line.waiting {
+            return Some(waiting::reason(screen, waiting));
+        }
+        let person = line.refused.as_ref()?.first()?;
+        (line.code == Some(Code::RequestRequired)).then(|| {
+            let email = self.names.short(person);
+            format!("{email} has not accepted you: run `messaging contact request {email} <text>`")
+        })
     }
 
     /// Who refused a line.

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_ipc::call;
+use messaging_ipc::error::RESTORED;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;
@@ -39,7 +40,8 @@ pub(in crate::commands) async fn signed_in(
             LoginState::Idle => return Err(gone("the daemon was started anew, and forgot it")),
             LoginState::Cancelled { .. } => return Err(gone("the sign-in was cancelled")),
             LoginState::Failed { code, message, .. } => {
-                return Err(Fault::new(code, message).next(next(code)));
+                let step = next(code, &message);
+                return Err(Fault::new(code, message).next(step));
             }
             done @ LoginState::Done { .. } => return Ok(done),
         }
@@ -47,8 +49,10 @@ pub(in crate::commands) async fn signed_in(
 }
 
 /// The next step after a sign-in that came to nothing.
-pub(super) const fn next(code: Code) -> &'static str {
+pub(super) fn next(code: Code, message: &str) -> &'static str {
     match code {
+        _ if message == RESTORED => "run `messaging replace`, which gives this device new keys.",
+        Code::RateLimited => "wait a minute, then run the command again.",
         Code::Expired => "run the command again: a code is good for ten minutes.",
         // This one cannot see the others yet.
         Code::DeviceLimit => {

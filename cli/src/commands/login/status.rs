@@ -70,7 +70,7 @@ fn report(context: &Context, state: &LoginState, waited: bool) -> Report {
         LoginState::Failed { purpose: of, code, message } => {
             let text = format!("failed, to {}: {code}: {message}", purpose(*of));
             shown.styled("Sign-in", text, Style::Bad);
-            note = Some(format!("Next: {}", next(*code)));
+            note = Some(format!("Next: {}", next(*code, message)));
             exit = Exit::of(*code);
         }
         LoginState::Cancelled { purpose: of } => {

@@ -54,7 +54,7 @@ fn row(context: &Context, names: &Names, notice: &Notice) -> [Cell; 6] {
     [
         Cell::id(&notice.id),
         Cell::new(super::category(notice)).styled(style),
-        notice.from.as_ref().map_or_else(Cell::empty, |from| Cell::peer(&from.name)),
+        Cell::new(super::from(notice)),
         Cell::new(super::place(names, notice)),
         Cell::new(when(&context.screen, notice.at)),
         notice.line.as_ref().map_or_else(Cell::empty, Cell::new).styled(style),

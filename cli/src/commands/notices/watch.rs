@@ -68,7 +68,7 @@ impl Watch {
 }
 
 fn text(screen: &Screen, clock: &Clock, names: &Names, notice: &Notice) -> String {
-    let from = notice.from.as_ref().map(|from| line(from.name.as_untrusted())).unwrap_or_default();
+    let from = super::from(notice);
     let said = notice.line.as_deref().unwrap_or_default();
     if !screen.tty {
         let cells = [

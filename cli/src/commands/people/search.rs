@@ -2,11 +2,11 @@
 //! Spec: D6.4
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::call;
-use messaging_ipc::params::people::{PeopleQuery, Search as Params};
+use messaging_ipc::params::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Email, Str};
 use messaging_ipc::shapes::{Person, Relation};
 
+use crate::address;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::names::Names;
@@ -44,8 +44,12 @@ fn query(text: &str) -> Result<PeopleQuery, &'static str> {
 impl Search {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        let search = Params { query: self.query, limit: Count::clamped(self.limit) };
-        let found = link.call::<call::PeopleSearch>(&search).await?;
+        let (found, failed) =
+            address::search(&link, self.query, Count::clamped(self.limit)).await?;
+        let partial = match failed {
+            Some(fault) if found.persons.is_empty() => return Err(fault),
+            failed => failed,
+        };
         let mut table = Table::new(
             &["PERSON", "NAME", "EMAIL", "ORGANISATION", "RELATION", "ONLINE"],
             "Nobody of that name.",
@@ -55,7 +59,10 @@ impl Search {
             table.row(row(&names, person));
         }
         let report = Report::of(&found, table.render(&context.screen));
-        Ok(if found.more {
+        Ok(if let Some(fault) = partial {
+            report
+                .noting(format!("Only people known on this device are listed: {}.", fault.message))
+        } else if found.more {
             report.noting("There are more: name more of the name.")
         } else {
             report

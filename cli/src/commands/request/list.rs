@@ -3,12 +3,13 @@
 
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{HeldAsk, RequestView};
+use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
-use crate::render::{Cell, Report, Table, when};
+use crate::item::request_id;
+use crate::names::{Names, requester};
+use crate::render::{Cell, Report, Table, behind, when};
 
 /// List what waits for your answer
 ///
@@ -36,12 +37,25 @@ impl List {
         for request in &waiting.requests {
             table.row(row(context, &names, request));
         }
-        let report = Report::of(&waiting, table.render(&context.screen));
+        let mut text = table.render(&context.screen);
+        // A terminal cuts the column, and the start of an email proves nothing.
+        for request in waiting.requests.iter().filter(|_| context.screen.tty) {
+            let Some(sender) = sender(request) else { continue };
+            let head = format!("{} is from ", request_id(request));
+            text += &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
+        }
+        let report = Report::of(&waiting, text);
         if waiting.requests.is_empty() || !context.screen.tty {
             return Ok(report);
         }
         Ok(report.noting("Answer with `messaging request once|always|decline|block <id>`."))
     }
+}
+
+/// The verified sender of a message request.
+fn sender(request: &RequestView) -> Option<String> {
+    let RequestView::Contact { name, email, org, .. } = request else { return None };
+    Some(requester(&NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() }))
 }
 
 fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
@@ -58,10 +72,10 @@ fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
     match request {
         RequestView::Message(held) => ask("message", held),
         RequestView::Task(held) => ask("task", held),
-        RequestView::Contact { id, name, text, at, .. } => [
+        RequestView::Contact { id, text, at, .. } => [
             Cell::id(id),
             Cell::new("contact"),
-            Cell::peer(name),
+            Cell::new(sender(request).unwrap_or_default()),
             Cell::new("you"),
             Cell::new(when(&context.screen, *at)),
             Cell::peer(text),

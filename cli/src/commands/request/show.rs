@@ -50,8 +50,9 @@ fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
         RequestView::Contact { person, device, label, name, email, org, text, at, exp, .. } => {
             facts.add("Kind", "message request").add("Person", names.short(person));
             facts.add("Name", name.as_untrusted());
-            facts.maybe("Email", email.as_ref().map(|email| email.as_untrusted()));
-            facts.maybe("Organisation", org.as_ref().map(|org| org.as_untrusted()));
+            facts.add("Email", email.as_ref().map_or("none", |email| email.as_untrusted()));
+            let org = org.as_ref().map_or("none", |org| org.as_untrusted());
+            facts.add("Organisation", org.strip_prefix("domain:").unwrap_or(org));
             facts.add("Device", format!("{label} ({device})"));
             facts.add("Came", when(screen, *at)).add("Ends", until(screen, *exp));
             text.as_untrusted()

@@ -6,17 +6,17 @@ use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::Stage;
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::StoreError;
 
 use super::{NewLine, changed, file};
 use crate::engine::DaemonEngine;
-use crate::news;
 use crate::store::channels;
 use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::{self, LineRow};
 use crate::store::rooms::RoomKey;
 use crate::work::Work;
+use crate::{news, outbox};
 
 /// What the relay or the clock did to an envelope, should it carry a line.
 pub(crate) fn advance(
@@ -36,6 +36,35 @@ pub(crate) fn advance(
         Some(copy) => settle(engine, work, copy, state, code),
         None => Ok(()),
     }
+}
+
+/// Tells the subscribers of a line that the relay put off one of its copies.
+pub(crate) fn put_off(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    envelope: &Ulid,
+) -> Result<(), StoreError> {
+    let Some(copy) = copies::get(work.tx, envelope)? else { return Ok(()) };
+    let row = lines::get(work.tx, &copy.line)?;
+    let Some(mut row) = row.filter(|row| row.state == Some(LineState::Sent)) else { return Ok(()) };
+    row.change_seq = lines::next_seq(work.tx)?;
+    lines::set_state(work.tx, &row)?;
+    changed(engine, work, &row)
+}
+
+/// Adds to a line why it waits, or why it was refused.
+pub(crate) fn explain(work: &Work<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
+    match line.state {
+        Some(LineState::Sent) => line.waiting = outbox::waiting(work, &line.id)?,
+        Some(LineState::Refused) => {
+            let first = line.refused.iter().flatten().next();
+            let copies = copies::of_line(work.tx, &line.id)?;
+            let mut theirs = copies.iter().filter(|copy| Some(&copy.person) == first);
+            line.code = theirs.find_map(|copy| copy.code);
+        }
+        Some(LineState::Held | LineState::Delivered) | None => {}
+    }
+    Ok(())
 }
 
 /// Applies a receipt that `from` signed. Returns whether it is about a copy that was sent there.

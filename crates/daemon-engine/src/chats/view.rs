@@ -102,6 +102,8 @@ pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
         notice: row.notice.then_some(True),
         state: row.state,
         refused: (!row.refused.is_empty()).then_some(row.refused),
+        code: None,
+        waiting: None,
     }
 }
 

@@ -4,7 +4,7 @@
 use messaging_core::consent::{
     ConsentGrant, EffectivePolicy, Levels, Relation, Subject, VerifiedGrant,
 };
-use messaging_core::ids::{Label, MachineId, SessionAddress, Ulid};
+use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::Answer;
@@ -152,6 +152,14 @@ pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
     }
 }
 
+/// The sentence that identifies a sender in a directory, where anybody can choose any name.
+fn verified(engine: &DaemonEngine, person: &PersonId) -> String {
+    if !person.is_hosted() {
+        return String::new();
+    }
+    format!(" Verified sender: {}.", notices::from(engine, person).verified())
+}
+
 /// What an answer would do.
 pub(crate) fn preview(
     engine: &DaemonEngine,
@@ -169,7 +177,8 @@ pub(crate) fn preview(
                     ItemKind::Message => RequestKind::Message,
                     ItemKind::Task => RequestKind::Task,
                 },
-                sentence: sentences::asks(&engine.realm.who(&person), &ask.to, answer, count),
+                sentence: sentences::asks(&engine.realm.who(&person), &ask.to, answer, count)
+                    + &verified(engine, &person),
                 from: notices::from(engine, &person),
                 agent: Some(ask.from),
                 to: Some(ask.to),
@@ -178,7 +187,8 @@ pub(crate) fn preview(
         }
         Answered::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
-            sentence: sentences::contact(&engine.realm.who(&row.person), answer),
+            sentence: sentences::contact(&engine.realm.who(&row.person), answer)
+                + &verified(engine, &row.person),
             from: notices::from(engine, &row.person),
             agent: None,
             to: None,

@@ -77,7 +77,9 @@ fn lines_of(
     // One more tells whether there is more.
     let asked = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1);
     let rows = lines::page(work.tx, &key, thread.as_ref(), paging, asked)?;
-    let mut shown = rows.into_iter().map(|row| chats::line(row, room.clone()));
+    let mut shown: Vec<_> = rows.into_iter().map(|row| chats::line(row, room.clone())).collect();
+    shown.iter_mut().try_for_each(|line| chats::explain(work, line))?;
+    let mut shown = shown.into_iter();
     let (lines, more) = match paging {
         Paging::After(_) => fitting(shown.by_ref(), limit),
         // The nearest to the cursor stay.

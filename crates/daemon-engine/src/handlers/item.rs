@@ -9,11 +9,11 @@ use messaging_ipc::results::inbox::ItemRead;
 
 use super::{Answer, Call, Handled, inbox};
 use crate::engine::DaemonEngine;
-use crate::receipts;
 use crate::store::{sent, sent_text};
 use crate::tasks::view;
 use crate::views;
 use crate::work::{Halt, Work};
+use crate::{outbox, receipts};
 
 /// Reads one item: a received one is read from now on, a sent one tells how far it got.
 pub(super) fn read(
@@ -36,6 +36,7 @@ pub(super) fn read(
             to: SessionAddress::new(&row.to_person, agent, &row.to_label).to_string(),
             stage: row.stage,
             code: row.code,
+            waiting: outbox::waiting(work, &row.id)?,
             history: views::history(row),
             message: match sent_text::get(work.tx, &row.id)? {
                 Some(message) => Some(view::object(&message)?),

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use messaging_core::code::Code;
 use messaging_core::consent::{self as core, Subject};
 use messaging_core::ids::PersonId;
 use messaging_core::limits::DIR_SEARCH_RESULTS;
@@ -23,7 +22,7 @@ use crate::engine::DaemonEngine;
 use crate::key_directory;
 use crate::realm::{Profile, Stay, last_changes, nobody};
 use crate::store::{grants, presence};
-use crate::work::{Halt, Step, Work};
+use crate::work::{Step, Work};
 
 /// Persons whose name begins so. In a directory also by their handle and their address, beyond one's organisation by the whole
 /// address alone.
@@ -34,7 +33,7 @@ pub(super) fn search(
     params: Search,
 ) -> Handled<People> {
     let limit = params.limit.as_usize();
-    let mut people = matching(engine, work, &params.query, Some(limit))?;
+    let mut people = matching(engine, work, &params.query, (!params.local).then_some(limit))?;
     people.more |= people.persons.len() > limit;
     people.persons.truncate(limit);
     Ok(Answer::Now(people))
@@ -49,10 +48,6 @@ pub(super) fn find_contacts(
 ) -> Handled<FoundContacts> {
     let limit = params.limit.as_usize();
     let asks = !params.local && matches!(params.query, PeopleQuery::Name(_));
-    if asks && engine.realm.directory().is_some() && !engine.link.is_ready() {
-        // The question would wait for a connection for longer than the caller waits for its answer.
-        return Err(Halt::refused(Code::DirectoryUnavailable, "this device is offline"));
-    }
     let People { mut persons, more } =
         matching(engine, work, &params.query, asks.then_some(limit))?;
     persons.retain(|one| one.relation != Relation::Stranger);

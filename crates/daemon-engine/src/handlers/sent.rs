@@ -1,18 +1,18 @@
 //! `sent.list`: what a session sent to agents, and what of it waits for an answer. This implementation's own.
-//! Spec: §8.4
+//! Spec: §8.4, R25
 
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::params::inbox::ListSent;
-use messaging_ipc::results::inbox::{SentItem, SentPage};
-use messaging_store::{StoreError, View};
+use messaging_ipc::params::inbox::{ListSent, OneSent};
+use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
+use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::store::sent::{self, SentRow};
 use crate::store::sent_text;
-use crate::views;
 use crate::work::Work;
+use crate::{outbox, views};
 
 /// One page, newest first.
 pub(super) fn list(
@@ -30,15 +30,26 @@ pub(super) fn list(
     rows.truncate(limit);
     let mut items = Vec::with_capacity(rows.len());
     for row in rows {
-        items.extend(item(work.tx, row)?);
+        items.extend(item(work, row)?);
     }
     Ok(Answer::Now(SentPage { items, more }))
 }
 
+/// `outbox.status`: whether the relay has answered a message or a line, and whether it put it off.
+pub(super) fn outbox_status(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    _: &Call,
+    params: OneSent,
+) -> Handled<OutboxState> {
+    let pending = outbox::is_pending(engine, work, &params.id)?;
+    Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(work, &params.id)? }))
+}
+
 /// A message to an agent as its sender sees it.
-fn item(view: &View<'_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
+fn item(work: &Work<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
     let Some(agent) = &row.to_agent else { return Ok(None) };
-    let preview = sent_text::get(view, &row.id)?.map(|message| views::preview(&message));
+    let preview = sent_text::get(work.tx, &row.id)?.map(|message| views::preview(&message));
     Ok(Some(SentItem {
         id: row.id,
         to: SessionAddress::new(&row.to_person, agent, &row.to_label),
@@ -49,6 +60,7 @@ fn item(view: &View<'_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
         preview: preview.map(PeerText::new),
         stage: row.stage,
         code: row.code,
+        waiting: outbox::waiting(work, &row.id)?,
         stage_at: row.history.last().map_or(row.ts, |step| step.at),
         at: row.ts,
         exp: row.exp,

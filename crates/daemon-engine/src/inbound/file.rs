@@ -43,9 +43,14 @@ pub(super) fn file(
 ) -> Result<Filed, StoreError> {
     let filed = file_kind(engine, work, verified, opened)?;
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
-    if filed.is_ok() && !is_receipt && engine.realm.directory().is_some() {
-        // A device answers by itself; whoever writes has answered.
-        let person = &verified.envelope().from.person;
+    // A device answers by itself; whoever writes has answered.
+    if is_receipt || engine.realm.directory().is_none() {
+        return Ok(filed);
+    }
+    let person = &verified.envelope().from.person;
+    // The relay counts it as an answer even when it is refused here.
+    crate::outbox::answered(engine, work, person)?;
+    if filed.is_ok() {
         contacts::wrote(work.tx, person, work.now.wall)?;
         key_directory::deal(engine, work, person);
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
+use messaging_core::time::Mono;
 use messaging_directory_client::{Act, AlarmKind, Done, JobId, Refused};
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::device::{Approved, Bound, Removed};
@@ -15,7 +16,7 @@ use super::login::{Asker, entry};
 use super::parked::{self, Aside};
 use super::replacing::{self, Replacer};
 use super::words::refusal;
-use super::{carry_out, introduce, step, waking};
+use super::{carry_out, drive, introduce, step, waking};
 use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::ipc::Reply;
@@ -41,8 +42,8 @@ pub(crate) enum Purpose {
     Replace(Replacer),
     /// Its person is erased.
     Erase(Reply),
-    /// A call waits for whom the directory finds.
-    Find(Aside),
+    /// A call waits for whom the directory finds, since that time.
+    Find(Aside, Mono),
     /// The relay is told about its host's wake ticket.
     Wake(waking::Word),
 }
@@ -55,7 +56,7 @@ impl Purpose {
             | Self::Remove(reply)
             | Self::Erase(reply)
             | Self::Replace(Replacer { reply, .. })
-            | Self::Find(Aside { reply, .. }) => Some(reply),
+            | Self::Find(Aside { reply, .. }, _) => Some(reply),
             Self::Login(asker) => asker.as_ref().map(Asker::reply),
             Self::Wake(word) => word.reply(),
             Self::Rotate | Self::Link => None,
@@ -100,6 +101,12 @@ pub(crate) fn begin(
     act: Act,
     purpose: Purpose,
 ) -> Result<Result<(), Refusal>, StoreError> {
+    // A change of the account is not begun only to wait for a relay that is down.
+    let is_change =
+        matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
+    if is_change && parked::given_up_at(engine, work.mono()) <= work.mono() {
+        return Ok(Err(refusal(parked::unanswered(engine).into())));
+    }
     introduce(engine, work)?;
     let mut out = Vec::new();
     let begun = step(engine, work, &mut out, |client, step| client.begin(step, act));
@@ -114,6 +121,29 @@ pub(crate) fn begin(
     };
     carry_out(engine, work, out)?;
     Ok(begun)
+}
+
+/// The searches, each with the time at which its caller stops waiting.
+fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
+    engine.key_directory.acts.0.iter().filter_map(|(job, purpose)| match purpose {
+        Purpose::Find(_, since) => Some((*job, parked::given_up_at(engine, *since))),
+        _ => None,
+    })
+}
+
+/// When the next search is given up.
+pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    searches(engine).map(|(_, by)| by).min()
+}
+
+/// Refuses the searches that the directory did not answer in time.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= work.mono()).collect();
+    for (job, _) in late {
+        ended(engine, work, job, Err(parked::unanswered(engine).into()))?;
+        drive(engine, work, |client, step| client.cancel(step, job))?;
+    }
+    Ok(())
 }
 
 /// An act has ended.
@@ -153,7 +183,7 @@ fn done(
 ) -> Result<(), StoreError> {
     let logged = entry(engine, &done);
     match (purpose, logged) {
-        (Purpose::Find(call), _) => {
+        (Purpose::Find(call, _), _) => {
             let Done::Found(found) = done else {
                 call.reply.refuse(work, Refusal::code(Code::Internal));
                 return Ok(());

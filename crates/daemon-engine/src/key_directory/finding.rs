@@ -162,7 +162,7 @@ pub(crate) fn park_to_find(
         Query::Email(email) => Act::Resolve(Resolve::Email(email)),
         Query::Start(query, limit) => Act::Search(Search { query, limit }),
     };
-    if let Err(refusal) = acts::begin(engine, work, act, Purpose::Find(call))? {
+    if let Err(refusal) = acts::begin(engine, work, act, Purpose::Find(call, work.mono()))? {
         reply.refuse(work, refusal);
     }
     Ok(())

@@ -1,5 +1,5 @@
 //! Calls that have to know somebody better first: put aside as they came, and made again once they were read.
-//! Spec: §15.9 "Freshness", D4.3, D4.4
+//! Spec: §15.9 "Freshness", D4.3, D4.4, R28
 //!
 //! So no handler has a second half: it asks [`check`] before it writes anything, and the second time it is told what there is.
 
@@ -56,8 +56,8 @@ struct Parked {
     /// Who is still to be read.
     waits: BTreeSet<HostedPerson>,
     learned: Learned,
-    /// When it is made again without them.
-    by: Mono,
+    /// When it was put aside.
+    since: Mono,
 }
 
 /// The calls that wait, and what one learned that is made again.
@@ -167,8 +167,7 @@ pub(crate) fn park(
     // What it learned before is known still.
     let learned = std::mem::take(&mut engine.key_directory.parked.learned);
     let waits = persons.iter().cloned().collect();
-    let by = work.mono().plus(WAIT_MS);
-    engine.key_directory.parked.calls.push(Parked { call, waits, learned, by });
+    engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: work.mono() });
     drive(engine, work, |client, step| client.read(step, persons, bound)).map(drop)
 }
 
@@ -190,14 +189,14 @@ pub(super) fn read(
 /// Makes the calls again that wait for nobody any more.
 fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
     let now = work.mono();
-    let (ready, waiting) = std::mem::take(&mut engine.key_directory.parked.calls)
-        .into_iter()
-        .partition::<Vec<_>, _>(|parked| parked.waits.is_empty() || parked.by <= now);
+    let (ready, waiting) =
+        std::mem::take(&mut engine.key_directory.parked.calls).into_iter().partition::<Vec<_>, _>(
+            |parked| parked.waits.is_empty() || given_up_at(engine, parked.since) <= now,
+        );
     engine.key_directory.parked.calls = waiting;
     for mut parked in ready {
         for person in std::mem::take(&mut parked.waits) {
-            let late = Failure::new(Code::DirectoryUnavailable, "the directory did not answer");
-            parked.learned.read.insert(person.into(), Err(late));
+            parked.learned.read.insert(person.into(), Err(unanswered(engine)));
         }
         again(engine, work, parked.call, parked.learned)?;
     }
@@ -229,8 +228,7 @@ fn again(
 
 /// Does what is due.
 pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
-    if engine.key_directory.parked.calls.iter().any(|parked| parked.by <= now) {
+    if deadline(engine).is_some_and(|at| at <= work.mono()) {
         return resume(engine, work);
     }
     Ok(())
@@ -238,8 +236,23 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
 
 /// When the next call is made again whatever came.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
-    engine.key_directory.parked.calls.iter().map(|parked| parked.by).min()
+    engine.key_directory.parked.calls.iter().map(|parked| given_up_at(engine, parked.since)).min()
 }
 
-/// How long a call waits for the directory, ms. Spec: D4.3
-const WAIT_MS: u64 = 30_000;
+/// When a call that has waited for the directory `since` goes on without it.
+pub(super) fn given_up_at(engine: &DaemonEngine, since: Mono) -> Mono {
+    let down = engine.link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
+    let late = since.plus(WAIT_MS);
+    down.map_or(late, |down| down.min(late))
+}
+
+/// Why such a call has no answer.
+pub(super) fn unanswered(engine: &DaemonEngine) -> Failure {
+    let at = if engine.link.silent_since().is_some() { "relay" } else { "directory" };
+    Failure::new(Code::DirectoryUnavailable, at)
+}
+
+/// How long a call waits for a relay that is connected, ms. A search and a read together end before a client's 30 s.
+const WAIT_MS: u64 = 12_000;
+/// How long a relay may be unreachable before calls stop waiting for it, ms: enough for a start, or one reconnect.
+const RECONNECT_MS: u64 = 3_000;

@@ -5,7 +5,7 @@
 
 use messaging_core::code::{Code, Failure};
 use messaging_directory_client::Refused;
-use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, Refusal, UNBOUND};
+use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, RELAY_DOWN, Refusal, UNBOUND};
 
 use crate::rotation::RESTORED;
 use crate::status::TWO_HISTORIES;
@@ -53,6 +53,7 @@ pub(super) fn words(failure: &Failure) -> &'static str {
         (Code::BindingInvalid, "link.sig") => "the link was changed on its way",
         (Code::Expired, "link" | "link.ts") => "the link's ten minutes are over",
         (Code::DirectoryInconsistent, "alarm") => TWO_HISTORIES,
+        (Code::DirectoryUnavailable, "relay") => RELAY_DOWN,
         (Code::DirectoryUnavailable, _) => "the key directory did not answer",
         (Code::LogConflict, _) => "this person's devices changed meanwhile; try again",
         _ => failure.words(),

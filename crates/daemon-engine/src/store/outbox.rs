@@ -252,6 +252,34 @@ pub(crate) fn release(tx: &mut Tx<'_>, code: Code, now: Ms) -> Result<usize, Sto
     )
 }
 
+/// Lets the rows to a person that were put off with `code` go now.
+pub(crate) fn release_to(
+    tx: &mut Tx<'_>,
+    person: &PersonId,
+    code: Code,
+    now: Ms,
+) -> Result<usize, StoreError> {
+    tx.execute(
+        "UPDATE outbox SET next_at = ?3 WHERE to_person = ?1 AND code = ?2 AND next_at > ?3",
+        params![person.as_str(), code.as_str(), now.as_i64()],
+    )
+}
+
+/// For each waiting envelope of a message or a line: the refusal that holds it, or an older one to its device, and until when.
+pub(crate) fn holds(
+    view: &View<'_>,
+    id: &Ulid,
+    now: Ms,
+) -> Result<Vec<Option<(Code, Ms)>>, StoreError> {
+    let sql = "SELECT b.code, b.next_at FROM outbox AS o LEFT JOIN outbox AS b ON b.seq = (
+                 SELECT min(seq) FROM outbox WHERE to_device = o.to_device AND seq <= o.seq AND next_at > ?2)
+               WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)";
+    view.rows(sql, params![id.as_str(), now.as_i64()], |row| {
+        let mut c = Columns::of(row);
+        Ok(c.word_or_none(Code::parse)?.zip(c.ms_or_none()?))
+    })
+}
+
 /// Whether a row waits that was put off with `code`.
 pub(crate) fn has_put_off(view: &View<'_>, code: Code, now: Ms) -> Result<bool, StoreError> {
     let row = view.row(

@@ -7,6 +7,7 @@ mod finding;
 mod freshness;
 mod leaving;
 mod requests;
+mod waiting;
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
@@ -217,11 +218,15 @@ fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
         bench.deliver(BOB, &env);
     }
     let device = bench.machine(phone);
-    bench.begin(phone, CONN, "device.remove", json!({"device": device}));
+    let removal = bench.begin(phone, CONN, "device.remove", json!({"device": device}));
+    let until = bench.now.mono.plus(3_600_000);
     while bench.engine(BOB).realm.device(&device).is_some() {
+        assert!(bench.now.mono < until, "{:?}", bench.answer(phone, &removal));
         if !bench.step() {
             let now = bench.now;
             bench.directory.as_mut().unwrap().tick(now);
+            // At this speed his link times out, and only a tick connects it again.
+            bench.advance(0);
         }
         bench.skip(1_100);
     }

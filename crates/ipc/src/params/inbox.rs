@@ -88,4 +88,14 @@ pub struct ReadItem {
     pub id: Ulid,
 }
 
+/// Names a sent message or chat line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OneSent {
+    /// The id that the send returned.
+    pub id: Ulid,
+}
+
+impl super::Params for OneSent {}
+
 keyed!(ListItems, GetItem, Ack, ListSent, ReadItem);

@@ -19,6 +19,9 @@ pub struct Search {
     /// At most this many.
     #[serde(default)]
     pub limit: Count<1, 25, 10>,
+    /// Search only the persons known on this device, without asking the directory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub local: bool,
 }
 
 impl Params for Search {}

@@ -9,7 +9,7 @@ use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::shapes::{A2aObject, InboxItem, StageAt};
+use crate::shapes::{A2aObject, InboxItem, StageAt, Waiting};
 
 /// A page of the inbox, newest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -65,6 +65,9 @@ pub struct SentItem {
     /// Why it was rejected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
+    /// Why it has not gone to the relay yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<Waiting>,
     /// When it got so far.
     pub stage_at: Ms,
     /// When it was sent.
@@ -80,6 +83,16 @@ pub struct SentPage {
     pub items: Vec<SentItem>,
     /// Whether more follow.
     pub more: bool,
+}
+
+/// Where a message or a chat line stands in the outbox.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct OutboxState {
+    /// Whether the relay is connected and its answer is still to come.
+    pub pending: bool,
+    /// Why it has not gone to the relay yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<Waiting>,
 }
 
 /// One item of a session, received or sent.
@@ -105,6 +118,9 @@ pub enum ItemRead {
         /// Why it was rejected.
         #[serde(skip_serializing_if = "Option::is_none")]
         code: Option<Code>,
+        /// Why it has not gone to the relay yet.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        waiting: Option<Waiting>,
         /// Every step, oldest first.
         history: Vec<StageAt>,
         /// The whole A2A message; absent while no copies are kept.

@@ -1,12 +1,14 @@
 //! Lines and conversations of the person.
 //! Spec: D1.6
 
+use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Waiting;
 use crate::scalars::{Room, True};
 
 /// Which way something went, seen from this device.
@@ -73,6 +75,12 @@ pub struct ChatLine {
     /// Who refused it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refused: Option<Vec<PersonId>>,
+    /// Why it was refused; in `conv.read` only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code: Option<Code>,
+    /// Why it has not gone to the relay yet; in `conv.read` only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<Waiting>,
 }
 
 /// A direct conversation or a channel.

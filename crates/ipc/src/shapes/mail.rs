@@ -37,6 +37,16 @@ pub struct SendResult {
     pub expect: Option<Expect>,
 }
 
+/// Why a message is still on this device: the relay refused it, or an earlier one to the same device, for now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Waiting {
+    /// The relay's refusal: `rate_limited`.
+    pub code: Code,
+    /// When it is tried again, unless its recipient writes before that.
+    pub retry_at: Ms,
+}
+
 /// One step of a sent envelope.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct StageAt {

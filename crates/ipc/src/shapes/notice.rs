@@ -35,6 +35,20 @@ pub struct NoticeFrom {
     pub org: Option<PeerText>,
 }
 
+impl NoticeFrom {
+    /// What the directory verified of the person, on one line: `carol@home.example, no organisation`.
+    #[must_use]
+    pub fn verified(&self) -> String {
+        let email = self.email.as_ref().map(|email| email.one_line(254));
+        let org = self.org.as_ref().map(|org| org.one_line(260));
+        let org = match &org {
+            Some(org) => format!("organisation {}", org.strip_prefix("domain:").unwrap_or(org)),
+            None => "no organisation".to_owned(),
+        };
+        format!("{}, {org}", email.as_deref().unwrap_or("no email"))
+    }
+}
+
 /// One notice.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Notice {

@@ -4,6 +4,8 @@
 //! A directory makes an epoch every five seconds at most, and whoever comes or goes waits for one. So each test here is a story, in
 //! which what can happen in one epoch does.
 
+mod daily;
+
 use std::collections::BTreeSet;
 use std::process::Command;
 use std::thread;
@@ -23,8 +25,13 @@ struct Town {
 
 impl Town {
     fn new() -> Self {
+        Self::with(&[])
+    }
+
+    /// The same, with more flags for its relay.
+    fn with(flags: &[&str]) -> Self {
         let folder = short_folder();
-        let directory = Directory::start(executable(), folder.path()).unwrap();
+        let directory = Directory::start_with(executable(), folder.path(), flags).unwrap();
         Self { directory, folder }
     }
 

@@ -30,6 +30,13 @@ fn kind(mail: &Mail) -> LetterKind {
 }
 
 impl RelayEngine {
+    /// Sets whether a directory paces two persons of one organisation like strangers. By default it does not. Spec: R25
+    pub fn pace_same_org(&mut self, on: bool) {
+        if let Some(directory) = self.realms.directory.as_deref_mut() {
+            directory.pacing.same_org = on;
+        }
+    }
+
     /// Whether an envelope that was never taken before may pass.
     pub(crate) fn pace_mail(
         &mut self,

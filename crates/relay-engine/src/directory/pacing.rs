@@ -1,7 +1,7 @@
 //! Pacing: how much one person may send another who did not write to them.
-//! Spec: §15.10 "Pacing", W6.9, A7-47, R12
+//! Spec: §15.10 "Pacing", W6.9, A7-47, R12, R25
 //!
-//! | envelope | from a person whom the target wrote to within 30 days | from anybody else |
+//! | envelope | from a colleague, or a person whom the target wrote to within 30 days | from anybody else |
 //! |---|---|---|
 //! | a message request | one until it is answered or a week is over, to 20 persons a day | the same |
 //! | anything else | free | 20 a day, to 50 persons a day |
@@ -21,6 +21,7 @@ use messaging_store::{StoreError, Tx, View};
 
 use crate::halt::{Halt, Refusal};
 use crate::store::pairs::{self, Pair};
+use crate::store::persons;
 
 /// How long it counts that somebody wrote, ms.
 pub(crate) const MEMORY_MS: u64 = 30 * DAY_MS;
@@ -53,6 +54,8 @@ pub(crate) enum LetterKind {
 /// What today has seen.
 #[derive(Debug, Default)]
 pub(crate) struct Pacing {
+    /// Whether two persons of one organisation are paced like strangers.
+    pub(crate) same_org: bool,
     /// Days since the epoch, UTC.
     day: u64,
     today: BTreeMap<HostedPerson, Sent>,
@@ -109,7 +112,7 @@ pub(crate) enum Counts {
 impl Pacing {
     /// Whether an envelope that was never taken before may pass. Nothing is counted yet.
     ///
-    /// Cost: two rows are read. Errors: `rate_limited`, with the time until it may.
+    /// Cost: up to four rows are read. Errors: `rate_limited`, with the time until it may.
     pub(crate) fn judge(
         &mut self,
         rows: &View<'_>,
@@ -136,7 +139,8 @@ impl Pacing {
             }
             LetterKind::Receipt | LetterKind::Line => {
                 let wrote = answered_at.is_some_and(|answer| now.since(answer) < MEMORY_MS);
-                if wrote { Counts::Free } else { self.judge_unsolicited(sender, target, now)? }
+                let is_free = wrote || (!self.same_org && are_colleagues(rows, sender, target)?);
+                if is_free { Counts::Free } else { self.judge_unsolicited(sender, target, now)? }
             }
         };
         let pair = next_pair((ours, theirs), kind, &counts, now);
@@ -273,6 +277,15 @@ impl Pacing {
         let wait = asked.plus(TTL_MS).since(now).max(1);
         Err(Refusal::after(wait, "a request to this person is open"))
     }
+}
+
+fn are_colleagues(
+    rows: &View<'_>,
+    one: &HostedPerson,
+    other: &HostedPerson,
+) -> Result<bool, StoreError> {
+    let org = persons::org(rows, one)?;
+    Ok(org.is_some() && org == persons::org(rows, other)?)
 }
 
 /// What a pair says after one more envelope; none when that is as good as what it says now.

@@ -28,6 +28,13 @@ impl Directory {
     ///
     /// Errors: it does not start; then what it said.
     pub fn start(executable: &Path, folder: &Path) -> Result<Self, Problem> {
+        Self::start_with(executable, folder, &[])
+    }
+
+    /// The same, with more flags for the relay.
+    ///
+    /// Errors: as [`start`](Self::start).
+    pub fn start_with(executable: &Path, folder: &Path, more: &[&str]) -> Result<Self, Problem> {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
         let issuer = runtime.block_on(DevIssuer::start_on(0, |url| Settings {
@@ -43,7 +50,7 @@ impl Directory {
         let [epoch_key, service_key] = keys.map(|path| path.to_string_lossy().into_owned());
         let flags = ["--directory", "on", "--issuer", issuer.url(), "--resource", RESOURCE];
         let keys = ["--epoch-key", &epoch_key, "--service-key", &service_key];
-        let flags = [&flags[..], &keys, &["--org-domains", "example.org"]].concat();
+        let flags = [&flags[..], &keys, &["--org-domains", "example.org"], more].concat();
         let relay = Relay::start(executable, &folder.join("relay.db"), &flags)?;
         issuer.read_client_keys_at(&format!("http://{}/.well-known/jwks.json", relay.host()));
         Ok(Self { relay, issuer, _runtime: runtime })

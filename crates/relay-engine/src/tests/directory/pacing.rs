@@ -2,9 +2,25 @@
 
 use super::*;
 
+/// A directory whose persons are of no organisation.
+fn of_strangers() -> Rig {
+    Rig::directory().again_with(DirectoryConfig { org_domains: vec![], ..config() })
+}
+
+#[test]
+fn colleagues_are_not_paced() {
+    let mut rig = Rig::directory();
+    let alice = rig.join("alice", 1);
+    rig.bind("bob", 2);
+    for _ in 0..25 {
+        let env = rig.letter(("alice", 1), ("bob", 2));
+        assert_eq!(rig.ask(alice, &send(&env)), [acked(&env)]);
+    }
+}
+
 #[test]
 fn a_stranger_is_paced_and_a_resend_is_not_paced_again() {
-    let mut rig = Rig::directory();
+    let mut rig = of_strangers();
     let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
     let mut first = None;
     for _ in 0..20 {
@@ -48,7 +64,7 @@ fn a_request_reaches_each_device_once() {
 #[test]
 fn what_was_not_taken_is_not_counted() {
     for how in [How::Lost, How::AppliedButReportedLost] {
-        let mut rig = Rig::directory();
+        let mut rig = of_strangers();
         let alice = rig.join("alice", 1);
         rig.bind("bob", 2);
         let env = rig.letter(("alice", 1), ("bob", 2));

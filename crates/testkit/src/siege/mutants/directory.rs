@@ -64,6 +64,7 @@ pub(super) async fn found(
         issuer: service.url.clone(),
         resource: RESOURCE.to_owned(),
         org_domains: vec!["example.org".to_owned()],
+        pace_same_org: false,
         epoch_key: KeyFile::new(epoch_key.clone()),
         previous_epoch_key: None,
         service_keys: Vec::new(),

@@ -1,0 +1,108 @@
+//! A key directory in daily use: pacing, a relay that is down, strangers, and a lost database.
+//! Spec: §6.9, §15.10, R25, R28
+
+use std::fs;
+
+use serde_json::json;
+
+use super::{Town, arrives, person, settled};
+use crate::harness::{Machine, failure, wait};
+
+/// Runs a command that succeeds, and checks that one of its two outputs has these words.
+#[track_caller]
+fn says(machine: &Machine, args: &[&str], words: &str) {
+    let ran = machine.run(args);
+    assert!(ran.status == 0 && (ran.stdout.clone() + &ran.stderr).contains(words), "{ran:?}");
+}
+
+#[test]
+fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
+    let town = Town::with(&["--pace-same-org"]);
+    let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
+    bob.ok(&["inbox"]);
+    for _ in 0..20 {
+        assert_eq!(alice.ok(&["send", "bob", "Hello?"]), "sent to bob\n");
+    }
+    wait("a paced message", || {
+        alice.ok(&["send", "bob", "Anybody?"]).contains("waiting (rate_limited)").then_some(())
+    });
+    assert_eq!(alice.json(&["send", "bob", "Last."])["waiting"]["code"], "rate_limited");
+    says(&alice, &["chat", "bob"], "\twaiting\t");
+    says(&alice, &["chat", "bob"], "has not answered");
+    alice.knows(&format!("{}/cli@desk", person(&bob)));
+    says(&alice, &["send", "bob/cli", "Mail."], "waiting (rate_limited)");
+    says(&alice, &["sent"], "waiting: rate_limited");
+    let mut planner = town.agent(&alice, "planner");
+    let sent = planner.call("send", json!({"to": "bob/cli", "text": "Mail."}));
+    assert_eq!(sent["waiting"]["code"], "rate_limited", "{sent}");
+    assert_eq!(planner.call("read", json!({"id": sent["id"]}))["note"], sent["note"]);
+
+    bob.ok(&["send", "alice", "Here."]);
+    arrives(&bob, "alice", "Last.");
+}
+
+#[test]
+fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
+    let mut town = Town::new();
+    let issuer = &town.directory.issuer;
+    issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
+    let [mut alice, bob, carol] =
+        town.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "phone")]);
+    let (to, advice) = ("alice@example.org", "messaging contact request alice@example.org");
+    says(&carol, &["send", to, "Hi."], advice);
+    wait("the refusal", || carol.run(&["chat", to]).stderr.contains(advice).then_some(()));
+    carol.ok(&["contact", "request", to, "May I?", "--yes"]);
+    let again = carol.run(&["contact", "request", to, "Please?", "--yes"]);
+    assert!(again.stderr.contains("(about 7 days)"), "{again:?}");
+    let request =
+        wait("the request", || alice.json(&["request", "list"])["requests"].get(0).cloned());
+    let (id, verified) = (request["id"].as_str().unwrap(), "carol@home.test, no organisation");
+    says(&alice, &["request", "list"], verified);
+    says(&alice, &["notices"], verified);
+    says(&alice, &["request", "show", id], "Organisation\tnone");
+    let preview = alice.call("request.answer.preview", json!({"id": id, "answer": "accept"}));
+    assert!(preview["sentence"].as_str().unwrap().contains(verified), "{preview}");
+
+    // Alice has looked Bob up, and has never written to him.
+    bob.ok(&["inbox"]);
+    alice.ok(&["people", "show", "bob"]);
+    alice.knows(&format!("{}/cli@desk", person(&bob)));
+    town.directory.relay.stop().unwrap();
+    alice.stop();
+    alice.start();
+    says(&alice, &["send", "bob", "Later."], "waits until the relay");
+    says(&alice, &["send", "bob/cli", "Mail."], "accepted to bob/cli");
+    says(&alice, &["chat", "bob@example.org"], "Later.");
+    says(&alice, &["people", "search", "bo"], "Only people known on this device");
+    alice.ok(&["channel", "create", "ops", "bob"]);
+    alice.ok(&["grant", "block", "carol@home.test", "--yes"]);
+    for args in
+        [&["send", "bo", "x"][..], &["chat", "dave@example.org"], &["people", "search", "dave"]]
+    {
+        let ran = alice.run(args);
+        assert_eq!(ran.failure(), failure(7, "directory_unavailable"));
+        assert!(ran.stderr.contains("the relay cannot be reached"), "{ran:?}");
+    }
+    let mut planner = town.agent(&alice, "planner");
+    assert_eq!(planner.call("contacts", json!({"query": "bo"}))["persons"][0]["handle"], "bob");
+    let mail = json!({"to": "bob/cli", "text": "Soon."});
+    assert_eq!(planner.call("send", mail)["stage"], "accepted");
+    town.directory.relay.start_again().unwrap();
+    arrives(&bob, "alice", "Later.");
+}
+
+#[test]
+fn login_keeps_the_keys_of_a_home_that_lost_its_database() {
+    let town = Town::new();
+    let [mut alice] = town.residents([("alice", "laptop")]);
+    let keys = |machine: &Machine| fs::read(machine.home().join("identity.json")).unwrap();
+    let before = (keys(&alice), settled(&alice)["device"].clone());
+    alice.stop();
+    fs::remove_file(alice.home().join("messaging.db")).unwrap();
+    alice.start();
+    let ran = town.signing("alice", &alice, &["login", "--yes"]);
+    assert!(ran.status == 1 && ran.stderr.contains("`messaging replace`"), "{ran:?}");
+    assert_eq!((keys(&alice), settled(&alice)["device"].clone()), before);
+    let ran = town.signing("alice", &alice, &["replace", "--yes"]);
+    assert_eq!(ran.status, 0, "{ran:?}");
+}

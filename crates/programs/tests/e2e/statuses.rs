@@ -148,6 +148,7 @@ fn agent_methods() -> Vec<Called> {
         ("contacts.find", json!({"query": "b"}), None),
         ("msg.send", json!({"key": key, "to": "bob/api", "parts": [{"text": "x"}]}), no_session),
         ("sent.list", json!({"key": key}), no_session),
+        ("outbox.status", json!({"id": id}), None),
         ("news.list", json!({"key": key}), no_session),
         ("news.ack", json!({"key": key, "ids": ["01ARZ3NDEKTSV4RRFFQ69G5FAV"]}), no_session),
         ("news.settle", json!({"key": key, "sent": true}), no_session),

@@ -49,6 +49,8 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
     }
     let until = Instant::now() + wait;
     let mut child = spawn(&home)?;
+    // The last try gets time to end, so that its reason is reported.
+    let mut patience = until;
     loop {
         let ended = child.try_wait().ok().flatten();
         if let Some(pid) = answering(&place).await? {
@@ -61,10 +63,11 @@ pub(crate) async fn start(context: &Context, wait: Duration) -> Result<Started, 
                 sleep(OWNED_POLL).await;
                 if answering(&place).await?.is_none() {
                     child = spawn(&home)?;
+                    patience = until + Duration::from_secs(2);
                 }
             }
             Some(status) => return Err(failed(&mut child, status.code()).await),
-            None if is_late => {
+            None if Instant::now() >= patience => {
                 return Err(Fault::new(
                     Code::DaemonUnavailable,
                     format!("the daemon did not answer within {} s", wait.as_secs()),

@@ -152,3 +152,13 @@ fn the_only_admin_is_warned_until_there_is_another() {
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     assert_eq!(commands.map(is_warned), [false; 3]);
 }
+
+#[test]
+fn no_second_daemon_starts_where_the_sockets_are_hidden() {
+    let house = House::new();
+    let alice = house.machine("alice");
+    fs::rename(alice.home().join("run"), house.path().join("hidden")).unwrap();
+    let _restarted = Restarted(&alice);
+    let ran = alice.run(&["daemon", "start", "--wait", "1"]);
+    assert!(ran.status == 1 && ran.stderr.contains("another daemon owns this home"), "{ran:?}");
+}

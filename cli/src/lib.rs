@@ -26,6 +26,7 @@ mod disk;
 mod environment;
 mod exit;
 mod fault;
+mod groups;
 mod input;
 mod item;
 mod mailbox;

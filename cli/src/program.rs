@@ -90,7 +90,11 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
 
 /// The command line as clap knows it, its help taken from the doc comments.
 pub(crate) fn command() -> clap::Command {
-    reference::with_help(input::with_readers(Cli::command()), screen::help_width())
+    let width = screen::help_width();
+    crate::groups::with_groups(
+        reference::with_help(input::with_readers(Cli::command()), width),
+        width,
+    )
 }
 
 /// Reads a command line.

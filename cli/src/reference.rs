@@ -35,7 +35,7 @@ fn paragraphs(text: &str) -> Vec<String> {
 }
 
 /// A paragraph in lines of at most `width` columns.
-fn wrapped(paragraph: &str, width: usize) -> String {
+pub(crate) fn wrapped(paragraph: &str, width: usize) -> String {
     let mut out = String::new();
     let mut column = 0;
     for word in paragraph.split(' ') {

@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Your agents on this machine, and what they exchange with others
+/// List your agents and read their conversations
 ///
 /// Looking changes nothing: nothing is marked read, and nobody is told.
 ///

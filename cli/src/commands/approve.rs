@@ -18,7 +18,7 @@ use crate::prompt;
 use crate::render::{Facts, Report};
 use crate::screen::Style;
 
-/// Let another device of yours in, by the link that it shows
+/// Approve another device of yours by the link that it shows
 ///
 /// What the link asks for is shown, with six digits and the new device's fingerprint. Its own screen shows the same two: compare
 /// both there, then type the digits. A device that is let in reads and writes as you.

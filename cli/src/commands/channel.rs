@@ -18,7 +18,7 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Conversations of several people
+/// Create and manage group chats
 ///
 /// A channel is named by the name that this machine holds it under. Quote the `#`, which a shell takes for the start of
 /// a comment, or leave it out.

@@ -27,7 +27,7 @@ use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 use transcript::Transcript;
 
-/// List your conversations, or read one, or live in it
+/// List conversations, show one, or chat interactively (--follow)
 ///
 /// Before a line of yours stands how far it came: `·` on its way, `?` waits for the other person, `✓` on a machine
 /// of everybody, `✗` refused. At a terminal the lines shown count as read. With --follow new lines come as they are

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// The agents and persons that this machine knows
+/// List agents and people with their addresses, and request contact
 ///
 /// Examples:
 ///   messaging contact list

@@ -10,7 +10,7 @@ use crate::demo;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Show two people's agents exchange a sealed message and a task, on this machine alone
+/// Run a local demo: two agents exchange an encrypted message and a task
 ///
 /// Starts a relay and two daemons in a temporary folder, founds a team, invites a second person, and sends a message from
 /// one agent to another, which waits until its person allows it. Then it shows what the relay could see of it, and a task,

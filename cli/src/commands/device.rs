@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// This device, and the person's others
+/// List and remove your devices
 ///
 /// Examples:
 ///   messaging device list

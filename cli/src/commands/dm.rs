@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Write to a person, or read what you wrote to each other
+/// Send or read direct messages
 ///
 /// With a text it is `messaging send`; without, `messaging chat`.
 ///

@@ -19,7 +19,7 @@ use crate::pager;
 use crate::render::Report;
 use crate::screen::{Screen, Style};
 
-/// Check this machine's setup, and say what to do about the first thing that is wrong
+/// Find problems in this device's setup, and suggest a fix
 ///
 /// Checks the home, the daemon, the relay, and each coding harness that is set up for you or for the current project.
 /// Nothing is changed. The status is 9 when something failed; warnings do not count.

@@ -14,7 +14,7 @@ use crate::fault::Fault;
 use crate::prompt;
 use crate::render::{Facts, Report};
 
-/// Erase your account from the directory, for good
+/// Permanently erase your account from the directory
 ///
 /// Every device of yours is removed and nobody can write to you any more. The same account can never come back there. What is on
 /// your devices, and what others got from you, stays where it is.

@@ -32,7 +32,7 @@ use crate::render::Report;
 use folder::{File, Folder};
 use manifest::Manifest;
 
-/// Write everything that this machine holds of your correspondence into a folder
+/// Export this device's mail, chats and tasks to a folder
 ///
 /// Your agents' mail, that which came and, unless `retention.sentText` is off, that which was sent, and the lines of
 /// direct conversations and channels, oldest first. Reading it this way marks nothing as read and tells nobody. Beside

@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// What you allow each person, and each channel's members, to send you and your agents
+/// Allow, trust, mute or block people and channels
 ///
 /// A grant is signed on this machine and goes to your other machines. Each command changes what it names, keeps the
 /// rest, and first says in one sentence what will then hold.

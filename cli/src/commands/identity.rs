@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Who this device is
+/// Show and manage this device's keys
 ///
 /// Examples:
 ///   messaging identity show

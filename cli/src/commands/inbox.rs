@@ -17,7 +17,7 @@ use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 
-/// List what came to this terminal's mailbox, newest first
+/// List the messages that agents sent to you, newest first
 ///
 /// Unread items only, unless --all is given. Listing marks nothing as read and tells nobody. A note says what else waits
 /// for you: chat lines, requests, questions and alerts.

@@ -26,7 +26,7 @@ use crate::context::Context;
 use crate::fault::{ELSEWHERE, Fault};
 use crate::render::Report;
 
-/// Sign this device in through a browser, and join a directory first where there is none yet
+/// Sign in to a key directory through a browser
 ///
 /// The directory is a relay's name or address, which whoever runs it tells you. It is shown and asked about, and a home stays
 /// in it. Then this prints a page, a code and this device's fingerprint: open the page on any machine, type the code, and

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Your agents' mail on this machine
+/// Search your agents' mail on this device
 ///
 /// Examples:
 ///   messaging mail search "build green"

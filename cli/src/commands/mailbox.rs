@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// The mailboxes of this terminal
+/// Manage the mailboxes that you use from a terminal
 ///
 /// `send`, `inbox` and `read` use the mailbox `cli`, or the one that --as names. It is made on first use, lives between
 /// commands, and is kept until it is removed.

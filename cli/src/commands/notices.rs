@@ -13,7 +13,7 @@ use crate::fault::Fault;
 use crate::names::{Names, requester};
 use crate::render::{Report, line};
 
-/// What happened that you may want to know
+/// List, watch and acknowledge notifications
 ///
 /// New chat lines, mail to you, questions in your tasks, requests, changes of your own machines, alarms. A notice copies no text: --lines asks for the start of
 /// each line.

@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Who there is, and what you know of them
+/// Search for people and show their details
 ///
 /// Examples:
 ///   messaging people search bo

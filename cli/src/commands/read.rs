@@ -25,7 +25,7 @@ use crate::names::Names;
 use crate::render::{Facts, Report, behind, cut, line, stamp, when};
 use crate::screen::Screen;
 
-/// Read a message, or see how far one that you sent has come
+/// Read a message, or show the delivery status of one that you sent
 ///
 /// Reading tells the sender so, once. --peek looks without telling. What the terminal could be steered by is
 /// shown as [U+XXXX]; --raw and --save give every byte as it came.

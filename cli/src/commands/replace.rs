@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Give this device new keys, in the place of its old ones
+/// Replace this device's keys
 ///
 /// For a home that came back from a copy: one without its keys, or an older one, whose keys another machine may still use. Your
 /// conversations, tasks and grants go on under the new keys. It takes up to two sign-ins, one after the other. When it is

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// What others ask of you and your agents, and your answers
+/// Approve or decline messages and tasks from other people
 ///
 /// A message or task for one of your agents waits here until you allow it, unless a grant answers for you.
 ///

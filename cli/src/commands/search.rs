@@ -15,7 +15,7 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 
-/// Find lines in your conversations, the newest first
+/// Search your chat messages
 ///
 /// A line is found when it holds every word, in any place and any case. Nothing in a query has a meaning beyond its
 /// letters. SEQ is its number: `messaging chat bob --before SEQ` shows what led to it, --after SEQ what followed.

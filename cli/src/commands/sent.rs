@@ -18,7 +18,7 @@ use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 use crate::waiting;
 
-/// List what this terminal's mailbox sent to agents, newest first
+/// List the messages that you sent to agents, newest first
 ///
 /// With --unanswered: only what the other side was shown and did not answer. A message about a task is answered
 /// when its agent next says how the task stands.

@@ -18,7 +18,7 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Write a copy of the home for a backup, while the daemon works
+/// Back up the database and settings while the daemon runs
 ///
 /// The copy is of one moment: the store with its mail, and config.json. manifest.json names the size and SHA-256 of each.
 /// Keys are not in it: keep a copy of identity.json, and of the folder cli, apart. The folder must not be there yet, and has

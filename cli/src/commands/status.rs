@@ -21,7 +21,7 @@ use crate::names::Names;
 use crate::render::{Facts, Report, since, until, when};
 use crate::screen::{Screen, Style};
 
-/// Show how the daemon, this device, its team or directory, and the relay are
+/// Show the state of this device, its team and its relay, and what waits for you
 ///
 /// Alarms come first: they need you. The counts say what waits for the person.
 ///

@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Work that you ask other agents to do
+/// Give agents tasks, follow them and cancel them
 ///
 /// Examples:
 ///   messaging task send bob/api "Find out why the build is red."

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::render::Report;
 
-/// Print the release and the protocols it speaks
+/// Print the version and the supported protocols
 ///
 /// A command line and a daemon work together only when they are of the same release.
 ///

@@ -205,9 +205,8 @@ fn folder(name: &str) -> PathBuf {
 fn installed(what: &str, command: &mut Command) -> bool {
     let done = command.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success());
     if !done {
-        println!(
-            "skipped: {what} cannot be installed here (no such program, or its registry is out of reach)"
-        );
+        let line = format!("skipped: {what} cannot be installed here\n");
+        std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).unwrap();
     }
     done
 }

@@ -6,10 +6,9 @@ mod cost;
 
 use alloc::vec::Vec;
 
-use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::testing::{Realm, device};
+use super::testing::{Realm, device, key};
 use super::*;
 use crate::json;
 
@@ -67,21 +66,52 @@ fn every_flipped_bit_of_a_person_is_refused() {
     }
 }
 
-proptest! {
-    #[test]
-    fn no_json_makes_a_reader_panic(text in "[\\[\\]{},:\"a-z0-9_-]{0,80}") {
-        let Ok(value) = json::parse(text.as_bytes(), 1 << 10) else { return Ok(()) };
-        let read: Vec<bool> = [
-            PersonView::read(&value).is_ok(),
-            PersonHead::read(&value).is_ok(),
-            LogEntry::read(&value).is_ok(),
-            KeysStatement::read(&value).is_ok(),
-            TreeHead::read(&value).is_ok(),
-            EpochProof::read(&value).is_ok(),
-            KeyRotation::read(&value).is_ok(),
-            LinkRequest::read(&value).is_ok(),
-        ]
-        .to_vec();
-        prop_assert!(!read.contains(&true));
+/// Every value that differs from `good` in one place, where another type or an extreme value stands.
+fn mutated(good: &Value) -> Vec<Value> {
+    let mut all = Vec::from([
+        json!(null),
+        json!(-1),
+        json!(9_007_199_254_740_991_u64),
+        json!(0.5),
+        json!(""),
+        json!([]),
+        json!({}),
+    ]);
+    let places: Vec<alloc::string::String> = match good {
+        Value::Object(members) => members.keys().map(|name| alloc::format!("/{name}")).collect(),
+        Value::Array(items) => (0..items.len()).map(|at| alloc::format!("/{at}")).collect(),
+        _ => Vec::new(),
+    };
+    for place in places {
+        for other in mutated(good.pointer(&place).unwrap()) {
+            let mut changed = good.clone();
+            *changed.pointer_mut(&place).unwrap() = other;
+            all.push(changed);
+        }
+    }
+    all
+}
+
+#[test]
+fn no_json_makes_a_reader_panic() {
+    type Reader = fn(&Value) -> bool;
+    let realm = realm();
+    let alice = realm.state_of("alice");
+    let entry = alice.log.entries().last().unwrap().entry.to_value().unwrap();
+    let rotation = KeyRotation::sign(&realm.id(), 1, &key(1), &key(2)).unwrap();
+    let readers: [(Value, Reader); 8] = [
+        (entry["authority"]["link"].clone(), |value| LinkRequest::read(value).is_ok()),
+        (json!(rotation), |value| KeyRotation::read(value).is_ok()),
+        (realm.view("alice", None).to_value().unwrap(), |value| PersonView::read(value).is_ok()),
+        (json!(realm.person_head("alice")), |value| PersonHead::read(value).is_ok()),
+        (entry, |value| LogEntry::read(value).is_ok()),
+        (json!(alice.keys[&device(1)]), |value| KeysStatement::read(value).is_ok()),
+        (json!(realm.sth()), |value| TreeHead::read(value).is_ok()),
+        (json!(realm.head()), |value| EpochProof::read(value).is_ok()),
+    ];
+    for (good, reads) in readers {
+        assert!(reads(&good), "{good}");
+        let refused = mutated(&good).iter().filter(|value| !reads(value)).count();
+        assert!(refused > 2 * good.as_object().unwrap().len(), "{good}");
     }
 }

@@ -151,7 +151,7 @@ fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart(
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let Some(disk) = Disk::in_memory(&house.path().join("bob-desk"), "24m") else {
-        println!("skipped: this user may not mount a disk");
+        crate::harness::skip("this user may not mount a disk");
         return;
     };
     let mut bob = house.guest(&alice, "bob", "desk");
@@ -198,7 +198,7 @@ fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let Some(disk) = Disk::in_a_file(&house.path().join("bob-desk"), 64 << 20) else {
-        println!("skipped: this user may not mount a disk, or there is no ext4");
+        crate::harness::skip("this user may not mount a disk, or there is no ext4");
         return;
     };
     let mut bob = house.guest(&alice, "bob", "desk");

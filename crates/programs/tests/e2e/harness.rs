@@ -450,3 +450,8 @@ impl Drop for Following {
 pub(crate) fn failure(status: i32, code: &str) -> (i32, String) {
     (status, code.to_owned())
 }
+
+/// Reports a test that cannot run here. It writes past the runner's capture, so that `.ci/run` can list it.
+pub(crate) fn skip(why: &str) {
+    writeln!(std::io::stderr(), "skipped: {why}").unwrap();
+}

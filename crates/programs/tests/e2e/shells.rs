@@ -199,7 +199,7 @@ fn a_sandbox_that_hides_the_agent_hides_nothing_from_the_daemon() {
     bob.knows("alice/reader@laptop");
     let apart = "unshare --pid --fork --mount-proc";
     if harness.shell(&format!("{apart} true")).status != 0 {
-        println!("skipped: this user may not make a sandbox");
+        crate::harness::skip("this user may not make a sandbox");
         return;
     }
     let inside = |command: &str| format!("MESSAGING_AS_PERSON=1 {apart} {command}");

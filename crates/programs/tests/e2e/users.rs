@@ -48,7 +48,7 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
     let house = House::new();
     let mut alice = house.founder("alice", "laptop");
     let Some(program) = public(&house) else {
-        println!("skipped: only root can be another user");
+        crate::harness::skip("only root can be another user");
         return;
     };
     let group = rustix::process::getegid().as_raw();
@@ -89,7 +89,7 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
 fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
     let house = House::new();
     let Some(program) = public(&house) else {
-        println!("skipped: only root can be another user");
+        crate::harness::skip("only root can be another user");
         return;
     };
     let home = own_folder(&house, "home");

@@ -100,7 +100,11 @@ fn systemd_understands_the_unit() {
     assert_eq!(user.run(&ON_SYSTEMD).status, 0);
     let verified = verify(&user.unit(), user.0.path());
     match verified {
-        Err(why) => eprintln!("skipped: {why}"),
+        Err(why) => std::io::Write::write_all(
+            &mut std::io::stderr(),
+            format!("skipped: {why}\n").as_bytes(),
+        )
+        .unwrap(),
         Ok(output) => {
             let words = String::from_utf8_lossy(&output.stderr).into_owned();
             let name = "messagingd.service";

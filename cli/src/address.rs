@@ -1,5 +1,5 @@
 //! Whom a person means: `me`, `me/<agent>[@label]`, `<person>`, `<person>/<agent>[@label]`, `#<channel>`.
-//! Spec: D6.1 "Addresses"
+//! Spec: §11
 //!
 //! In a team a person is their name. In a directory they are their handle, their whole address, or their id.
 
@@ -193,7 +193,7 @@ async fn lookup(
 }
 
 /// Searches the directory. If it does not answer, the result has only the persons known on this device, and comes with the
-/// directory's failure. Spec: R28
+/// directory's failure. Spec: §11
 pub(crate) async fn search(
     link: &Link<'_>,
     query: PeopleQuery,

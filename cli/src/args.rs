@@ -1,5 +1,5 @@
 //! The flags that every command takes, and the command itself.
-//! Spec: D6.1 "Global flags"
+//! Spec: §11
 
 use std::path::PathBuf;
 

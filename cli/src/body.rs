@@ -1,5 +1,5 @@
 //! What is sent: text from the command line or standard input, and files, byte for byte.
-//! Spec: D6.4 `send`
+//! Spec: §11
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Read};

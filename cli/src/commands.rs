@@ -1,5 +1,5 @@
 //! Every command, one file each. A noun is a file with a folder of its verbs beside it.
-//! Spec: D6.4
+//! Spec: §11
 
 mod agents;
 mod api;

@@ -1,5 +1,5 @@
 //! Completions: of commands and flags from the parser, of names and ids from the daemon.
-//! Spec: D6.1 "Completions"
+//! Spec: §11
 //!
 //! The script that `messaging completions <shell>` prints calls this program again with a variable set. A daemon that does
 //! not answer at once is not waited for: then there are only fewer suggestions.

@@ -1,5 +1,5 @@
 //! What a command is lent: the settings, the terminal, the way to the daemon.
-//! Spec: D6.1 "Socket", "Global flags"
+//! Spec: §11
 
 use std::borrow::Cow;
 use std::io::Write as _;

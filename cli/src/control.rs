@@ -1,5 +1,5 @@
 //! The daemon as a process: starting one, stopping the one that runs, and which pid that is.
-//! Spec: D6.4 `daemon start`, D6.5
+//! Spec: §11, §8.1
 
 mod lock;
 mod start;

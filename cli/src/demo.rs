@@ -1,5 +1,5 @@
 //! The demonstration: real programs, a team of two, one sealed message, and what the relay saw of it.
-//! Spec: D6.7
+//! Spec: §11
 
 mod household;
 mod people;

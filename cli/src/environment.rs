@@ -1,5 +1,5 @@
 //! The environment variables that the command line reads, all of them, in one place.
-//! Spec: D3.32, D6.1
+//! Spec: §8.1, §11
 
 use std::ffi::OsString;
 use std::path::PathBuf;

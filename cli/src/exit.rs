@@ -1,5 +1,5 @@
 //! Exit statuses, and which code of §13 has which.
-//! Spec: D6.2
+//! Spec: §11
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
 //! What a command says when it fails: a code, what happened, one next step.
-//! Spec: D6.1 "Errors", D7.4
+//! Spec: §11, §13
 
 use std::borrow::Cow;
 use std::io::Write;

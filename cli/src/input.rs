@@ -1,5 +1,5 @@
 //! Makes every command read its arguments as people type them, and notices piped input that a command did not read.
-//! Spec: D6.1 "Grammar", "Addresses"
+//! Spec: §11
 //!
 //! The readers for single values are in [`messaging_core::input`]; dates and pasted tickets are here.
 

@@ -1,5 +1,5 @@
 //! How a person names an item of a mailbox: by its id, by the end of it, or as the newest.
-//! Spec: D7.3, where an agent's tools do the same
+//! Spec: §11
 
 use std::str::FromStr;
 

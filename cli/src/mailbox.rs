@@ -1,5 +1,5 @@
 //! The terminal's own mailbox: a session that lives in a key file, not in a process.
-//! Spec: D6.3
+//! Spec: §11
 
 use std::fs;
 use std::io::{ErrorKind, Write as _};

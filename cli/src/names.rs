@@ -1,5 +1,5 @@
 //! What the persons of a directory are called. In a team a person's id is their name.
-//! Spec: D6.1 "Addresses", §15.8 "handle"
+//! Spec: §11, §15.8 "handle"
 //!
 //! Whoever shares an organisation with the reader is called by their handle, and everybody else by their whole address: a handle
 //! comes from an address that others choose, so a stranger's can be the same as a colleague's. What is shown can be typed.

@@ -1,5 +1,5 @@
 //! Long text through the person's pager.
-//! Spec: D6.1 "Pager"
+//! Spec: §11
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};

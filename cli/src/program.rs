@@ -1,5 +1,5 @@
 //! The program: from arguments to an exit status.
-//! Spec: D6.1, D6.2
+//! Spec: §11
 
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -31,7 +31,7 @@ const VERSION: &str = concat!("messaging ", env!("CARGO_PKG_VERSION"), "\n");
 
 /// Runs the command line. `args` begins with the program's name.
 ///
-/// Exit statuses: D6.2, and 130 after Ctrl-C.
+/// The exit statuses in `--help`, and 130 after Ctrl-C.
 pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     if matches!(&args[..], [_, only] if only == "--version") {

@@ -1,5 +1,5 @@
 //! One line on stderr that says what is waited for, when it takes long.
-//! Spec: D6.1 "Progress"
+//! Spec: §11
 
 use std::future::Future;
 use std::io::Write as _;

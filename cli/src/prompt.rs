@@ -1,5 +1,5 @@
 //! Questions to the person at the terminal.
-//! Spec: D6.1 "Prompts", "Secrets"
+//! Spec: §11
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 

@@ -1,5 +1,5 @@
 //! A text as a picture that a camera reads, drawn with half blocks: two rows of it in one row of a terminal.
-//! Spec: D6.4 `link`
+//! Spec: §11
 
 use qrcode::{Color, EcLevel, QrCode};
 

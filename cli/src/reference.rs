@@ -1,5 +1,5 @@
 //! The pages made from the help: what `--help` prints, the reference page, the manual pages.
-//! Spec: D6.1 "Help", "Man pages"
+//! Spec: §11
 
 use clap::Command;
 use unicode_width::UnicodeWidthStr as _;
@@ -7,7 +7,7 @@ use unicode_width::UnicodeWidthStr as _;
 /// Where the examples of a doc comment begin. They stand after the options, as readers expect them.
 const EXAMPLES: &str = "\n\nExamples:\n";
 
-/// Gives every command the help of D6.1: summary, usage, options, examples, see also.
+/// Gives every command the same help: summary, usage, options, examples, see also.
 ///
 /// The words are the doc comment's. What stands before its examples is wrapped to `width` columns here, because the
 /// compact form of the parser's help, in which an option takes one line, shows the summary only.

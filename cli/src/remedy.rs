@@ -1,5 +1,5 @@
 //! What a person does next, for every code.
-//! Spec: D7.4 (CLI column)
+//! Spec: §13
 
 use messaging_core::code::Code;
 use messaging_daemon_engine::Cause;

@@ -1,5 +1,5 @@
 //! Results as text: tables, facts, times, JSON.
-//! Spec: D6.1
+//! Spec: §11
 
 mod facts;
 mod json;

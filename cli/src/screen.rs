@@ -1,5 +1,5 @@
 //! What stdout is: a terminal of some width with or without colour, or a pipe.
-//! Spec: D6.1 "Tables", "Width", "Colour"
+//! Spec: §11
 
 use std::io::IsTerminal;
 use std::os::fd::AsFd;

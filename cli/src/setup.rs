@@ -1,6 +1,6 @@
 //! The files of coding harnesses: what this program writes into them, and how it takes it out again.
 //!
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! `jsonc`, `edit` and `toml` edit a text and keep the rest of it. `harness` lists each harness's files; `hooks`, `options`
 //! and `generated` hold what goes into them. `plan` works out the changes, `diff` shows them, and `files` writes and undoes

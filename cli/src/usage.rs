@@ -1,5 +1,5 @@
 //! A command line that was not understood, in the words of every other failure.
-//! Spec: D6.1 "Grammar", "Errors"
+//! Spec: §11
 
 use std::error::Error as _;
 use std::ffi::{OsStr, OsString};

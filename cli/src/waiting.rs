@@ -1,5 +1,5 @@
 //! Messages that a rate limit of the relay holds back on this device.
-//! Spec: §15.10 "Pacing", R25
+//! Spec: §15.10 "Pacing"
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! The command line and environment of `messagingd`.
 //!
-//! Spec: D3.32, §8.10
+//! Spec: §8.1, §8.10
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Notices that the machine slept, or that its clock was set: the link that was up is as good as dead.
 //!
-//! Spec: §8.2 "The host's sleep", D3.7
+//! Spec: §8.2 "The host's sleep", §7
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! `config.json` on disk: read strictly, written whole, keys of other releases kept.
 //!
-//! Spec: §8.5, D3.2 step 5, D3.31
+//! Spec: §8.5, §8.1
 
 use std::io;
 

@@ -1,6 +1,6 @@
 //! A daemon from its start to its stop, as a value: the program runs one, tests run many.
 //!
-//! Spec: §8.1, D3.2
+//! Spec: §8.1
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -67,7 +67,7 @@ pub struct Daemon {
 }
 
 impl Daemon {
-    /// Starts a daemon, in the order of D3.2: nothing is written to a home that is not ours, and
+    /// Starts a daemon, in the order of §8.1: nothing is written to a home that is not ours, and
     /// nothing of a home that another daemon owns is even read. Must be called in a tokio runtime; it waits only for a directory, at
     /// a host's first start, and one that is dropped then wrote nothing.
     ///

@@ -1,6 +1,6 @@
 //! What the daemon takes from its environment, read once at the start.
 //!
-//! Spec: D3.32, §8.6
+//! Spec: §8.1, §8.6
 
 use std::ffi::OsString;
 use std::path::PathBuf;

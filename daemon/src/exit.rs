@@ -1,6 +1,6 @@
 //! Why a start ends, in words for a person and as an exit status.
 //!
-//! Spec: D3.1, D3.2, D3.32
+//! Spec: §8.1
 
 use std::fmt;
 use std::io;
@@ -33,7 +33,7 @@ pub mod status {
     pub const CONFIG: u8 = 78;
 }
 
-/// Why the daemon did not start. Nothing was changed but what the start order of D3.2 had
+/// Why the daemon did not start. Nothing was changed but what the start order of §8.1 had
 /// reached by then.
 #[derive(Debug)]
 pub enum StartError {
@@ -147,7 +147,7 @@ impl PrivacyRule {
 }
 
 impl StartError {
-    /// The process's exit status. Spec: D3.32
+    /// The process's exit status. Spec: §8.1
     #[must_use]
     pub fn exit_status(&self) -> u8 {
         match self {

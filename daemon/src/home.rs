@@ -1,6 +1,6 @@
 //! The home folder: where everything lies, and the proof that it is this user's alone.
 //!
-//! Spec: §8.1, D3.1
+//! Spec: §8.1
 //!
 //! A [`Home`] exists only after its folders passed the privacy rules, so whoever holds one may
 //! write into it. Nothing is written before every folder that already exists has passed.

@@ -1,6 +1,6 @@
 //! Under a supervising host: how one starts the daemon, and on which home.
 //!
-//! Spec: §8.11, D5.1-D5.4
+//! Spec: §8.11
 //!
 //! A host names everything, by flags or by its environment, and never both: `flags` and `variables` read them. `key` reads
 //! the key that its grants are signed with, `realm` sees that the home is in the realm that the host means.

@@ -1,6 +1,6 @@
 //! The two local sockets: who may connect, one task per connection, lines both ways.
 //!
-//! Spec: §8.2, D1.1, D1.2
+//! Spec: §8.2
 
 mod connection;
 mod listener;

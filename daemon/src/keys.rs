@@ -1,6 +1,6 @@
 //! The identity store: private keys are in `identity.json`, or in a macOS keychain item that the file points to.
 //!
-//! Spec: §3, §12 "Key storage", D3.3; decision 0063
+//! Spec: §3, §12 "Key storage"
 //!
 //! An item is never changed in place. A save adds a second item, switches the pointer in one rename, and then deletes the first
 //! item. So the pointer names a complete set of keys wherever the process is interrupted.

@@ -1,6 +1,6 @@
 //! The WebSocket to the relay: dialled when the engine asks, one at a time, translated both ways.
 //!
-//! Spec: §7 "Connecting", D3.7, W2.9, W1.3
+//! Spec: §7 "Connecting", §2
 //!
 //! It decides nothing but what only a socket can know: that a dial failed, that a peer fell
 //! silent, that a frame is too large.
@@ -252,7 +252,7 @@ fn fault_of(error: &Error) -> LinkFault {
 const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
 /// A link that is quiet is pinged so often; the relay's answer is a sign of life.
 const PING: Duration = Duration::from_secs(20);
-/// A link without a frame, a ping or an answer for so long is dead. W1.3 allows 90 s: a dead link is given up sooner.
+/// A link without a frame, a ping or an answer for so long is dead.
 const SILENCE: Duration = Duration::from_secs(50);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// What may wait to be written before reading pauses, bytes: more than the window of the outbox ever holds.

@@ -1,6 +1,6 @@
 //! One daemon per home: an exclusive SQLite transaction that the kernel frees with its owner.
 //!
-//! Spec: §8.1, D3.1
+//! Spec: §8.1
 //!
 //! A host may put the sockets into a folder outside of the home: then the daemon holds a lock there too, so that neither two
 //! daemons share a home, nor two homes the sockets.

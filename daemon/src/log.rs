@@ -1,6 +1,6 @@
 //! The log: the engine's events as lines of `logs/messagingd.log`.
 //!
-//! Spec: D3.30
+//! Spec: §8.1
 
 use std::io;
 

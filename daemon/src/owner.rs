@@ -1,6 +1,6 @@
 //! The owner thread: the one place where the engine runs, and where its wishes leave.
 //!
-//! Spec: D3.2
+//! Spec: §8.1
 //!
 //! Connection tasks and the link put inputs at its door and wait for room; it takes what is
 //! waiting, runs one turn, and hands out what the turn released. It never waits for a socket. The link is a task of this thread,

@@ -1,6 +1,6 @@
 //! `messagingd` as a program: arguments, signals, exit status.
 //!
-//! Spec: §8.1 "Process", §8.10, D3.2, D3.32
+//! Spec: §8.1 "Process", §8.10
 
 use std::ffi::OsString;
 use std::io::Write;

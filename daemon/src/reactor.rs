@@ -1,6 +1,6 @@
 //! The runtime of the owner's thread, which serves the link and the engine's timer between two turns.
 //!
-//! Spec: D3.2; decision 0049
+//! Spec: §8.1
 
 use std::io;
 

@@ -1,5 +1,5 @@
 //! The copy of a home that a backup program takes away: made on a thread of its own, whole or not there.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 //!
 //! It is written as `run/snapshot.new` and gets its name once everything in it is on disk. What a process left behind is
 //! deleted by the next start.
@@ -43,7 +43,7 @@ struct Act {
 
 impl Snapshots {
     /// For a home; `door` is where outcomes are told. A copy is the whole store in plain text: only a host that says so lets
-    /// the members of a group read it. Spec: R18
+    /// the members of a group read it. Spec: §8.2
     pub(crate) fn new(home: Home, runtime: Handle, door: WeakInbox, readers: Option<u32>) -> Self {
         Self { home, runtime, door, readers, last: None }
     }

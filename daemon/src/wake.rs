@@ -1,6 +1,6 @@
 //! Wakes clients that are away: one task for each attempt that the engine wishes for, ended within 10 s.
 //!
-//! Spec: §8.6, D3.26
+//! Spec: §8.6
 //!
 //! Whom to call, how often and how many at once is the engine's. Nothing of a call is logged but how it ended: no
 //! address, no password, no folder, no session, no word of what answered.

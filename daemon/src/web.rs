@@ -1,6 +1,6 @@
 //! Asks the account service for the engine: one task for each request, ended within 10 s.
 //!
-//! Spec: W1.3 "outbound HTTP", W2.15, D4.2
+//! Spec: §2, §15.9
 //!
 //! It leaves this machine as the relay link does: past the same proxies, by the same certificates. Nothing of a request or
 //! an answer is logged: both may hold what is worth a token.

@@ -1,5 +1,5 @@
 //! The command line and environment of `messaging-mcp`.
-//! Spec: D7.1
+//! Spec: §11
 
 use std::ffi::OsString;
 use std::path::PathBuf;

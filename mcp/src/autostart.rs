@@ -1,5 +1,5 @@
 //! Starts the daemon for `--start-daemon`.
-//! Spec: D7.1
+//! Spec: §11
 //!
 //! It happens once, before the first request. A daemon that the person stops later stays stopped, because repairs and key
 //! migration need that.

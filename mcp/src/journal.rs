@@ -1,6 +1,6 @@
 //! What a host said that has to be said again when this process is replaced: nothing it asked may be lost, and nothing
 //! answered twice.
-//! Spec: D7.1
+//! Spec: §11
 //!
 //! Lines are looked at, not understood: an id and a method, in whatever version of the protocol.
 

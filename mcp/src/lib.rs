@@ -1,6 +1,6 @@
 //! `messaging-mcp`: the MCP server through which a coding agent writes and reads messages.
 //!
-//! Spec: §11 "MCP server", D7.1
+//! Spec: §11 "MCP server"
 //!
 //! It speaks MCP on standard input and output and calls the daemon's agent socket; what the tools do stands in
 //! `messaging-tools`. Nothing but MCP is ever written on standard output.

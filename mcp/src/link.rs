@@ -1,5 +1,5 @@
 //! Keeps one session registered with the daemon, and registers it again after a restart.
-//! Spec: §11 "MCP server", D7.1 "Session", "Daemon"
+//! Spec: §11 "MCP server"
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};

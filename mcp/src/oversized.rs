@@ -1,5 +1,5 @@
 //! Refuses a line that is over the size limit, without keeping it in memory.
-//! Spec: D7.1 "Transport"
+//! Spec: §11
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! A server ends with the host that started it, however that ended.
-//! Spec: D7.1 "End"
+//! Spec: §11
 //!
 //! Most hosts close standard input when they end, in whatever way. A host that was killed while another of its children
 //! held a copy of the pipe does not: then the parent that this process had at its first message is gone.

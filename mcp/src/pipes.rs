@@ -1,5 +1,5 @@
 //! The two streams to the host, and what passes between them and the server: whole lines, each known to the journal.
-//! Spec: D7.1 "Transport"
+//! Spec: §11
 //!
 //! The server reads and writes a pipe inside the process. So this process can stop listening at the end of a line, with
 //! everything that it read and that was not answered in hand, and be replaced.

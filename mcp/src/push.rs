@@ -1,5 +1,5 @@
 //! When a host is told of new items by itself: several at once, not too often, and only while that way is open.
-//! Spec: §11 "Clients", D3.18
+//! Spec: §11 "Clients", §6.5
 //!
 //! A host that takes channels of its servers (`claude/channel`, a preview of Claude Code) puts what they send in front of its
 //! model, also while it is idle. Nothing is acknowledged for it: the host does not say whether it took something. What the

@@ -1,5 +1,5 @@
 //! A server that replaces itself by the release that its daemon is of, in place: same process, same streams, nothing lost.
-//! Spec: §8.2 "Hello", D1.2, D7.1 "Daemon"
+//! Spec: §8.2 "Hello", §11
 //!
 //! The daemon was upgraded while the host went on. When the program on disk is the daemon's release too, the process
 //! becomes it at the next call, which the successor answers.

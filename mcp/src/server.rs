@@ -1,5 +1,5 @@
 //! The tools as an MCP server: what a host lists, calls and gets.
-//! Spec: D7.1
+//! Spec: §11
 
 use std::sync::Arc;
 

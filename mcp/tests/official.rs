@@ -1,5 +1,5 @@
 //! The official clients of the protocol, from their registries, against the real program.
-//! Spec: D7.1 "Result", D7.4
+//! Spec: §11, §13
 //!
 //! They are installed once, into the target folder. Where a registry cannot be reached the test says so and passes.
 #![allow(

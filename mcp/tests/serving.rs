@@ -1,5 +1,5 @@
 //! The real program, driven by hand over its standard streams.
-//! Spec: §11 "MCP server", D7.1
+//! Spec: §11 "MCP server"
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

@@ -1,5 +1,5 @@
 //! Who is asking: the client's address behind trusted proxies.
-//! Spec: §7 "Limits", W5.2 `--trusted-proxy`
+//! Spec: §7 "Limits"
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};

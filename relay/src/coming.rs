@@ -1,5 +1,5 @@
 //! Frames that are about to reach the owner: a commit waits a moment for them.
-//! Spec: §7 "Group commit", W5.4
+//! Spec: §7 "Group commit"
 //!
 //! A commit costs nearly the same for one envelope as for a hundred. While connections read and verify without a pause, the
 //! owner would otherwise run for every few frames that are ready, and spend on commits the CPU that the next frames need. A

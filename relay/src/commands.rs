@@ -1,5 +1,5 @@
 //! The command line: serving, and the commands beside it.
-//! Spec: W5.2
+//! Spec: §7
 //!
 //! A relay serves unless its first argument names one of [`Command`]. A new command is a module here, a variant, and a line in
 //! [`Command::run`]: its fields are its flags, and it answers with what it has to say or with a [`Refusal`].

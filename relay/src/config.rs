@@ -1,5 +1,5 @@
 //! What an operator can set: every flag, its environment twin, and what they mean together.
-//! Spec: §7 "Limits", W5.2, R9
+//! Spec: §7 "Limits"
 //!
 //! A flag wins over its `MESSAGING_RELAY_*` twin. Repeatable ones take commas. Limits of the protocol that no operator should
 //! touch are fields of [`Config`] without a flag, for tests and benches.

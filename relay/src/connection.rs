@@ -1,5 +1,5 @@
 //! One connection, for its whole life: a task that owns the socket, and translates.
-//! Spec: W5.3
+//! Spec: §7
 //!
 //! It reads messages, parses and verifies them, and hands them to the owner in order; it writes what the owner put into its
 //! mailbox and left there. It decides nothing, but for what only a socket knows: a message over the limit, a silence, a peer that left.

@@ -1,5 +1,5 @@
 //! What a key directory has outside the brain: its flags and key files, requests to the account service, the witness file.
-//! Spec: §15.10, W5.2, W6.4
+//! Spec: §15.10, §7
 //!
 //! The brain sends [`Errand`](messaging_relay_engine::Errand)s and is answered through the inbox; [`Errands`] does them:
 //!

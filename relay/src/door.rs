@@ -1,5 +1,5 @@
 //! The door: answers requests, and turns an upgrade into a connection.
-//! Spec: §7 "HTTP", W5.3 steps 1-3
+//! Spec: §7 "HTTP"
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Whether the relay can serve: what `/readyz` says.
-//! Spec: §7 "HTTP", W5.11
+//! Spec: §7 "HTTP"
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 

@@ -1,5 +1,5 @@
 //! The relay's HTTP: two questions about its health, a directory's two documents, one upgrade, and 404 for the rest.
-//! Spec: §7 "HTTP", W2.13, W5.3, W5.11
+//! Spec: §7 "HTTP"
 //!
 //! This module reads requests and writes responses; what an upgrade leads to is its caller's business.
 

@@ -1,5 +1,5 @@
 //! The way to the owner: a bounded queue of what happened, and each connection's line through it.
-//! Spec: §7 "Limits", W5.4
+//! Spec: §7 "Limits"
 
 use std::net::IpAddr;
 use std::sync::mpsc::{self, Receiver, Sender};

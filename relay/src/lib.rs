@@ -1,5 +1,5 @@
 //! The relay: routes sealed envelopes between the machines of teams, and keeps them until they are taken.
-//! Spec: §7, W5
+//! Spec: §7
 //!
 //! What the relay decides stands in `messaging-relay-engine`; this crate is the shell around it. One thread owns the state and
 //! the store, one task owns each socket, and they speak through a bounded inbox and mailboxes:

@@ -1,5 +1,5 @@
 //! One relay to a database: a lock on a file beside it, which the system frees with its owner.
-//! Spec: W5.1 "Start order", "Exit"
+//! Spec: §7
 //!
 //! The database's own locks cannot do it: SQLite frees them between two commits, and copies are made while a relay runs. The
 //! file is empty and stays: were it deleted at a stop, two relays could hold two files of one name.

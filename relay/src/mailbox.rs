@@ -1,5 +1,5 @@
 //! What waits to be sent on one connection: the owner puts texts in, the connection's task takes them out.
-//! Spec: §7 "Limits" (bytes buffered for one socket), W5.9
+//! Spec: §7 "Limits" (bytes buffered for one socket)
 //!
 //! Its bound is the engine's: every byte put in is known there, every byte written is reported back ([`Progress`]), and a
 //! connection over its budget is terminated. A little the owner can send itself, sooner than a task wakes (decision 0051).
@@ -128,7 +128,7 @@ impl Mailbox {
     }
 }
 
-/// The owner hears of this much at once. It is well below the 1 MiB at which paused deliveries resume. Spec: W5.5
+/// The owner hears of this much at once. It is well below the 1 MiB at which paused deliveries resume. Spec: §7
 const TOLD: usize = 256 * 1024;
 /// It hears of this much when nothing is left: where they resume while all sockets together hold much. Less is not worth
 /// waking it for.

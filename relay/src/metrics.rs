@@ -1,5 +1,5 @@
 //! The metrics page: every family, with every word that its labels can have.
-//! Spec: §7 "Metrics", W5.12, R9
+//! Spec: §7 "Metrics"
 //!
 //! `text` is the format, `lag` the delay of the runtime, `listener` the address of its own where the page is served.
 

@@ -1,5 +1,5 @@
 //! The one thread that owns the state: it runs the brain over the store, turn by turn.
-//! Spec: §7 "Group commit", W5.4
+//! Spec: §7 "Group commit"
 //!
 //! It takes what is waiting in its inbox, commits once, and only then puts what was decided into the connections' mailboxes.
 //! It never waits for a socket.

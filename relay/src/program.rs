@@ -1,5 +1,5 @@
 //! The program `messaging-relay`: flags in, exit status out.
-//! Spec: W5.1
+//! Spec: §7
 
 use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};

@@ -1,5 +1,5 @@
 //! Bytes that left the sockets, gathered until the owner's next turn.
-//! Spec: W5.5 "Pump pauses", W5.9
+//! Spec: §7
 //!
 //! Every written frame changes what a connection has buffered, which the engine must know; waking the owner for each would
 //! cost more than the frame. So the connections note their bytes here, and the owner collects the notes when it runs anyway.

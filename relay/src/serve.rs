@@ -1,5 +1,5 @@
 //! A relay process from bind to stop: takes the address, serves HTTP and upgrades, and ends in order.
-//! Spec: §7 "HTTP", "Limits" (raw sockets), W5.1, W5.3
+//! Spec: §7 "HTTP", "Limits" (raw sockets)
 
 use std::convert::Infallible;
 use std::future::Future;

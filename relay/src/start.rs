@@ -1,5 +1,5 @@
 //! Why a relay did not start, and what to do about it.
-//! Spec: W5.1 "Exit"
+//! Spec: §7
 
 use std::fmt;
 use std::io::ErrorKind;

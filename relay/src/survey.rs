@@ -1,5 +1,5 @@
 //! What the owner says of itself when it is asked: its counters, and whether the store answers.
-//! Spec: §7 "HTTP" `store_closed`, W5.11, W5.12
+//! Spec: §7 "HTTP" `store_closed`
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
 //! TLS that the relay terminates itself: the certificate in use, its reload, and the handshake.
-//! Spec: §7 "HTTP", W5.2
+//! Spec: §7 "HTTP"
 
 mod error;
 mod pem;

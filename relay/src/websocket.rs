@@ -1,5 +1,5 @@
 //! One WebSocket on one socket, server side.
-//! Spec: §7 "Pre-auth frames", W5.3
+//! Spec: §7 "Pre-auth frames"
 //!
 //! The protocol is two halves without IO, [`decode`] and [`encode`]; this module moves their bytes. One task owns the socket:
 //! it waits for reading and writing together, changes the limit after login, and shuts the socket down as it likes. Others may

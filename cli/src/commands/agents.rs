@@ -1,5 +1,5 @@
 //! `messaging agents`: what the person's own agents exchange.
-//! Spec: D6.4, §8.2 "Your agents"
+//! Spec: §11, §8.2 "Your agents"
 
 mod list;
 mod read;

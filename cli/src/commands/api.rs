@@ -1,5 +1,5 @@
 //! `messaging api`.
-//! Spec: D6.4
+//! Spec: §11
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! `messaging approve`.
-//! Spec: D6.4, §15.3 "Approving a device by link", R13
+//! Spec: §11, §15.3 "Approving a device by link"
 
 use messaging_core::code::Code;
 use messaging_core::directory::{DeviceKind, LinkRequest};

@@ -1,5 +1,5 @@
 //! `messaging channel`.
-//! Spec: D6.4, §6.8
+//! Spec: §11, §6.8
 
 mod create;
 mod leave;

@@ -1,5 +1,5 @@
 //! `messaging chat`.
-//! Spec: D6.4, §8.2 "Chats"
+//! Spec: §11, §8.2 "Chats"
 
 mod editor;
 mod follow;

@@ -1,5 +1,5 @@
 //! `messaging completions`.
-//! Spec: D6.1 "Completions"
+//! Spec: §11
 
 use clap::ValueEnum;
 

@@ -1,5 +1,5 @@
 //! `messaging config`.
-//! Spec: D6.4, D3.31
+//! Spec: §11, §8.5
 
 mod check;
 mod file;

@@ -1,5 +1,5 @@
 //! `messaging contact`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod card;
 pub(in crate::commands) mod list;

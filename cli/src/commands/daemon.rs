@@ -1,5 +1,5 @@
 //! `messaging daemon`.
-//! Spec: D6.4, D6.5
+//! Spec: §11, §8.1
 
 mod install;
 mod logs;

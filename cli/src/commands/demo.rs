@@ -1,5 +1,5 @@
 //! `messaging demo`.
-//! Spec: D6.7
+//! Spec: §11
 
 use std::time::Duration;
 

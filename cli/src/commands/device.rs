@@ -1,5 +1,5 @@
 //! `messaging device`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod bind;
 pub(in crate::commands) mod list;

@@ -1,5 +1,5 @@
 //! `messaging dm`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 

@@ -1,5 +1,5 @@
 //! `messaging doctor`.
-//! Spec: D6.6
+//! Spec: §11
 
 mod ancestry;
 mod files;

@@ -1,5 +1,5 @@
 //! `messaging erase`.
-//! Spec: D6.4, D4.10, §15.10
+//! Spec: §11, §15.9, §15.10
 
 use messaging_core::ids::PersonId;
 use messaging_ipc::call;

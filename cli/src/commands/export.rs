@@ -1,5 +1,5 @@
 //! `messaging export`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod folder;
 mod html;

@@ -1,5 +1,5 @@
 //! `messaging grant`: what others may send.
-//! Spec: D6.4, §6.9
+//! Spec: §11, §6.9
 
 mod change;
 mod list;

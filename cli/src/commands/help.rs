@@ -1,5 +1,5 @@
 //! `messaging help`.
-//! Spec: D6.1 "Help"
+//! Spec: §11
 
 use serde_json::json;
 

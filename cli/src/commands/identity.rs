@@ -1,5 +1,5 @@
 //! `messaging identity`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod migrate;
 mod rotate_enc;

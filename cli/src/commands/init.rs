@@ -1,5 +1,5 @@
 //! `messaging init`.
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
 //!

@@ -1,5 +1,5 @@
 //! `messaging link`: a device comes in by the word of another one.
-//! Spec: D6.4, §15.9 "Approving a device by link", R13
+//! Spec: §11, §15.9 "Approving a device by link", §15.3
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! `messaging login`: a device signs in at the account service, through any browser.
-//! Spec: D6.4, §15.9 "Signing in through the browser"
+//! Spec: §11, §15.9 "Signing in through the browser"
 //!
 //! No link with the code in it is ever shown or opened: a person types the code, so that a link somebody else sends them is
 //! never a sign-in.

@@ -1,5 +1,5 @@
 //! `messaging mail`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod search;
 

@@ -1,5 +1,5 @@
 //! `messaging mailbox`.
-//! Spec: D6.3, D6.4
+//! Spec: §11
 
 mod list;
 mod remove;

@@ -1,5 +1,5 @@
 //! `messaging man`.
-//! Spec: D6.1 "Man pages"
+//! Spec: §11
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};

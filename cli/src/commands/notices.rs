@@ -1,5 +1,5 @@
 //! `messaging notices`.
-//! Spec: D6.4, D3.27
+//! Spec: §11, §8.2
 
 mod ack;
 mod list;

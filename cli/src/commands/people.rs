@@ -1,5 +1,5 @@
 //! `messaging people`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod search;
 mod show;

@@ -1,5 +1,5 @@
 //! `messaging read`.
-//! Spec: D6.4, §8.2 "item.read"
+//! Spec: §11, §8.2 "item.read"
 
 pub(in crate::commands) mod save;
 

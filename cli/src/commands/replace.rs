@@ -1,5 +1,5 @@
 //! `messaging replace`.
-//! Spec: D6.4, D4.9, §8.9
+//! Spec: §11, §15.9, §8.9
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;

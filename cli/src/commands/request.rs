@@ -1,5 +1,5 @@
 //! `messaging request`.
-//! Spec: D6.4, §6.9
+//! Spec: §11, §6.9
 
 mod answer;
 mod list;

@@ -1,5 +1,5 @@
 //! `messaging search`.
-//! Spec: D6.4, §8.2 "Chats"
+//! Spec: §11, §8.2 "Chats"
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

@@ -1,5 +1,5 @@
 //! `messaging send`.
-//! Spec: D6.4, §8.2 "msg.send"
+//! Spec: §11, §8.2 "msg.send"
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! `messaging sent`.
-//! Spec: D6.4, §8.4
+//! Spec: §11, §8.4
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;

@@ -1,5 +1,5 @@
 //! `messaging setup`.
-//! Spec: D6.4
+//! Spec: §11
 
 use std::path::{Path, PathBuf};
 

@@ -1,5 +1,5 @@
 //! `messaging snapshot`.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _, Write as _};

@@ -1,5 +1,5 @@
 //! `messaging status`.
-//! Spec: D6.4
+//! Spec: §11
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! `messaging task`.
-//! Spec: D6.4 "Tasks"
+//! Spec: §11
 
 mod cancel;
 pub(in crate::commands) mod list;

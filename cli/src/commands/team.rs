@@ -1,5 +1,5 @@
 //! `messaging team`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod add;
 mod cancel;

@@ -1,5 +1,5 @@
 //! `messaging version`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_core::version::Version as Protocol;
 use messaging_ipc::hello::{PROTOCOL, release};

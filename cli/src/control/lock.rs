@@ -1,5 +1,5 @@
 //! Which process the lock file names.
-//! Spec: D3.1, D6.5
+//! Spec: §8.1
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
 //! Starting a daemon, when nothing answers.
-//! Spec: §8.2 "Hello", D6.4 `daemon start`
+//! Spec: §8.2 "Hello", §11
 
 use std::borrow::Cow;
 use std::os::unix::process::CommandExt as _;
@@ -21,7 +21,7 @@ use crate::fault::Fault;
 const POLL: Duration = Duration::from_millis(25);
 /// How often a home that another daemon owns is tried again.
 const OWNED_POLL: Duration = Duration::from_millis(100);
-/// The status of a daemon whose home another one owns (D3.32).
+/// The status of a daemon whose home another one owns (§8.1).
 const OWNED: i32 = 69;
 /// The most that a repair may say, bytes.
 const REPAIR_WORDS: u64 = 65_536;

@@ -1,5 +1,5 @@
 //! Stopping the daemon that runs, and nothing else.
-//! Spec: D6.5
+//! Spec: §8.1
 
 use std::path::Path;
 use std::time::Duration;

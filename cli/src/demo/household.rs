@@ -1,5 +1,5 @@
 //! The programs of the demonstration and their folder: started here, ended here, whatever happens.
-//! Spec: D6.7
+//! Spec: §11
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
 //! The second half of the story: what waits for Bob's word, a line from person to person, a task that is allowed.
-//! Spec: D6.7
+//! Spec: §11
 
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;

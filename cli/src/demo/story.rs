@@ -1,5 +1,5 @@
 //! The story itself: two persons, a team, a message that waits for its person's word, a receipt, a line, a task.
-//! Spec: D6.7
+//! Spec: §11
 
 use std::path::Path;
 use std::time::Duration;

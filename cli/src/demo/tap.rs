@@ -1,5 +1,5 @@
 //! A place on the wire between the daemons and the relay: it passes every byte on and remembers the texts.
-//! Spec: D6.7
+//! Spec: §11
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};

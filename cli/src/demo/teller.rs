@@ -1,5 +1,5 @@
 //! How the story is told: step by step to a person, or as one document at its end.
-//! Spec: D6.7
+//! Spec: §11
 
 use std::io::Write as _;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! The one syntax for dates and times. A value without an offset is in the local time zone, in which `chat` shows times.
-//! Spec: D6.1
+//! Spec: §11
 
 use jiff::Timestamp;
 use jiff::civil::{Date, Time};

@@ -1,5 +1,5 @@
 //! Tickets, cards and links from an argument, a pipe or the terminal.
-//! Spec: D6.1 "Secrets", §4 "Invites"
+//! Spec: §11, §4 "Invites"
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _};
 

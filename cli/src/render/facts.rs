@@ -1,5 +1,5 @@
 //! Named values under each other.
-//! Spec: D6.1 "Tables"
+//! Spec: §11
 
 use unicode_width::UnicodeWidthStr as _;
 

@@ -1,5 +1,5 @@
 //! JSON that is whole for a program and harmless on a terminal.
-//! Spec: D6.1 "--json"
+//! Spec: §11
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,5 @@
 //! Tables: aligned and cut to the terminal, or tab-separated and whole on a pipe.
-//! Spec: D6.1 "Tables", "Width"
+//! Spec: §11
 
 use messaging_core::peer_text::PeerText;
 use unicode_width::UnicodeWidthStr as _;

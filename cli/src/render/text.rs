@@ -1,5 +1,5 @@
 //! Text of others as safe lines: folded into one, or each behind a margin that it cannot leave.
-//! Spec: D6.1 "Peer text", "Width"
+//! Spec: §11
 
 use messaging_core::peer_text::terminal_safe;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};

@@ -1,5 +1,5 @@
 //! Times for people: relative on a terminal, RFC 3339 elsewhere.
-//! Spec: D6.1 "Width"
+//! Spec: §11
 
 use jiff::fmt::strtime;
 use jiff::tz::TimeZone;

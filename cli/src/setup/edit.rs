@@ -1,6 +1,6 @@
 //! Changes of a JSON file with comments: what is not changed keeps every byte.
 //!
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! Each change reads its own result again and gives it back only when it says what was wished.
 

@@ -1,6 +1,6 @@
 //! Files of settings on disk: read whole, written at once, and kept as they were.
 //!
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! What a file was before is kept in the folder `setup` of the home, which is private: such files hold keys. While a file
 //! is still what was written, taking the settings out gives back its former bytes.

@@ -1,6 +1,6 @@
 //! The files that setup writes whole: Codex's rule, Gemini CLI's policy and OpenCode's plugin.
 //!
-//! Spec: D6.4
+//! Spec: §11
 
 use std::path::Path;
 

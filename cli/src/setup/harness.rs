@@ -1,6 +1,6 @@
 //! The harnesses: which of their files hold servers and hooks, and in which form.
 //!
-//! Spec: D6.4
+//! Spec: §11
 
 use std::path::{Path, PathBuf};
 

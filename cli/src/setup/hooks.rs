@@ -1,6 +1,6 @@
 //! The hooks of each harness: their events, and how they are written into a JSON file.
 //!
-//! Spec: D6.4
+//! Spec: §11
 
 use serde_json::{Value, json};
 

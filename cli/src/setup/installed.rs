@@ -1,6 +1,6 @@
 //! Reads back what is set up for a harness, for `messaging doctor`.
 //!
-//! Spec: D6.6
+//! Spec: §11
 
 use std::path::PathBuf;
 

@@ -1,6 +1,6 @@
 //! A JSON file with comments as spans: what stands where, so that one place can be changed and every other byte stays.
 //!
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! Comments (`//`, `/* */`) and a comma after the last item are read, because the harnesses read them.
 

@@ -1,6 +1,6 @@
 //! The JSON settings behind `--allow` and `--wake`.
 //!
-//! Spec: D6.4
+//! Spec: §11
 //!
 //! A user may have written the same settings by hand, so setup records the ones that it added and takes out only those.
 

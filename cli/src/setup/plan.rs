@@ -1,6 +1,6 @@
 //! What changes in which file, before anything is changed, and then the change.
 //!
-//! Spec: D6.4
+//! Spec: §11
 
 use std::path::{Path, PathBuf};
 

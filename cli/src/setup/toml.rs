@@ -1,6 +1,6 @@
 //! Codex's `config.toml`: the server's table, and the feature that hooks need.
 //!
-//! Spec: D6.4
+//! Spec: §11
 
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 

@@ -1,6 +1,6 @@
 //! Finds out why a harness would not run the hooks that are set up.
 //!
-//! Spec: D6.6
+//! Spec: §11
 
 use std::path::{Path, PathBuf};
 

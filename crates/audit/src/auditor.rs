@@ -1,5 +1,5 @@
 //! One look at a directory after another: what to ask, and what the answers show.
-//! Spec: §15.6 "Adopting an STH", §15.7, §7 "Directory frames", R5, R7
+//! Spec: §15.6 "Adopting an STH", §15.7, §7 "Directory frames"
 //!
 //! ```text
 //! the latest head ─▶ each new epoch ─▶ the followed persons, wherever the map changed ─▶ done, until the next look

@@ -1,5 +1,5 @@
 //! The auditor's questions and their answers as relay frames.
-//! Spec: §7 "Directory frames", W2.10
+//! Spec: §7 "Directory frames", §15.10
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::{KeyRotation, PersonHead};

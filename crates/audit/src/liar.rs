@@ -1,5 +1,5 @@
 //! A key directory that lies, and who notices: every lie that its keys allow, told to a client and to an auditor.
-//! Spec: §15.6, §15.7, R7
+//! Spec: §15.6, §15.7
 //!
 //! The directory is the core's honest double, cloned where it tells two stories and bent where it breaks its word; all of
 //! its signatures are good. [`LIES`] is also the page `docs/security/directory.md`: a test plays each, checks the evidence

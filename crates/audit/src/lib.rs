@@ -1,5 +1,5 @@
 //! The auditor of a key directory: it follows what the directory signs, and keeps what shows that it lied.
-//! Spec: §15.6, §15.7, R5, R7
+//! Spec: §15.6, §15.7
 //!
 //! ```text
 //!              ┌──── Auditor ────┐

@@ -1,5 +1,5 @@
 //! Which directory is audited, and which keys speak for it.
-//! Spec: §15.6 "Rotation", §15.8, W2.13
+//! Spec: §15.6 "Rotation", §15.8, §7
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::{KeyRotation, TreeHead, directory_realm_id};

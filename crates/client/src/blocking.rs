@@ -1,5 +1,5 @@
 //! A connection that blocks, for a program that makes a few calls and must be gone by a certain moment.
-//! Spec: §8.2 "Hello", D1.1, D1.2
+//! Spec: §8.2 "Hello"
 //!
 //! No runtime is started and nothing is ever waited for past the deadline, not even a connection to a daemon that takes
 //! none because it is stopped.

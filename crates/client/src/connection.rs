@@ -1,5 +1,5 @@
 //! One connection to the daemon: the hello, calls that run side by side, and events.
-//! Spec: §8.2 "Hello", D1.1, D1.2
+//! Spec: §8.2 "Hello"
 //!
 //! Two tasks own the socket: one writes whole lines, one reads them. So a caller that gives up waiting leaves no half
 //! line behind, and an answer finds its caller by its id.
@@ -176,7 +176,7 @@ impl Client {
     }
 }
 
-/// Spec: D6.6
+/// Spec: §11
 const CLOSED_TO_US: &str =
     "this program may not open the daemon's socket; a sandbox or the socket's mode is in the way";
 const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the connection");

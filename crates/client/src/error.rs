@@ -1,5 +1,5 @@
 //! What can go wrong between a client and its daemon.
-//! Spec: D1.1, D1.2, D1.3
+//! Spec: §8.2
 
 use std::borrow::Cow;
 use std::fmt;

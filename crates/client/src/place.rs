@@ -1,5 +1,5 @@
 //! Where a daemon's sockets are, and whether this process may trust what it finds there.
-//! Spec: §8.2, D1.1 "Socket and folder trust"
+//! Spec: §8.2
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};

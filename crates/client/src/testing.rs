@@ -1,5 +1,5 @@
 //! A scripted daemon: a private home with a socket that answers as a test says.
-//! Spec: D1.1, D1.2
+//! Spec: §8.2
 
 use std::io::{Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};

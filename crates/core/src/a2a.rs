@@ -1,5 +1,5 @@
 //! The A2A objects that payloads carry: messages, artifacts, statuses and task records.
-//! Spec: §6.1, W2.2
+//! Spec: §6.1
 //!
 //! They are open: a member that is not named here is ignored by these types and stays in the raw value.
 

@@ -1,5 +1,5 @@
 //! Base64 as the protocol writes it: base64url without padding, and standard base64 for A2A `raw` parts.
-//! Spec: §2, W0
+//! Spec: §2
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,5 +1,5 @@
 //! Text and lists whose length the protocol bounds.
-//! Spec: W0 "Scalars" (`str(a..b)`, `[a..b]`)
+//! Spec: §2
 //!
 //! Lengths of text are in UTF-16 code units. A JSON Schema counts code points instead, so a schema made from these
 //! types is a little laxer than the types.

@@ -1,5 +1,5 @@
 //! The token bucket: every budget of the protocol is one.
-//! Spec: W0 "Token bucket"
+//! Spec: §2
 
 use crate::time::Mono;
 

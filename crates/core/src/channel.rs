@@ -1,5 +1,5 @@
 //! A channel's record, and what an operation that arrives makes of it.
-//! Spec: §6.8 "Receiver rules", W4.14
+//! Spec: §6.8 "Receiver rules"
 //!
 //! [`judge`] takes an operation as it arrived and what this machine knows, checks every rule in order, and answers what
 //! changes here: nothing is to be stored when it refuses. The methods of [`ChannelRecord`] are the same rules one by

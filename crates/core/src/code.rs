@@ -1,5 +1,5 @@
 //! The error codes of the protocol, and the one value in which every refusal travels.
-//! Spec: §13, W2.14
+//! Spec: §13
 
 use core::fmt;
 
@@ -103,7 +103,7 @@ impl Serialize for Code {
 }
 
 impl<'de> Deserialize<'de> for Code {
-    /// A well-formed code of a later release reads as `internal`. Spec: W0 `ErrCode`.
+    /// A well-formed code of a later release reads as `internal`. Spec: §2
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         Code::parse(&text)

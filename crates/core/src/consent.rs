@@ -1,5 +1,5 @@
 //! Consent: what a person lets others send, who may say so, and what becomes of that which arrives.
-//! Spec: §6.9, W2.6, W4.11–W4.13
+//! Spec: §6.9
 //!
 //! A [`ConsentGrant`] says it, signed by a device of the person; [`VerifiedGrant`] is one whose signature was checked.
 //! [`prefer`] tells which of two copies counts, and [`resign`] keeps what a removed device may still say. A

@@ -1,5 +1,5 @@
 //! What a message is when it is not plain mail or a direct line: the `conv` of its payload.
-//! Spec: §5 "Meaning", §6.8, §6.9, W2.4
+//! Spec: §5 "Meaning", §6.8, §6.9
 //!
 //! Channel changes and syncs are open objects. A request's and a card's are strict: nothing can ride along in them.
 

@@ -1,5 +1,5 @@
 //! Delegation: who asked whom to do what, and how far it may go; and the provenance of a message.
-//! Spec: §6.6, §6.7, W2.5, W4.10
+//! Spec: §6.6, §6.7
 //!
 //! A task request carries a chain of signed grants, the root first. [`create_grant`] makes the next one and
 //! [`extend_chain`] the whole chain, checked as its receiver will; [`verify_chain`] is that check, and what is kept of a

@@ -1,6 +1,6 @@
 //! The key directory: who a hosted person is, which devices are theirs, and the proofs that the directory cannot
 //! tell two people two different stories.
-//! Spec: §15.1-§15.8, W2.11, W2.12
+//! Spec: §15.1-§15.8, §15.2
 //!
 //! Everything here is a value or a verdict: a program that audits a directory needs this crate and nothing else.
 //!

@@ -1,5 +1,5 @@
 //! Signing prefixes: a signature made for one purpose never verifies for another.
-//! Spec: §2 "Signatures", W3
+//! Spec: §2 "Signatures"
 
 /// What a signature is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

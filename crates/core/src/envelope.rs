@@ -1,5 +1,5 @@
 //! The envelope: a header that everybody on the way reads, and a body that only its recipient opens.
-//! Spec: §5, W2.1
+//! Spec: §5
 //!
 //! ```text
 //! JCS(envelope) ─ less sig ──────▶ what the sender signs
@@ -185,14 +185,14 @@ impl SealedType {
         Self::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// Whether a refusal of it is answered with a receipt. Spec: W4.3
+    /// Whether a refusal of it is answered with a receipt. Spec: §5
     #[must_use]
     pub const fn is_answered(self) -> bool {
         !matches!(self, Self::Receipt)
     }
 }
 
-/// Whether the ends of a sealed envelope agree with its type and class. Spec: W2.1 "Header shape check"
+/// Whether the ends of a sealed envelope agree with its type and class. Spec: §5
 ///
 /// Errors: `invalid_request`.
 pub(crate) fn check_ends(

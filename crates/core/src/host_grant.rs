@@ -1,10 +1,10 @@
 //! What a supervising host signs: grants for single calls, grants for its own, and tickets for sessions.
-//! Spec: §8.11 "Action grants", "Host-scope grants", "Session tickets", "Wake tickets"; D5.5-D5.8
+//! Spec: §8.11 "Action grants", "Host-scope grants", "Session tickets", "Wake tickets"
 //!
 //! On such a host every program can open the daemon's sockets, so the host's key stands for a person's consent to one
 //! call: to a method, with these very parameters, within a minute.
 //!
-//! A refusal's `at` is one fixed word, the one that logs show: which rule was broken. Spec: D5.9
+//! A refusal's `at` is one fixed word, the one that logs show: which rule was broken. Spec: §8.11
 
 mod ledger;
 mod ticket;

@@ -1,5 +1,5 @@
 //! Names, keys and ids as types: holding one means that its grammar was checked.
-//! Spec: §2, §3, W0 "Scalars"
+//! Spec: §2, §3
 //!
 //! Every type here but [`Reference`] has a private field, one constructor (`parse`), and an order and equality by its text.
 

@@ -1,5 +1,5 @@
 //! Readers for values as people type, paste and save them, shared by every program.
-//! Spec: D6.1 "Addresses", "Secrets"
+//! Spec: §11
 //!
 //! An ordinary form gives the same result as the clean one, and an ambiguous one gives an error that names the cause. Nothing
 //! that arrives over a socket is read here: the protocol's own parsers stay strict.

@@ -1,5 +1,5 @@
 //! Invites: a secret that admits one machine of one person, and the two proofs of holding it.
-//! Spec: §4 "Invites", W2.7, W3
+//! Spec: §4 "Invites", §2
 //!
 //! The secret is an Ed25519 seed that only the ticket carries; the team's chain holds its public
 //! key. Who holds the seed proves it to the relay to read the chain (the *join proof*, bound to

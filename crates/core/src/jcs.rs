@@ -1,5 +1,5 @@
 //! Canonical JSON: the bytes that are signed, hashed and authenticated.
-//! Spec: §2 "JCS", W0 "JCS"
+//! Spec: §2 "JCS"
 
 mod recognise;
 mod write;

@@ -1,5 +1,5 @@
 //! Strict wire JSON: the only way from outside bytes to a value, and from a value to a type.
-//! Spec: §2 "Wire JSON", W0, W4.1
+//! Spec: §2 "Wire JSON"
 //!
 //! [`parse`] reads a text, [`decode`] reads a value. Neither error can hold a part of the input.
 

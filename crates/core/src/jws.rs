@@ -1,5 +1,5 @@
 //! Compact JWS with Ed25519: the format of the account service's tokens.
-//! Spec: §15.2, §8.11, W3 "Jelly JWS"
+//! Spec: §15.2, §8.11, §2
 //!
 //! Such a token signs its own base64url text, not canonical JSON under a prefix. What the header and the claims must
 //! be is the business of whoever reads the token.

@@ -1,5 +1,5 @@
 //! Keys: signatures that a purpose bounds, key agreement, and a machine's identity.
-//! Spec: §2 "Signatures", §3, W4.2
+//! Spec: §2 "Signatures", §3
 
 mod multiples;
 mod precomputed;
@@ -74,7 +74,7 @@ impl fmt::Debug for SigningKey {
     }
 }
 
-/// A *usable* Ed25519 public key: canonical, on the curve, not of small order. Spec: W4.2
+/// A *usable* Ed25519 public key: canonical, on the curve, not of small order. Spec: §3
 ///
 /// It is held decoded, since decoding costs a tenth of a verification.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -135,7 +135,7 @@ impl fmt::Debug for PublicKey {
 
 /// A key in a form that two people can compare: twelve hex digits in three groups.
 ///
-/// Spec: W3 "key fingerprint", R13
+/// Spec: §2, §15.3
 #[must_use]
 pub fn fingerprint(key: &MachineId) -> String {
     let jwk = serde_json::json!({"crv": "Ed25519", "kty": "OKP", "x": key});
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn check_values_of_the_atlas() {
+    fn keys_give_the_known_answers() {
         let a = SigningKey::from_seed(&[1; 32]);
         assert_eq!(a.machine().as_str(), "iojj3XQJ8ZX9UtstPLpdcspnCb8dlBIb83SIAbQPb1w");
         assert_eq!(fingerprint(a.machine()), "5030-d178-e665");

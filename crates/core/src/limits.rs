@@ -1,5 +1,5 @@
 //! Every constant of the protocol, with its unit.
-//! Spec: W1, D0
+//! Spec: §2
 //!
 //! An unmarked value is decided by this implementation's specification; a section number marks where the
 //! prose fixes it.
@@ -176,12 +176,12 @@ pub const KEEP_ALIVE_DEAD_MS: u64 = 90_000;
 pub const KEY_RETENTION_MS: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 /// Most encryption keys kept beside the current one.
 pub const RETAINED_KEYS: usize = 16;
-/// Most dedupe rows of one sender at a relay. R9
+/// Most dedupe rows of one sender at a relay. Spec: §7
 pub const SEEN_PER_SENDER: u64 = 200_000;
-/// Most dedupe rows at a relay. R9
+/// Most dedupe rows at a relay. Spec: §7
 pub const SEEN_TOTAL: u64 = 5_000_000;
 
-/// A full envelope in its frame stays under the frame limit. Spec: W1.4
+/// A full envelope in its frame stays under the frame limit. Spec: §2
 const _: () = assert!(BODY_CHARS + HEADER_BYTES + 256 < FRAME_BYTES);
 const _: () = assert!(BODY_CHARS == (PLAINTEXT_BYTES + 16) * 4 / 3);
 const _: () = assert!(ROSTER_FRAME_BYTES == ROSTER_PAGE_ENTRIES * ROSTER_ENTRY_BYTES + 65_536);

@@ -1,5 +1,5 @@
 //! The loop guard: how many messages one agent takes from another before somebody should look.
-//! Spec: §8.3 "Loop guard", D3.9
+//! Spec: §8.3 "Loop guard"
 
 use crate::code::{Code, Failure};
 use crate::ids::{MachineId, SessionName};

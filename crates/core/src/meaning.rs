@@ -1,5 +1,5 @@
 //! What a message is, told from its ends and its `conv`, and the rules that come with it.
-//! Spec: §5 "Meaning", W2.4, W4.7
+//! Spec: §5 "Meaning", §6.8
 //!
 //! | `to.agent` | `conv`    | meaning                                    |
 //! |------------|-----------|--------------------------------------------|

@@ -1,5 +1,5 @@
 //! What is sealed in an envelope of each type.
-//! Spec: §6.1, §6.2, W2.3 `PAYLOAD_BY_TYPE`
+//! Spec: §6.1, §6.2
 //!
 //! Presence is the one payload that is not sealed: see [`presence`](crate::presence).
 

@@ -1,5 +1,5 @@
 //! Text that another person chose: it can only be read through a view that makes it safe to show.
-//! Spec: §12, D7.2
+//! Spec: §12
 
 mod brackets;
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! Presence: the sessions that a machine tells its realm about, readable by the relay.
-//! Spec: §6.5, W2.3
+//! Spec: §6.5, §6.1
 
 mod fit;
 

@@ -1,5 +1,5 @@
 //! Receipts: the recipient's signed word on how far an envelope came.
-//! Spec: §6.4, W2.3
+//! Spec: §6.4, §6.1
 
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};

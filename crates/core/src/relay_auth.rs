@@ -1,5 +1,5 @@
 //! Who is on a connection: the relay's challenge, and the proofs that answer it.
-//! Spec: §7 "Connecting", "Relay id"; W2.9, W3, W4.24 `hello`
+//! Spec: §7 "Connecting", "Relay id", §2
 //!
 //! Every proof signs the relay's origin and the nonce of its challenge, so a hostile relay can
 //! pass none of them on, and none is good on a second connection. The signed members that the

@@ -1,5 +1,5 @@
 //! The roster: who is in a team, as an append-only chain of signed entries.
-//! Spec: §4, W2.7, W4.9
+//! Spec: §4
 //!
 //! A team's first entry is its *genesis*, and the hash of it is the team's id. Every later entry
 //! names the team, the number after its predecessor's, and the predecessor's hash, so that one
@@ -294,7 +294,7 @@ impl Roster {
     }
 }
 
-/// Judges an entry of the right shape against the chain that `last` ends. Spec: W4.9 steps 3 to 8
+/// Judges an entry of the right shape against the chain that `last` ends. Spec: §4
 fn judge(
     state: &State,
     last: Option<&Entry>,

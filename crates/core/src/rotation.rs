@@ -1,5 +1,5 @@
 //! When an encryption key is replaced, and how long the replaced one still opens.
-//! Spec: §4 "Encryption-key rotation", D3.22
+//! Spec: §4 "Encryption-key rotation"
 
 use sha2::{Digest as _, Sha256};
 

@@ -1,5 +1,5 @@
 //! JSON Schemas of the wire shapes, derived from the types that read them.
-//! Spec: W2
+//! Spec: §2
 //!
 //! A schema describes; the types decide. What a schema cannot say (text lengths in UTF-16 units, order, sizes in bytes
 //! of JCS, signatures) is left out, so that a schema never refuses what the types take.

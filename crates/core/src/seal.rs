@@ -1,5 +1,5 @@
 //! Sealing: a payload becomes an envelope that one device can open; and opening it there.
-//! Spec: §5 "Sealing", "Presence"; W3, W4.5, W4.6
+//! Spec: §5 "Sealing", "Presence", §2
 //!
 //! The same request, ephemeral secret and nonce give the same envelope: randomness is an argument, fresh each time.
 
@@ -151,7 +151,7 @@ pub struct PresenceRequest<'a> {
     pub payload: &'a PresencePayload,
 }
 
-/// W4.5 steps 1 and 3: everything but the sizes and the keys.
+/// Checks everything but the sizes and the keys.
 fn check(request: &SealRequest<'_>) -> Result<Class, Failure> {
     let SealRequest { kind, from, to, reply_to, identity, .. } = request;
     let payload = Payload::read(*kind, request.payload)?;

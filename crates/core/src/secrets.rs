@@ -1,5 +1,5 @@
 //! Credentials in what is about to be sent: which kind, and in which field.
-//! Spec: §8.7, D3.25
+//! Spec: §8.7
 //!
 //! The detector is a guard against accidents. It knows the formats that providers issue: a fixed prefix, an alphabet
 //! and a length, and for most a tail that mixes digits, lower and upper case as an issued key does and a placeholder

@@ -1,5 +1,5 @@
 //! How far an envelope that was sent has come, as its sender sees it.
-//! Spec: §8.4, §6.4, D3.14
+//! Spec: §8.4, §6.4
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

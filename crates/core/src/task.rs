@@ -1,5 +1,5 @@
 //! The states of a task and the transitions between them.
-//! Spec: §6.3, W2.2, W4.8 "Task transitions"
+//! Spec: §6.3, §6.1, §5
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! The texts that people carry from one machine to another: tickets and cards.
-//! Spec: §4 "Invites" 2, W2.8
+//! Spec: §4 "Invites" 2
 //!
 //! Each is a prefix that names its kind, then base64url of canonical JSON, on one line.
 

@@ -1,5 +1,5 @@
 //! Clock readings, which callers lend: the wall clock in Unix milliseconds and a monotonic one.
-//! Spec: W0 "Time"
+//! Spec: §2
 
 use core::fmt;
 

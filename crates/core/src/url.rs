@@ -1,5 +1,5 @@
 //! Addresses of relays and account services: which ones may be dialled, and the origin that names a relay.
-//! Spec: §7 "TLS", "Relay id", §15.8; W0 "isAllowedRelayUrl"
+//! Spec: §7 "TLS", "Relay id", §15.8, §2
 
 use alloc::string::String;
 

@@ -1,5 +1,5 @@
 //! The ordered verifier: whether an envelope is to be believed.
-//! Spec: §5 "Receiver verification order" steps 1–6, §9 `verifyEnvelope`, W4.4
+//! Spec: §5 "Receiver verification order" steps 1–6, §9 `verifyEnvelope`
 //!
 //! | step | what                                        | refusal                           |
 //! |------|---------------------------------------------|-----------------------------------|

@@ -1,5 +1,5 @@
 //! The protocol's name and version, as every object writes it.
-//! Spec: §14, W2
+//! Spec: §14, §2
 
 use alloc::borrow::Cow;
 use core::fmt;

@@ -1,5 +1,5 @@
 //! Sliding windows: so many events within any stretch of time, counted exactly and in bounded memory.
-//! Spec: D3.9
+//! Spec: §8.3
 //!
 //! A token bucket lets a burst through again as soon as it has refilled; a window does not: in no stretch of its length
 //! do more events happen than it allows.

@@ -1,5 +1,5 @@
 //! Every agent session this machine knows, which one an address names, and when it will see a message.
-//! Spec: §3 "Resolution", §8.2 "expect", D3.4, D3.18
+//! Spec: §3 "Resolution", §8.2 "expect", §6.5
 //!
 //! Own sessions come from the store, those of other machines from their latest presence, whether they are connected or
 //! not. Both are seen through what presence would tell.

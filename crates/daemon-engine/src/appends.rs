@@ -1,5 +1,5 @@
 //! Entries that this machine adds to the roster: signed on the head, sent, and tried again when the head has moved.
-//! Spec: §4 "Sequencing and forks", §7 "`roster.append` after auth", D1.7
+//! Spec: §4 "Sequencing and forks", §7 "`roster.append` after auth", §8.2
 //!
 //! One entry at a time. Its end is told to [`flows`](crate::flows), whoever asked for it.
 

@@ -1,5 +1,5 @@
 //! What one machine may send here in a minute, counted before anything is opened.
-//! Spec: §8.3 "Rate limit", D3.9, R26
+//! Spec: §8.3 "Rate limit"
 //!
 //! Mail between this daemon's own sessions is counted per sending session instead. In memory only: a restart starts them full.
 

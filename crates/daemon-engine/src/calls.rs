@@ -1,5 +1,5 @@
 //! Which calls were taken and are not answered for good: an answer whose turn was lost is none.
-//! Spec: §8.2, D1.3 `internal`
+//! Spec: §8.2
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! The person's conversations: lines are filed, numbered and told of here, whoever wrote them.
-//! Spec: §6.8 "Transcript", "Order and read state"; D3.19, D3.20
+//! Spec: §6.8 "Transcript", "Order and read state"
 //!
 //! `post` writes a line of this machine and its copies, `delivery` follows the copies, `channels` changes channels, `view`
 //! shows lines and rooms; what others send comes in through `inbound`.

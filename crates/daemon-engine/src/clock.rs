@@ -1,5 +1,5 @@
 //! Whether the wall clock can be trusted. Nothing expires, and no mail is dropped for its date, while it cannot.
-//! Spec: R23
+//! Spec: §5
 //!
 //! There are two witnesses: the monotonic clock shows a step, and the relay accepts a `hello` only with the right time.
 

@@ -1,5 +1,5 @@
 //! `config.json` as typed settings, read once at start.
-//! Spec: §8.5, D3.21, D3.31
+//! Spec: §8.5
 //!
 //! An unknown key is named and left alone, so that a rolled-back daemon starts; a known key with a
 //! wrong type or value ends the start, because a setting that is silently ignored is worse than none.
@@ -38,7 +38,7 @@ pub fn broken_at(text: &[u8]) -> Option<(usize, usize)> {
     Some((error.line().max(1), error.column().max(1)))
 }
 
-/// Every setting, with the defaults of D3.31 in the place of absent keys.
+/// Every setting, with the defaults of §8.5 in the place of absent keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// The team's relay; written on joining.
@@ -88,7 +88,7 @@ pub struct Quota {
     pub bytes: Option<u64>,
 }
 
-/// The limits on mail between sessions of one daemon; `None` is no limit. Spec: R26
+/// The limits on mail between sessions of one daemon; `None` is no limit. Spec: §8.3
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalLimits {
     /// Messages and task requests that one session may send in a minute.

@@ -1,5 +1,5 @@
 //! The person's consent: what arrives is delivered, held or refused as they said, and how they say it.
-//! Spec: §6.9, D3.10–D3.13
+//! Spec: §6.9
 //!
 //! [`judge`] decides for one envelope, by the grants this machine holds. [`holds`] keeps what waits for the person, [`requests`]
 //! who asks to write to them, and [`answers`] carries out what they answer; [`grants`] is what they set; [`signers`] signs anew what a removed device of theirs had

@@ -1,5 +1,5 @@
 //! What a session exchanged with other agents, as clients see it: mail both ways, and tasks once.
-//! Spec: §8.2 "conv.read", "Your agents"; D1.6 `ConvEntry`
+//! Spec: §8.2 "conv.read", "Your agents"
 //!
 //! Looking changes no stage and tells nobody.
 

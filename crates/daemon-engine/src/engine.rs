@@ -1,5 +1,5 @@
 //! The engine as a machine: each input goes to the module that owns its noun, and what is due is done after it.
-//! Spec: §8.1, D3.2
+//! Spec: §8.1
 
 use messaging_core::loop_guard::LoopGuard;
 use messaging_core::random::Random;
@@ -140,7 +140,7 @@ impl DaemonEngine {
         now: Now,
         rng: impl Random + Send + 'static,
     ) -> Result<(Loop<Self>, Released<Out>), StartError> {
-        // Deleted private text is overwritten in the file. Spec: D3.21
+        // Deleted private text is overwritten in the file. Spec: §8.5
         store.view().row("PRAGMA secure_delete = ON", (), |_| Ok(()))?;
         let engine = Self::load(store.view(), boot, now)?;
         let mut running = Loop::new(store, engine, rng);

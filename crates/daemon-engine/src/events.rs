@@ -1,5 +1,5 @@
 //! The log: every event the daemon can write is a row here, with its level and its fields.
-//! Spec: D3.30, §12 "Logs"
+//! Spec: §8.1, §12 "Logs"
 //!
 //! A field's type must be [`LogSafe`], so text that a peer or a caller chose cannot reach a log line:
 //! counts, codes, ids that the protocol makes, names of this machine's own sessions, and fixed words only.

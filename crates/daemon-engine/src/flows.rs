@@ -1,5 +1,5 @@
 //! Calls that take more than one step: each waits here as a named state, never as a parked future.
-//! Spec: §4, D1.7, D3.2, D3.3
+//! Spec: §4, §8.2, §8.1, §3
 //!
 //! [`guest`] talks to a relay before this machine has a place in a team: founding, joining, claiming, and settling what a
 //! crash or a lost link left open. [`pairing`] makes and drops the keys that wait for a place. [`errands`] are an admin's roster entries, and who is told how they ended.

@@ -1,5 +1,5 @@
 //! What each method does: one file per noun, reached through one dispatch.
-//! Spec: §8.2, D1.4, D1.7
+//! Spec: §8.2
 //!
 //! A handler checks everything before its first write: a refusal does not undo anything. A store failure does, and then the
 //! caller is told `internal`. A call that must wait answers [`Answer::Later`] and leaves its [`Reply`] with

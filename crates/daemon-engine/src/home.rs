@@ -1,5 +1,5 @@
 //! Which machine this home is: its keys, the machine its store belongs to, and what that adds up to.
-//! Spec: §4, §8.9, D3.3, D3.23
+//! Spec: §4, §8.9, §3
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::DeviceKind;

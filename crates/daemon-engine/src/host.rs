@@ -1,6 +1,6 @@
 //! A supervising host: it runs the daemon in the person's place, grants the calls that are the person's, and names the
 //! sessions that its agents may register.
-//! Spec: §8.11, D5.5-D5.7
+//! Spec: §8.11
 //!
 //! What admits a call is a row: a grant is spent in the same transaction as the call that it admits, so neither a crash nor a
 //! failed write lets it count twice, or not at all.

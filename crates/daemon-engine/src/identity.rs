@@ -1,5 +1,5 @@
 //! This machine's private keys: the file they live in, and the same keys in memory.
-//! Spec: §3, §4 "Encryption-key rotation", W2.8, D3.3
+//! Spec: §3, §4 "Encryption-key rotation"
 
 use std::fmt;
 
@@ -87,7 +87,7 @@ impl IdentityFile {
 
     /// Reads the object of `identity.json`. Unknown members are ignored.
     ///
-    /// Spec: W2.8. Errors: `invalid_request`, naming the member; also for a keychain pointer, which holds no keys,
+    /// Errors: `invalid_request`, naming the member; also for a keychain pointer, which holds no keys,
     /// and for a public half that is not its private half's.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         if value.get("store").is_some() {

@@ -1,5 +1,5 @@
 //! What arrives: judged one by one in a fixed order, and acknowledged once it is stored or dropped.
-//! Spec: §5 "Receiver verification order", §8.3, W4.3, D3.8
+//! Spec: §5 "Receiver verification order", §8.3
 //!
 //! A delivery that cannot be judged yet, because the roster is behind or the sender's budget is spent, waits here in order
 //! of arrival, unacknowledged. What does not fit is let go: the relay sends it again.

@@ -1,5 +1,5 @@
 //! Everything that can happen to the engine, and everything it can wish for.
-//! Spec: §7, §8.2, D3.2
+//! Spec: §7, §8.2, §8.1
 
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, Ulid};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! The clients that are connected, the session keys each of them holds, and how they are answered.
-//! Spec: §8.2, D1.1, D3.17
+//! Spec: §8.2
 //!
 //! All of it is memory: a key works on a connection because that connection registered it. After a failed write a
 //! connection may hold a session that is not in the store; such a key is then held by nobody.

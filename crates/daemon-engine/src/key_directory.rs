@@ -1,5 +1,5 @@
 //! This home at its key directory: it drives the client of the realm, carries out what that wishes, and tells whoever waits.
-//! Spec: §15.9, D4
+//! Spec: §15.9
 //!
 //! [`DirectoryClient`] decides what is believed and what this device owes the directory. Here stands what it has no part in: the
 //! link, the store, the keys' file, and the calls of this machine's own clients.

@@ -1,5 +1,5 @@
 //! Start and stop: what is put in order before the first call, and what is waited for before the last word.
-//! Spec: §8.1, D3.2, D3.3
+//! Spec: §8.1, §3
 
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
@@ -84,7 +84,7 @@ pub(crate) fn start_once(
     }
     work.log(LogEvent::StoreOpened { schema: u64::from(LAYOUT.schema) });
     if engine.home.machine.is_none() {
-        // A roster whose machine was never written: a create or join that did not end. Spec: D3.3
+        // A roster whose machine was never written: a create or join that did not end. Spec: §3
         roster::clear(work.tx)?;
         kv::delete(work.tx, kv::REALM_ID)?;
     }

@@ -1,5 +1,5 @@
 //! The conversation with the relay: dial, challenge, hello, welcome, the roster first, then everything else.
-//! Spec: §7 "Connecting", "Paging", "Welcome, client side"; D3.7, D3.28
+//! Spec: §7 "Connecting", "Paging", "Welcome, client side", §4
 //!
 //! One link at a time. It serves this machine as a member, or a guest who has no place in a team yet (founding, joining):
 //! then [`flows`](crate::flows) own the frames after the challenge.
@@ -486,7 +486,7 @@ pub(crate) fn forget_link(engine: &mut DaemonEngine) {
     engine.key_directory.unlinked();
 }
 
-/// Full jitter over a doubling bound. Spec: W1.3 "client backoff"
+/// Full jitter over a doubling bound. Spec: §2
 fn backoff(tries: u32, wait: Wait, work: &mut Work<'_, '_>) -> u64 {
     let doublings = tries.saturating_sub(1).min(10);
     let bound = (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS);

@@ -1,5 +1,5 @@
 //! What the person is told about: lines, requests and alerts, each filed once with its source.
-//! Spec: §8.2 "Notices", D3.27
+//! Spec: §8.2 "Notices"
 //!
 //! A notice's id derives from its source, so that whatever happens twice is told once. No text of a message is copied: who
 //! asks for lines reads them from the transcript, cleaned and cut.
@@ -136,7 +136,7 @@ pub(crate) struct Alert {
     pub(crate) person: Option<PersonId>,
     /// Which of the person's devices it is about.
     pub(crate) device: Option<NoticeDevice>,
-    /// A fixed text of D1.8 or D3.27.
+    /// A fixed text of §8.2.
     pub(crate) text: String,
     pub(crate) at: Ms,
 }

@@ -1,5 +1,5 @@
 //! What this machine says: sealed, recorded and queued in one transaction.
-//! Spec: §5 "Sealing", §8.2 `msg.send`, D3.5 steps 8, 10 and 11
+//! Spec: §5 "Sealing", §8.2 `msg.send`, §6.1
 //!
 //! The record names the envelope, and the queued text is sealed. What an agent wrote is kept beside the record, for its
 //! person, unless `retention.sentText` says otherwise.

@@ -1,5 +1,5 @@
 //! The outbox: sealed envelopes go to the relay oldest first, and stay until it has them.
-//! Spec: §7 "send", §8.4, D3.7, R25
+//! Spec: §7 "send", §8.4, §15.10
 //!
 //! The rows are the truth; in memory stands only what this link has in flight.
 
@@ -219,7 +219,7 @@ pub(crate) fn relayed(
     end(engine, work, &row, Stage::Relayed, None)
 }
 
-/// The relay has refused an envelope, for now or for good. Spec: D3.7
+/// The relay has refused an envelope, for now or for good. Spec: §7
 pub(crate) fn nacked(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
@@ -233,7 +233,7 @@ pub(crate) fn nacked(
         Code::Duplicate => acked(engine, work, &id),
         // The relay has its id already: it took the envelope that this one replaced.
         Code::InvalidRequest if row.resealed => acked(engine, work, &id),
-        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and then it is sealed again. Spec: R23
+        // One of the two clocks is wrong. A new `hello` is accepted once they agree, and then it is sealed again. Spec: §5
         Code::Expired
             if (row.code != Some(Code::Expired) || engine.clock.is_suspect())
                 && (row.misdated || row.exp > work.wall().plus(CLOCK_SKEW_MS)) =>

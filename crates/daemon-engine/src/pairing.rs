@@ -1,5 +1,5 @@
 //! Keys that wait for a place in a team, and the file they lie in until they have it.
-//! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys"; D3.3
+//! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys", §3
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Presence: what this machine tells of its sessions, and what the others told.
-//! Spec: §6.5, D3.18
+//! Spec: §6.5
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
@@ -123,7 +123,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<
     Ok(())
 }
 
-/// Whether no window of the person is visible here. Without a host nobody could say. Spec: D3.18
+/// Whether no window of the person is visible here. Without a host nobody could say. Spec: §6.5
 pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
     engine.has_host() && !engine.presence.attached
 }

@@ -217,7 +217,7 @@ impl Realm {
         }
     }
 
-    /// Whether somebody whom another names may be a person of the realm: in a directory they are looked up later. Spec: W4.14
+    /// Whether somebody whom another names may be a person of the realm: in a directory they are looked up later. Spec: §6.8
     pub(crate) fn admits(&self, person: &PersonId) -> bool {
         match &self.authority {
             Authority::None | Authority::Team(_) => self.has(person),
@@ -225,7 +225,7 @@ impl Realm {
         }
     }
 
-    /// What is said of a device that is none of the realm's. Spec: D4.12
+    /// What is said of a device that is none of the realm's. Spec: §15.9
     pub(crate) fn stranger(&self) -> Code {
         match &self.authority {
             Authority::None | Authority::Team(_) => Code::NotMember,
@@ -329,7 +329,7 @@ impl Realm {
     }
 
     /// A person in a sentence of this machine's own: their verified name, or what is known of them instead. One line, whoever chose
-    /// it. Spec: D1.8 `<who>`
+    /// it. Spec: §8.2
     pub(crate) fn who(&self, person: &PersonId) -> String {
         let Profile { name, email, .. } = self.profile(person);
         let mut shown = [name, email].into_iter().flatten().map(|name| name.one_line(WHO_UNITS));

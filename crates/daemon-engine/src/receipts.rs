@@ -1,5 +1,5 @@
 //! This machine's word on what it received: stored, handed over, read, or refused.
-//! Spec: §6.4, D3.14
+//! Spec: §6.4, §8.4
 
 use messaging_core::code::Code;
 use messaging_core::envelope::SealedType;

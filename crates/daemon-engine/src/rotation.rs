@@ -1,5 +1,5 @@
 //! The encryption key is replaced on its schedule or when asked, and a replaced one is erased when its time is over.
-//! Spec: §4 "Encryption-key rotation", §8.9, D3.22
+//! Spec: §4 "Encryption-key rotation", §8.9
 //!
 //! ```text
 //! due or asked ─▶ write {pending} ─▶ append member.rekey ─┬─▶ the roster names it ─▶ write {current, retained}

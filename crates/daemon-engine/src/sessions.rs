@@ -1,5 +1,5 @@
 //! Sessions: who registers as which agent, and what becomes of a session that nobody holds.
-//! Spec: §8.2 "Sessions", D3.17
+//! Spec: §8.2 "Sessions"
 //!
 //! A session is a row; which connection holds its key is memory only ([`ipc`](crate::ipc)). The row remembers the hash of
 //! the key, never the key.

@@ -1,5 +1,5 @@
 //! A copy of the home that is taken while the daemon works, held for whoever asked, and let go.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 //!
 //! The shell copies on a thread of its own, so no turn waits for it; here stands only whether there is one. A copy that a
 //! process left behind is deleted by the next one's start, before this begins.

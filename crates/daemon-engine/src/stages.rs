@@ -1,5 +1,5 @@
 //! How far what this machine sent has come: stages move forward only, each with its time.
-//! Spec: §8.4, D3.14
+//! Spec: §8.4
 
 use messaging_core::code::Code;
 use messaging_core::envelope::SealedType;

@@ -1,5 +1,5 @@
 //! What the daemon says of itself, in full and in one glance.
-//! Spec: §8.2 `daemon.status`, `daemon.health`; §8.9; D1.6, D3.24
+//! Spec: §8.2 `daemon.status`, `daemon.health`, §8.9
 //!
 //! Words about the relay are our own, never text that came from it.
 
@@ -223,10 +223,10 @@ fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
     status
 }
 
-/// Spec: D1.8
+/// Spec: §8.2
 pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Check with people another way before you trust a new device.";
 
-/// Spec: D1.8
+/// Spec: §8.2
 pub(crate) const RESTORED: &str =
     "This device runs from an older copy. Replace it before you use it.";
 

@@ -1,5 +1,5 @@
 //! The daemon's tables: every SQL statement of this crate stands here, one file per table.
-//! Spec: §8.8, D3.29
+//! Spec: §8.8
 //!
 //! A row type holds what its table's text columns mean; a text that is none of our values reads as a damaged store.
 //! JSON columns hold wire JSON.

@@ -1,5 +1,5 @@
 //! Events of a session, to the connections that asked for them and still hold its key, and of the person's conversations.
-//! Spec: §8.2 "events.subscribe", D2
+//! Spec: §8.2 "events.subscribe"
 
 use messaging_core::ids::SessionName;
 use messaging_core::task::TaskState;

@@ -1,5 +1,5 @@
 //! Tasks: what each side remembers of work that one agent asked another to do, and how the two stay the same.
-//! Spec: §6.1 to §6.3, D3.15
+//! Spec: §6.1 to §6.3, §6.2
 //!
 //! Only the executor changes a task's state. Its machine writes the change and the envelopes that tell of it in one turn; the
 //! requester's machine follows. Envelopes may arrive twice or out of order, so each change bears the time of its envelope,
@@ -24,7 +24,7 @@ use serde_json::{Map, Value, json};
 use crate::store::tasks::{Contents, TaskRow};
 use crate::work::Work;
 
-/// The start of a request's text. Spec: D1.6 `title`
+/// The start of a request's text. Spec: §8.2
 pub(crate) fn title<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     let text = texts.collect::<Vec<_>>().join("\n");
     utf16_cut(&text, TITLE_UNITS).to_owned()

@@ -1,5 +1,5 @@
 //! What the clock alone brings: expiry each minute, retention each six hours.
-//! Spec: D0 "timer sweep / retention sweep", D3.21
+//! Spec: §2, §8.5
 
 use messaging_core::time::Mono;
 use messaging_store::{StoreError, View};

@@ -1,5 +1,5 @@
 //! Rows as clients see them.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::json::utf16_cut;
@@ -49,7 +49,7 @@ pub(crate) fn text(message: &Value) -> String {
     texts.join("\n")
 }
 
-/// The start of an A2A message's text. Spec: D1.6 `preview`
+/// The start of an A2A message's text. Spec: §8.2
 pub(crate) fn preview(message: &Value) -> String {
     utf16_cut(&text(message), PREVIEW_UNITS).to_owned()
 }

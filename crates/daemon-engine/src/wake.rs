@@ -1,5 +1,5 @@
 //! Waking an agent's client when mail comes and no connection holds its session.
-//! Spec: §8.6, D3.26, §12 "Wake bridge"
+//! Spec: §8.6, §12 "Wake bridge"
 //!
 //! What is decided here: for which mail, whom to call, how many at once, when again. The call itself is a wish
 //! ([`Out::Wake`]), its end an input ([`In::Woken`](crate::In::Woken)). All of it is memory: what a restart forgets waits
@@ -370,13 +370,13 @@ fn host_of(engine: &DaemonEngine, row: &SessionRow) -> Option<WakeHost> {
     })
 }
 
-/// Calls at once. Spec: D3.26
+/// Calls at once. Spec: §8.6
 const MAX_CALLS: usize = 4;
-/// Items that one call names. Spec: D3.26
+/// Items that one call names. Spec: §8.6
 const MAX_IDS: usize = 16;
 /// Items that wait for calls of one session.
 const MAX_WAITING: usize = 1_000;
-/// Before the second, third and fourth try. Spec: D3.26
+/// Before the second, third and fourth try. Spec: §8.6
 const RETRIES_MS: [u64; 3] = [1_000, 2_000, 4_000];
 /// After a command: a client takes its time to start, and must not be started twice meanwhile.
 const COMMAND_REST_MS: u64 = 60_000;

@@ -1,5 +1,5 @@
 //! Who reads the feed: a service that signs an assertion with a key of its own key set.
-//! Spec: §15.10 "The service key", W2.12 "Client assertion"
+//! Spec: §15.10 "The service key", §15.2
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! Account events: what happened to accounts, page by page.
-//! Spec: §15.10 "Jelly ID's deletion feed", W2.12 "Feed page"
+//! Spec: §15.10 "Jelly ID's deletion feed", §15.2
 
 use messaging_core::ids::AccountId;
 use messaging_core::time::Ms;

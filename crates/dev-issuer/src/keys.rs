@@ -1,5 +1,5 @@
 //! The service's signing keys, and the two documents that publish them.
-//! Spec: W2.12 `jwks.json`, `jwks-history.json`
+//! Spec: §15.2
 
 use messaging_core::directory::testing::Issuer;
 use messaging_core::random::{self, Random};

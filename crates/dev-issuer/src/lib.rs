@@ -1,5 +1,5 @@
 //! An account service for development: it signs tokens for whoever asks, and fails on demand.
-//! Spec: §15.2, W2.12, W2.15
+//! Spec: §15.2, §15.9
 //!
 //! It stands where a directory realm expects its issuer, so that a realm can be tried on one machine and every way in
 //! which an issuer fails can be tried in a test. It knows no passwords: an account exists once it is named. Nothing that

@@ -1,5 +1,5 @@
 //! Device sign-in: a device shows a code, a person types it and says yes or no, the device collects a token.
-//! Spec: §15.9 "Signing in through the browser", W2.15
+//! Spec: §15.9 "Signing in through the browser"
 
 use messaging_core::b64;
 use messaging_core::directory::DeviceKind;

@@ -1,5 +1,5 @@
 //! Wake tickets: whoever holds one may wake its host, once.
-//! Spec: §7 "Wake tickets", W2.12 "Wake ticket"
+//! Spec: §7 "Wake tickets", §15.2
 
 use std::collections::BTreeSet;
 

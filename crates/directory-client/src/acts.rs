@@ -1,5 +1,5 @@
 //! What can be asked of the client, and how each of it ends.
-//! Spec: §8.2 "Devices", §15.9; D4.6 to D4.10, D5.8
+//! Spec: §8.2 "Devices", §15.9, §8.11
 
 use std::fmt;
 

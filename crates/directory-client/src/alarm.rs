@@ -1,5 +1,5 @@
 //! Alarms: the directory contradicted itself, or this home runs from an older copy.
-//! Spec: §15.9 "Alarms", "Self-monitoring"; W6.12 `dir.alarm`, D4.11, A37
+//! Spec: §15.9 "Alarms", "Self-monitoring"
 
 use messaging_core::code::Failure;
 use messaging_core::json;
@@ -58,7 +58,7 @@ impl DirectoryClient {
         self.alarm.as_ref().or(self.restored.as_ref())
     }
 
-    /// Whether this home runs from an older copy. It goes on sending and receiving, removes devices, and admits none (R14).
+    /// Whether this home runs from an older copy. It goes on sending and receiving, removes devices, and admits none (§8.9).
     #[must_use]
     pub fn is_restored(&self) -> bool {
         self.restored.is_some()

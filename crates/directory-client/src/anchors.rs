@@ -1,5 +1,5 @@
 //! Whether the tree head that an envelope names is of the history that is known here.
-//! Spec: §15.9 "The epoch anchor check", W4.25 "Anchor", D4.5, R5, A7-41
+//! Spec: §15.9 "The epoch anchor check", §15.6
 
 use std::collections::BTreeMap;
 

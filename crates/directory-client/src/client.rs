@@ -1,5 +1,5 @@
 //! The client: what it is driven by, and the order in which it looks at what there is to do.
-//! Spec: §15.9, W4.25, D4
+//! Spec: §15.9
 //!
 //! Nothing here remembers how far a conversation came. Each step looks at what is known (is this device bound? does the
 //! directory have its key? who is to be read?) and does what is missing. So a lost answer, another connection or another

@@ -1,5 +1,5 @@
 //! Whether others find this person by their address.
-//! Spec: §15.10 "Resolution", D4.12, A7-9
+//! Spec: §15.10 "Resolution", §15.9
 
 use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;

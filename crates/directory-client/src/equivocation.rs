@@ -1,5 +1,5 @@
 //! Every tree head that the directory names is held against the adopted one, though only those that were asked for are adopted.
-//! Spec: §15.6 "keeps the evidence", §15.9 "Alarms", D4.3, D4.11
+//! Spec: §15.6 "keeps the evidence", §15.9 "Alarms"
 
 use messaging_core::directory::TreeHead;
 use messaging_wire::directory::DirReply;

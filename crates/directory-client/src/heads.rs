@@ -1,5 +1,5 @@
 //! The tree head that was adopted, and everything by which a later one is judged.
-//! Spec: §15.6 "Adopting an STH", §15.9 "Adopting", W4.21, W6.12 `dir.head`, R5, R7, D4.2
+//! Spec: §15.6 "Adopting an STH", §15.9 "Adopting", §15.7
 
 mod lies;
 
@@ -42,7 +42,7 @@ pub(crate) struct Held {
 }
 
 /// The row `dir.head`. `rotations` and `kept` are this implementation's: with the first, evidence can be checked by whoever has the
-/// pinned key; the second is what R7 asks for.
+/// pinned key; the second is what §15.7 asks for.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {

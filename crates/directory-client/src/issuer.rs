@@ -1,5 +1,5 @@
 //! The account service: its keys, and what was asked of it.
-//! Spec: §15.2 "Finding the key", W4.16, W6.12 `dir.archive`, D4.2
+//! Spec: §15.2 "Finding the key", §15.9
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! What this device was asked to do at the directory, and how far each of it is.
-//! Spec: §15.9 "Binding", D4.6 to D4.10
+//! Spec: §15.9 "Binding"
 //!
 //! A job is asked again after every step what there is to do. What it sent on a connection that is gone may have arrived: the
 //! log tells.
@@ -95,7 +95,7 @@ struct Newer {
 
 /// How long whoever asked waits, ms.
 const WAIT_MS: u64 = 30_000;
-/// How long an entry is signed again: two epochs and some. Spec: W7 62
+/// How long an entry is signed again: two epochs and some. Spec: §2
 const CONFLICT_MS: u64 = 2 * EPOCH_MIN_MS + 5_000;
 /// How often the next epoch is looked for, ms.
 const LOOK_MS: u64 = 1_500;

@@ -1,5 +1,5 @@
 //! The client of a directory realm: what a device believes of a key directory, and what it does there itself.
-//! Spec: §15.9, W4.25, D4
+//! Spec: §15.9
 //!
 //! A pure machine: frames, answers of the account service and time go in; frames, errands, records to keep and events come
 //! out. Nothing is believed that was not verified against a tree head that was adopted.

@@ -1,5 +1,5 @@
 //! A sign-in through the browser as others see it.
-//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser", D4.8
+//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 
 use messaging_core::code::Failure;
 

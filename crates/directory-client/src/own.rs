@@ -1,5 +1,5 @@
 //! What this device knows of itself: whose it is, and everything that it ever signed.
-//! Spec: §15.9 "Self-monitoring", W6.12 `dir.own`, R17, D4.6, D4.9
+//! Spec: §15.9 "Self-monitoring", §3
 //!
 //! Whatever is signed is recorded before it leaves. So an entry in the log that is not recorded was signed by another copy of
 //! this home, and a lost answer or a crash never looks like one.
@@ -157,7 +157,7 @@ impl Own {
     }
 
     /// Whether another copy of this home signed something: an entry by or about this device that is not recorded, or a keys
-    /// statement that is not. That another device removed this one, or approved what it asked for, is no such thing. Spec: D4.11
+    /// statement that is not. That another device removed this one, or approved what it asked for, is no such thing. Spec: §15.9
     pub(crate) fn has_twin(&self, state: &VerifiedPerson) -> bool {
         let Some(device) = self.device else { return false };
         let is_foreign = |entry: &LogEntry| {

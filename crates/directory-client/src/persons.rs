@@ -1,5 +1,5 @@
 //! Persons as they are stored, and how fresh each of them is.
-//! Spec: §15.7, §15.9 "Freshness", W4.25 "Fresh to seal", W6.12 `dir_persons`, D4.1, D4.4
+//! Spec: §15.7, §15.9 "Freshness"
 
 use messaging_core::code::Failure;
 use messaging_core::directory::{

@@ -1,5 +1,5 @@
 //! What a home pins of its realm: nothing else is ever taken on trust.
-//! Spec: §15.8, §8.11 "The first start", W2.13, D3.31 `realm`, D5.3
+//! Spec: §15.8, §8.11 "The first start", §7, §8.5
 
 mod served;
 

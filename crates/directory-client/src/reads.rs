@@ -1,5 +1,5 @@
 //! Reading the directory: the latest tree head, then persons at exactly that one.
-//! Spec: §15.7, §15.9 "Adopting", "One tree head per view"; W4.25 "Fetch", D4.2, D4.3
+//! Spec: §15.7, §15.9 "Adopting", "One tree head per view"
 //!
 //! ```text
 //! wants ─▶ dir.sth ─▶ adopt ─▶ dir.lookup at its size ─▶ the account service's keys ─▶ verify ─▶ store, tell
@@ -72,7 +72,7 @@ pub(crate) struct HeadFound {
     pub(crate) committed: CommittedPerson,
 }
 
-/// How long somebody waits for a read, ms. Spec: D4.3
+/// How long somebody waits for a read, ms. Spec: §15.9
 const WAIT_MS: u64 = 30_000;
 /// A head is as good as the latest one for this long, ms: the directory answers at its last 32 epochs, and makes one each five
 /// seconds at most.

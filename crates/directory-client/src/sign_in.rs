@@ -1,6 +1,6 @@
 //! Signing in through the browser: this device shows a code, a person types it at the account service, and the device
 //! collects a token that is bound to its key.
-//! Spec: §15.9 "Signing in through the browser", D4.8, W2.15
+//! Spec: §15.9 "Signing in through the browser"
 //!
 //! ```text
 //! begin ─▶ metadata ─▶ code ─▶ Shown ─┬─ every `interval` ─▶ Token

@@ -1,5 +1,5 @@
 //! Where this device stands: whose it is, as its person's verified log says.
-//! Spec: §15.9 "Binding", "Self-monitoring"; D4.1 `binding`, D4.10, D4.11
+//! Spec: §15.9 "Binding", "Self-monitoring"
 
 use messaging_core::directory::{
     BoundDevice, CommittedPerson, DeviceKind, LogEntry, LogOp, MintedBy, PersonState,
@@ -102,7 +102,7 @@ pub(crate) struct Question {
     forbidden: bool,
 }
 
-/// For so long self-monitoring may fail before the directory counts as unreachable, ms. Spec: D4.11
+/// For so long self-monitoring may fail before the directory counts as unreachable, ms. Spec: §15.9
 const UNCHECKED_MS: u64 = 2 * SELF_MONITOR_MS;
 
 impl DirectoryClient {

@@ -1,5 +1,5 @@
 //! This device's encryption key, as the directory has it.
-//! Spec: §15.4, §15.9 "Binding", D4.6 step 7, D3.22, A39
+//! Spec: §15.4, §15.9 "Binding", §4
 
 use messaging_core::directory::{KeysSeq, StatementDraft};
 use messaging_core::ids::EncKey;

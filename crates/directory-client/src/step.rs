@@ -1,5 +1,5 @@
 //! What a step of the client is lent, and what it wishes for.
-//! Spec: W6.12
+//! Spec: §15.9
 
 use std::fmt;
 

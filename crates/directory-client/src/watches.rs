@@ -1,5 +1,5 @@
 //! Whose changes and whose presence this device is told of.
-//! Spec: §7 "Watching", §15.9 "Who it watches", D4.12
+//! Spec: §7 "Watching", §15.9 "Who it watches"
 
 use std::collections::BTreeSet;
 

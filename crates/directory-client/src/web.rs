@@ -1,5 +1,5 @@
 //! What is asked of the account service over HTTP, and what it answers.
-//! Spec: W1.3 "outbound HTTP", W2.15
+//! Spec: §2, §15.9
 
 use std::fmt;
 

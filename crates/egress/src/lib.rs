@@ -1,5 +1,5 @@
 //! Requests to the account service over HTTP: short, bounded, and only where they were sent.
-//! Spec: W1.3, §7 "TLS"
+//! Spec: §2, §7 "TLS"
 //!
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
 //! connection takes is the caller's: a daemon may have to pass a proxy. [`Trust`] says by which certificates a server is known,

@@ -1,5 +1,5 @@
 //! One request and its answer, from a bare connection to the last byte.
-//! Spec: W1.3 "outbound HTTP", §7 "TLS"
+//! Spec: §2, §7 "TLS"
 
 use std::fmt;
 use std::net::IpAddr;

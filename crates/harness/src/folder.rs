@@ -1,5 +1,5 @@
 //! The folder in which the programs of one user agree on sessions: private, or not used.
-//! Spec: D3.1
+//! Spec: §8.1
 
 use std::ffi::OsString;
 use std::fs::{DirBuilder, File, Metadata, OpenOptions};

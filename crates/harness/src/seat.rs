@@ -1,5 +1,5 @@
 //! One session of one harness: its key, written down by the MCP server for the hooks beside it.
-//! Spec: §8.2 "Sessions", §11 "MCP server", D3.17
+//! Spec: §8.2 "Sessions", §11 "MCP server"
 //!
 //! A seat belongs to a process that runs agents (the host) and is held by one MCP server that the host started. A server
 //! that serves several conversations has a further seat for each ([`conversations`]). A server that replaces itself finds its own seat; one that follows a server that is gone takes its seat

@@ -1,5 +1,5 @@
 //! The method table as types: which parameters a method takes and which result it gives.
-//! Spec: D1.7
+//! Spec: §8.2
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,5 +1,5 @@
 //! The error object, and the one function that says which number and words a refusal has.
-//! Spec: D1.3, §13
+//! Spec: §8.2, §13
 
 use std::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! What a daemon tells a connection that subscribed.
-//! Spec: D2
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};

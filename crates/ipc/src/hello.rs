@@ -1,5 +1,5 @@
 //! The daemon's first line on every connection.
-//! Spec: §8.2 "Hello", D1.2
+//! Spec: §8.2 "Hello"
 
 use messaging_core::json;
 use schemars::JsonSchema;

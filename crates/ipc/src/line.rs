@@ -1,5 +1,5 @@
 //! Framing: one JSON value a line, with a bound on the line.
-//! Spec: D1.1 "Framing", "Line cap"
+//! Spec: §8.2
 
 use serde::Serialize;
 

@@ -1,5 +1,5 @@
 //! The method table: every fact about every method, written once.
-//! Spec: §8.2, D1.7
+//! Spec: §8.2
 //!
 //! A row reads
 //!
@@ -92,53 +92,53 @@ macro_rules! for_each_method {
 
             // The agent tier: both sockets.
             SessionRegister "session.register" [Agent] Local Free Grant Any Anyone
-                $crate::params::session::Register => $crate::results::session::Registered, session::register, "§8.2, D1.7-1";
+                $crate::params::session::Register => $crate::results::session::Registered, session::register, "§8.2";
             SessionUpdate "session.update" [Agent] Local Key Grant Any Anyone
-                $crate::params::session::Update => $crate::results::Done, session::update, "§8.2, D1.7-2";
+                $crate::params::session::Update => $crate::results::Done, session::update, "§8.2";
             SessionUnregister "session.unregister" [Agent] Local Key Grant Any Anyone
-                $crate::params::KeyOnly => $crate::results::Done, session::unregister, "§8.2, D1.7-3";
+                $crate::params::KeyOnly => $crate::results::Done, session::unregister, "§8.2";
             DeviceStatus "device.status" [Agent] Local Free Grant Any Anyone
-                $crate::params::Nothing => $crate::shapes::DeviceStatus, device::status, "§8.2, D1.7-4";
+                $crate::params::Nothing => $crate::shapes::DeviceStatus, device::status, "§8.2";
             DeviceBind "device.bind" [Agent] Local Free Grant Directory Anyone
-                $crate::params::device::Bind => $crate::results::device::Bound, device::bind, "§15.9, D1.7-5";
+                $crate::params::device::Bind => $crate::results::device::Bound, device::bind, "§15.9, §8.2";
             ContactsList "contacts.list" [Agent] Local Free Grant Any Device
-                $crate::params::Nothing => $crate::results::session::Contacts, contacts::list, "§8.2, D1.7-6";
+                $crate::params::Nothing => $crate::results::session::Contacts, contacts::list, "§8.2";
             MsgSend "msg.send" [Agent] Local Key Grant Any Device
-                $crate::params::msg::Send => $crate::results::session::Sent, msg::send, "§8.2, D3.5, D1.7-7";
+                $crate::params::msg::Send => $crate::results::session::Sent, msg::send, "§8.2, §6.1";
             InboxList "inbox.list" [Agent] Local Key Grant Any Anyone
-                $crate::params::inbox::ListItems => $crate::results::inbox::InboxPage, inbox::list, "§8.2, D1.7-8";
+                $crate::params::inbox::ListItems => $crate::results::inbox::InboxPage, inbox::list, "§8.2";
             InboxGet "inbox.get" [Agent] Local Key Grant Any Anyone
-                $crate::params::inbox::GetItem => $crate::results::inbox::InboxEntry, inbox::get, "§8.2, D1.7-9";
+                $crate::params::inbox::GetItem => $crate::results::inbox::InboxEntry, inbox::get, "§8.2";
             InboxAck "inbox.ack" [Agent] Local Key Grant Any Anyone
-                $crate::params::inbox::Ack => $crate::results::inbox::Acked, inbox::ack, "§8.2, D1.7-10";
+                $crate::params::inbox::Ack => $crate::results::inbox::Acked, inbox::ack, "§8.2";
             ItemRead "item.read" [Agent] Local Key Grant Any Anyone
-                $crate::params::inbox::ReadItem => $crate::results::inbox::ItemRead, item::read, "§8.2, D1.7-11";
+                $crate::params::inbox::ReadItem => $crate::results::inbox::ItemRead, item::read, "§8.2";
             ConvRead "conv.read" [Agent, Human] View KeyIfGiven Grant Any Kept
-                $crate::params::conv::Read => $crate::results::conv::ConvPage, conv::read, "§8.2, D1.7-12";
+                $crate::params::conv::Read => $crate::results::conv::ConvPage, conv::read, "§8.2";
             Search "search" [Agent] Local Free Grant Any Kept
-                $crate::params::conv::Search => $crate::results::conv::Hits, search::search, "§8.2, D1.7-13";
+                $crate::params::conv::Search => $crate::results::conv::Hits, search::search, "§8.2";
             TaskGet "task.get" [Agent] Local Key Grant Any Anyone
-                $crate::params::task::Get => $crate::results::task::OneTask, task::get, "§8.2, D1.7-14";
+                $crate::params::task::Get => $crate::results::task::OneTask, task::get, "§8.2";
             TaskList "task.list" [Agent] Local Key Grant Any Anyone
-                $crate::params::task::ListTasks => $crate::results::task::TaskPage, task::list, "§8.2, D1.7-15";
+                $crate::params::task::ListTasks => $crate::results::task::TaskPage, task::list, "§8.2";
             TaskUpdate "task.update" [Agent] Local Key Grant Any Device
-                $crate::params::task::Update => $crate::results::task::OneTask, task::update, "§6.3, D1.7-16";
+                $crate::params::task::Update => $crate::results::task::OneTask, task::update, "§6.3, §8.2";
             TaskCancel "task.cancel" [Agent] Local Key Grant Any Device
-                $crate::params::task::Cancel => $crate::results::task::Cancelled, task::cancel, "§6.3, D1.7-17";
+                $crate::params::task::Cancel => $crate::results::task::Cancelled, task::cancel, "§6.3, §8.2";
             EventsSubscribe "events.subscribe" [Agent] Local Key Grant Any Anyone
-                $crate::params::KeyOnly => $crate::results::Done, events::subscribe, "§8.2, D1.7-18";
+                $crate::params::KeyOnly => $crate::results::Done, events::subscribe, "§8.2";
             DaemonStatus "daemon.status" [Agent] Local Free Grant Any Anyone
-                $crate::params::Nothing => $crate::shapes::DaemonStatus, daemon::status, "§8.2, D1.7-19";
+                $crate::params::Nothing => $crate::shapes::DaemonStatus, daemon::status, "§8.2";
             DaemonHealth "daemon.health" [Agent] Local Free Grant Any Anyone
-                $crate::params::Nothing => $crate::shapes::DaemonHealth, daemon::health, "§8.2, D1.7-20";
+                $crate::params::Nothing => $crate::shapes::DaemonHealth, daemon::health, "§8.2";
 
             // This implementation's own; the specification does not have them.
             SentList "sent.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::inbox::ListSent => $crate::results::inbox::SentPage, sent::list, "ours, §8.4";
             OutboxStatus "outbox.status" [Agent] Local Free Grant Any Anyone
-                $crate::params::inbox::OneSent => $crate::results::inbox::OutboxState, sent::outbox_status, "ours, R25";
+                $crate::params::inbox::OneSent => $crate::results::inbox::OutboxState, sent::outbox_status, "ours, §15.10";
             ContactsFind "contacts.find" [Agent] Local Free Grant Any Device
-                $crate::params::people::FindContacts => $crate::results::people::FoundContacts, people::find_contacts, "ours, R28";
+                $crate::params::people::FindContacts => $crate::results::people::FoundContacts, people::find_contacts, "ours, §11";
             NewsList "news.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::news::ListNews => $crate::results::news::NewsPage, news::list, "ours, §11";
             NewsAck "news.ack" [Agent] Local Key Grant Any Anyone
@@ -154,136 +154,136 @@ macro_rules! for_each_method {
 
             // The human tier: the admin socket only.
             ConvList "conv.list" [Human] View Free Host Any Kept
-                $crate::params::conv::ListConversations => $crate::results::conv::Conversations, conv::list, "§8.2, D1.7-21";
+                $crate::params::conv::ListConversations => $crate::results::conv::Conversations, conv::list, "§8.2";
             ConvMarkRead "conv.markRead" [Human] Chat Free Grant Any Kept
-                $crate::params::conv::MarkRead => $crate::results::conv::ReadState, conv::mark_read, "§8.2, D1.7-22";
+                $crate::params::conv::MarkRead => $crate::results::conv::ReadState, conv::mark_read, "§8.2";
             ConvSubscribe "conv.subscribe" [Human] View Free Grant Any Device
-                $crate::params::conv::Subscribe => $crate::results::conv::ConvSubscribed, conv::subscribe, "§8.2, D1.7-23";
+                $crate::params::conv::Subscribe => $crate::results::conv::ConvSubscribed, conv::subscribe, "§8.2";
             PersonSend "person.send" [Human] Chat Free Grant Any Device
-                $crate::params::conv::PersonSend => $crate::results::conv::LineSent, person::send, "§8.2, D3.6, D1.7-24";
+                $crate::params::conv::PersonSend => $crate::results::conv::LineSent, person::send, "§8.2, §6.8";
             PeopleSearch "people.search" [Human] View Free Grant Any Device
-                $crate::params::people::Search => $crate::results::people::People, people::search, "§8.2, D1.7-25";
+                $crate::params::people::Search => $crate::results::people::People, people::search, "§8.2";
             PeopleGet "people.get" [Human] View Free Grant Any Device
-                $crate::params::people::OnePerson => $crate::results::people::PersonDetail, people::get, "§8.2, D1.7-26";
+                $crate::params::people::OnePerson => $crate::results::people::PersonDetail, people::get, "§8.2";
             GrantList "grant.list" [Human] View Free Grant Any Device
-                $crate::params::consent::ListGrants => $crate::results::request::Grants, grant::list, "§6.9, D1.7-27";
+                $crate::params::consent::ListGrants => $crate::results::request::Grants, grant::list, "§6.9, §8.2";
             GrantSet "grant.set" [Human] Local Free Grant Any Device
-                $crate::params::consent::SetGrant => $crate::results::request::GrantSet, grant::set, "§6.9, D1.7-28";
+                $crate::params::consent::SetGrant => $crate::results::request::GrantSet, grant::set, "§6.9, §8.2";
             GrantSetPreview "grant.set.preview" [Human] Local Free Grant Any Device
-                $crate::params::consent::SetGrant => $crate::results::request::GrantPreview, grant::set_preview, "§6.9, D1.7-29";
+                $crate::params::consent::SetGrant => $crate::results::request::GrantPreview, grant::set_preview, "§6.9, §8.2";
             RequestList "request.list" [Human] View Free Grant Any Device
-                $crate::params::Nothing => $crate::results::request::Requests, request::list, "§6.9, D1.7-30";
+                $crate::params::Nothing => $crate::results::request::Requests, request::list, "§6.9, §8.2";
             RequestAnswer "request.answer" [Human] Local Free Grant Any Device
-                $crate::params::consent::AnswerRequest => $crate::results::request::Answered, request::answer, "§6.9, D1.7-31";
+                $crate::params::consent::AnswerRequest => $crate::results::request::Answered, request::answer, "§6.9, §8.2";
             RequestAnswerPreview "request.answer.preview" [Human] Local Free Grant Any Device
-                $crate::params::consent::AnswerRequest => $crate::results::request::AnswerPreview, request::answer_preview, "§6.9, D1.7-32";
+                $crate::params::consent::AnswerRequest => $crate::results::request::AnswerPreview, request::answer_preview, "§6.9, §8.2";
             ContactRequest "contact.request" [Human] Local Free Grant Any Device
-                $crate::params::people::ContactRequest => $crate::results::people::ContactRequested, contact::request, "§6.9, D1.7-33";
+                $crate::params::people::ContactRequest => $crate::results::people::ContactRequested, contact::request, "§6.9, §8.2";
             ContactRequestPreview "contact.request.preview" [Human] Local Free Grant Any Device
-                $crate::params::people::ContactPreview => $crate::results::people::ContactFound, contact::request_preview, "§6.9, D1.7-34";
+                $crate::params::people::ContactPreview => $crate::results::people::ContactFound, contact::request_preview, "§6.9, §8.2";
             CardGet "card.get" [Human] Local Free Grant Any Device
-                $crate::params::people::OnePerson => $crate::results::people::CardAsked, card::get, "§6.9, D1.7-35";
+                $crate::params::people::OnePerson => $crate::results::people::CardAsked, card::get, "§6.9, §8.2";
             AgentsList "agents.list" [Human] View Free Grant Any Anyone
-                $crate::params::Nothing => $crate::results::people::Agents, agents::list, "§8.2, D1.7-36";
+                $crate::params::Nothing => $crate::results::people::Agents, agents::list, "§8.2";
             AgentsRead "agents.read" [Human] View Free Grant Any Anyone
-                $crate::params::people::ReadAgent => $crate::results::people::AgentRead, agents::read, "§8.2, D1.7-37";
+                $crate::params::people::ReadAgent => $crate::results::people::AgentRead, agents::read, "§8.2";
             AgentsMessage "agents.message" [Human] View Free Grant Any Anyone
                 $crate::params::people::OneMessage => $crate::results::archive::HeldMail, agents::message, "ours, §8.2";
             AgentsSubscribe "agents.subscribe" [Human] View Free Grant Any Anyone
                 $crate::params::Nothing => $crate::results::Done, agents::subscribe, "ours, §8.2";
             AgentsTasks "agents.tasks" [Human] View Free Grant Any Anyone
-                $crate::params::task::ListAll => $crate::results::task::TaskPage, task::list_all, "ours, R21";
+                $crate::params::task::ListAll => $crate::results::task::TaskPage, task::list_all, "ours, §6.2";
             AgentsTask "agents.task" [Human] View Free Grant Any Anyone
-                $crate::params::task::GetAny => $crate::results::task::OneTask, task::get_any, "ours, R21";
+                $crate::params::task::GetAny => $crate::results::task::OneTask, task::get_any, "ours, §6.2";
             AgentsCancelTask "agents.cancelTask" [Human] Local Free Grant Any Device
-                $crate::params::task::CancelAny => $crate::results::task::Cancelled, task::cancel_any, "ours, R21";
+                $crate::params::task::CancelAny => $crate::results::task::Cancelled, task::cancel_any, "ours, §6.2";
             NoticeSubscribe "notice.subscribe" [Human] View Free Host Any Anyone
-                $crate::params::notice::Subscribe => $crate::results::notice::NoticeSubscribed, notice::subscribe, "§8.2, D1.7-38";
+                $crate::params::notice::Subscribe => $crate::results::notice::NoticeSubscribed, notice::subscribe, "§8.2";
             NoticeList "notice.list" [Human] View Free Host Any Anyone
-                $crate::params::notice::ListNotices => $crate::results::notice::Notices, notice::list, "§8.2, D1.7-39";
+                $crate::params::notice::ListNotices => $crate::results::notice::Notices, notice::list, "§8.2";
             NoticeAck "notice.ack" [Human] Chat Free Grant Any Anyone
-                $crate::params::notice::AckNotices => $crate::results::notice::NoticesAcked, notice::ack, "§8.2, D1.7-40";
+                $crate::params::notice::AckNotices => $crate::results::notice::NoticesAcked, notice::ack, "§8.2";
             DeviceApprovePreview "device.approve.preview" [Human] Local Free Grant Directory Anyone
-                $crate::params::device::ApprovePreview => $crate::results::device::ApproveAsk, device::approve_preview, "§15.9, D1.7-41";
+                $crate::params::device::ApprovePreview => $crate::results::device::ApproveAsk, device::approve_preview, "§15.9, §8.2";
             DeviceRemovePreview "device.remove.preview" [Human] Local Free Grant Directory Anyone
-                $crate::params::device::Remove => $crate::results::device::RemovePreview, device::remove_preview, "§15.9, D1.7-42";
+                $crate::params::device::Remove => $crate::results::device::RemovePreview, device::remove_preview, "§15.9, §8.2";
             IdentityReplacePreview "identity.replace.preview" [Human] Local Free Grant Directory Anyone
-                $crate::params::identity::Replace => $crate::results::identity::ReplacePreview, identity::replace_preview, "§8.9, D1.7-43";
+                $crate::params::identity::Replace => $crate::results::identity::ReplacePreview, identity::replace_preview, "§8.9, §8.2";
             DirectoryErasePreview "directory.erase.preview" [Human] Local Free Grant Directory Device
-                $crate::params::identity::Erase => $crate::results::identity::ErasePreview, directory::erase_preview, "§15.10, D1.7-44";
+                $crate::params::identity::Erase => $crate::results::identity::ErasePreview, directory::erase_preview, "§15.10, §8.2";
             ChannelCreate "channel.create" [Human] Local Free Grant Any Device
-                $crate::params::channel::Create => $crate::results::conv::ChannelChanged, channel::create, "§6.8, D1.7-45";
+                $crate::params::channel::Create => $crate::results::conv::ChannelChanged, channel::create, "§6.8, §8.2";
             ChannelInvite "channel.invite" [Human] Local Free Grant Any Device
-                $crate::params::channel::Members => $crate::results::conv::ChannelChanged, channel::invite, "§6.8, D1.7-46";
+                $crate::params::channel::Members => $crate::results::conv::ChannelChanged, channel::invite, "§6.8, §8.2";
             ChannelLeave "channel.leave" [Human] Local Free Grant Any Device
-                $crate::params::channel::OneChannel => $crate::results::Done, channel::leave, "§6.8, D1.7-47";
+                $crate::params::channel::OneChannel => $crate::results::Done, channel::leave, "§6.8, §8.2";
             ChannelRemove "channel.remove" [Human] Local Free Grant Any Device
-                $crate::params::channel::Members => $crate::results::conv::ChannelChanged, channel::remove, "§6.8, D1.7-48";
+                $crate::params::channel::Members => $crate::results::conv::ChannelChanged, channel::remove, "§6.8, §8.2";
 
             // The admin tier: the admin socket only.
             DaemonStop "daemon.stop" [Admin] Local Free Host Any Anyone
-                $crate::params::Nothing => $crate::results::daemon::Stopping, daemon::stop, "§8.2, D3.2, D1.7-49";
+                $crate::params::Nothing => $crate::results::daemon::Stopping, daemon::stop, "§8.2, §8.1";
             DaemonWoke "daemon.woke" [Admin] Local Free Host Any Anyone
-                $crate::params::Nothing => $crate::results::Done, daemon::woke, "§8.2, D1.7-50";
+                $crate::params::Nothing => $crate::results::Done, daemon::woke, "§8.2";
             PersonAttached "person.attached" [Admin] Local Free Host Any Anyone
-                $crate::params::daemon::Attached => $crate::results::Done, person::attached, "§8.2, D1.7-51";
+                $crate::params::daemon::Attached => $crate::results::Done, person::attached, "§8.2";
             DaemonSnapshot "daemon.snapshot" [Admin] Local Free Host Any Anyone
-                $crate::params::daemon::Snapshot => $crate::results::daemon::Snapshotted, daemon::snapshot, "§8.2, D3.24, D1.7-52";
+                $crate::params::daemon::Snapshot => $crate::results::daemon::Snapshotted, daemon::snapshot, "§8.2";
             WakeArm "wake.arm" [Admin] Local Free Host Directory Anyone
-                $crate::params::daemon::ArmWake => $crate::results::daemon::WakeArmed, wake::arm, "§8.11, D1.7-53";
+                $crate::params::daemon::ArmWake => $crate::results::daemon::WakeArmed, wake::arm, "§8.11, §8.2";
             WakeDisarm "wake.disarm" [Admin] Local Free Host Directory Anyone
-                $crate::params::Nothing => $crate::results::Done, wake::disarm, "§8.11, D1.7-54";
+                $crate::params::Nothing => $crate::results::Done, wake::disarm, "§8.11, §8.2";
             DeviceList "device.list" [Admin] View Free Grant Any Device
-                $crate::params::Nothing => $crate::results::device::Devices, device::list, "§8.2, D1.7-55";
+                $crate::params::Nothing => $crate::results::device::Devices, device::list, "§8.2";
             DeviceRemove "device.remove" [Admin] Local Free Grant Directory Device
-                $crate::params::device::Remove => $crate::results::device::Removed, device::remove, "§15.9, D1.7-56";
+                $crate::params::device::Remove => $crate::results::device::Removed, device::remove, "§15.9, §8.2";
             DeviceLink "device.link" [Admin] Local Free Grant Directory Anyone
-                $crate::params::device::Link => $crate::results::device::Linked, device::link, "§15.9, D1.7-57";
+                $crate::params::device::Link => $crate::results::device::Linked, device::link, "§15.9, §8.2";
             DeviceLogin "device.login" [Admin] Local Free Grant Directory Anyone
-                $crate::params::device::Login => $crate::shapes::LoginStart, device::login, "§15.9, D1.7-58";
+                $crate::params::device::Login => $crate::shapes::LoginStart, device::login, "§15.9, §8.2";
             DeviceLoginStatus "device.login.status" [Admin] Local Free Grant Directory Anyone
-                $crate::params::device::Wait => $crate::shapes::LoginState, device::login_status, "§15.9, D1.7-59";
+                $crate::params::device::Wait => $crate::shapes::LoginState, device::login_status, "§15.9, §8.2";
             DeviceLoginCancel "device.login.cancel" [Admin] Local Free Grant Any Anyone
-                $crate::params::Nothing => $crate::results::Done, device::login_cancel, "§15.9, D1.7-60";
+                $crate::params::Nothing => $crate::results::Done, device::login_cancel, "§15.9, §8.2";
             DeviceApprove "device.approve" [Admin] Local Free Grant Directory Device
-                $crate::params::device::Approve => $crate::results::device::Approved, device::approve, "§15.9, D1.7-61";
+                $crate::params::device::Approve => $crate::results::device::Approved, device::approve, "§15.9, §8.2";
             IdentityRotateEnc "identity.rotateEnc" [Admin] Local Free Grant Any Device
-                $crate::params::Nothing => $crate::results::identity::Rotated, identity::rotate_enc, "§4, D3.22, D1.7-62";
+                $crate::params::Nothing => $crate::results::identity::Rotated, identity::rotate_enc, "§4, §8.2";
             IdentityReplace "identity.replace" [Admin] Local Free Grant Directory Anyone
-                $crate::params::identity::Replace => $crate::results::identity::Replaced, identity::replace, "§8.9, D1.7-63";
+                $crate::params::identity::Replace => $crate::results::identity::Replaced, identity::replace, "§8.9, §8.2";
             DirectoryErase "directory.erase" [Admin] Local Free Grant Directory Device
-                $crate::params::identity::Erase => $crate::results::identity::Erased, directory::erase, "§15.10, D1.7-64";
+                $crate::params::identity::Erase => $crate::results::identity::Erased, directory::erase, "§15.10, §8.2";
             // Ours: the specification pins a directory in the settings, and does not say how it comes there.
             DirectoryFind "directory.find" [Admin] Local Free Grant Any Anyone
                 $crate::params::directory::Find => $crate::results::directory::Directory, directory::find, "ours, §15.8";
             DirectoryJoin "directory.join" [Admin] Local Free Grant Any Anyone
                 $crate::params::directory::Join => $crate::results::directory::Directory, directory::join, "ours, §15.8";
             TeamCreate "team.create" [Admin] Local Free Grant Roster Anyone
-                $crate::params::team::Create => $crate::results::team::Created, team::create, "§4, D1.7-65";
+                $crate::params::team::Create => $crate::results::team::Created, team::create, "§4, §8.2";
             TeamJoin "team.join" [Admin] Local Free Grant Roster Anyone
-                $crate::params::team::Join => $crate::results::team::Joined, team::join, "§4, D1.7-66";
+                $crate::params::team::Join => $crate::results::team::Joined, team::join, "§4, §8.2";
             TeamPrepare "team.prepare" [Admin] Local Free Grant Roster Anyone
-                $crate::params::Nothing => $crate::results::team::Prepared, team::prepare, "§8.2, D1.7-67";
+                $crate::params::Nothing => $crate::results::team::Prepared, team::prepare, "§8.2";
             TeamPair "team.pair" [Admin] Local Free Grant Roster Anyone
-                $crate::params::team::Pair => $crate::results::team::Paired, team::pair, "§8.2, D1.7-68";
+                $crate::params::team::Pair => $crate::results::team::Paired, team::pair, "§8.2";
             TeamAdd "team.add" [Admin] Local Free Grant Roster Device
-                $crate::params::team::Add => $crate::results::team::OneMember, team::add, "§8.2, D1.7-69";
+                $crate::params::team::Add => $crate::results::team::OneMember, team::add, "§8.2";
             TeamClaim "team.claim" [Admin] Local Free Grant Roster Anyone
-                $crate::params::device::Wait => $crate::results::team::Claimed, team::claim, "§8.2, D1.7-70";
+                $crate::params::device::Wait => $crate::results::team::Claimed, team::claim, "§8.2";
             TeamPairCancel "team.pairCancel" [Admin] Local Free Grant Roster Anyone
-                $crate::params::Nothing => $crate::results::team::PairCancelled, team::pair_cancel, "§8.2, D1.7-71";
+                $crate::params::Nothing => $crate::results::team::PairCancelled, team::pair_cancel, "§8.2";
             TeamInvite "team.invite" [Admin] Local Free Grant Roster Device
-                $crate::params::team::Invite => $crate::results::team::Invited, team::invite, "§4, D1.7-72";
+                $crate::params::team::Invite => $crate::results::team::Invited, team::invite, "§4, §8.2";
             TeamRevoke "team.revoke" [Admin] Local Free Grant Roster Device
-                $crate::params::team::Revoke => $crate::results::Done, team::revoke, "§4, D1.7-73";
+                $crate::params::team::Revoke => $crate::results::Done, team::revoke, "§4, §8.2";
             TeamList "team.list" [Admin] Local Free Grant Roster Device
-                $crate::params::Nothing => $crate::results::team::Team, team::list, "§4, D1.7-74";
+                $crate::params::Nothing => $crate::results::team::Team, team::list, "§4, §8.2";
             TeamRole "team.role" [Admin] Local Free Grant Roster Device
-                $crate::params::team::SetRole => $crate::results::team::OneMember, team::role, "§4, D1.7-75";
+                $crate::params::team::SetRole => $crate::results::team::OneMember, team::role, "§4, §8.2";
             TeamRemove "team.remove" [Admin] Local Free Grant Roster Device
-                $crate::params::team::OneMachine => $crate::results::team::MachineRemoved, team::remove, "§4, D1.7-76";
+                $crate::params::team::OneMachine => $crate::results::team::MachineRemoved, team::remove, "§4, §8.2";
             TeamRekey "team.rekey" [Admin] Local Free Grant Roster Device
-                $crate::params::team::OneMachine => $crate::results::team::Prepared, team::rekey, "§4, D1.7-77";
+                $crate::params::team::OneMachine => $crate::results::team::Prepared, team::rekey, "§4, §8.2";
             TeamCreatePersonal "team.createPersonal" [Admin] Local Free Grant Roster Anyone
                 $crate::params::team::CreatePersonal => $crate::results::team::Created, team::create_personal, "ours, §4";
             TeamSetRelay "team.setRelay" [Admin] Local Free Grant Roster Device

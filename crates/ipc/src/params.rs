@@ -1,5 +1,5 @@
 //! The parameters of every method, one module for each noun.
-//! Spec: D1.7
+//! Spec: §8.2
 //!
 //! Parameters are strict: every member is declared, nested ones too, and a member nobody declared is
 //! `invalid_request` before the handler runs. [`decode`] is the only way from a request to a value.

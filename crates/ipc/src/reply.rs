@@ -1,5 +1,5 @@
 //! What a daemon sends after its hello: answers and events.
-//! Spec: D1.1, D1.3
+//! Spec: §8.2
 
 use messaging_core::json;
 use serde::Serialize;

@@ -1,5 +1,5 @@
 //! What a client sends: one request a line.
-//! Spec: D1.1 "Request", D1.4 step 1
+//! Spec: §8.2
 
 use messaging_core::json;
 use serde::de::Error as _;

@@ -1,5 +1,5 @@
 //! The results of every method, one module for each noun.
-//! Spec: D1.7
+//! Spec: §8.2
 //!
 //! Results are open when read: a later release may add optional members.
 

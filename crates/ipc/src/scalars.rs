@@ -1,5 +1,5 @@
 //! Values with a rule of their own that only the IPC uses: bounded text, counts, lists, keys.
-//! Spec: §8.2, D1.5
+//! Spec: §8.2
 //!
 //! A value of one of these types has passed its check. The identifiers that the wire protocol
 //! shares (`MachineId`, `Label`, `SessionName`, …) are [`messaging_core::ids`].

@@ -1,5 +1,5 @@
 //! JSON Schemas of every method's parameters and result, and of what else travels.
-//! Spec: §8.2, D1.7
+//! Spec: §8.2
 //!
 //! A schema describes; only the types check.
 

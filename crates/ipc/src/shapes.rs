@@ -1,5 +1,5 @@
 //! The shapes that several results, events and parameters share.
-//! Spec: D1.6
+//! Spec: §8.2
 //!
 //! An absent member means unknown or not applicable. Results may gain optional members in a later
 //! release, so these shapes are open when read. Text that another person chose is [`PeerText`].

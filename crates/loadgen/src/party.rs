@@ -1,5 +1,5 @@
 //! Machines of a team that speak to a relay by themselves, over real sockets and without a daemon.
-//! Spec: §7 "Connecting", W5.3
+//! Spec: §7 "Connecting"
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -1,5 +1,5 @@
 //! A server that was started for a demonstration ends when the demonstration does, even one that was killed.
-//! Spec: D6.7
+//! Spec: §11
 
 /// The variable that names the process to follow.
 const VARIABLE: &str = "MESSAGING_FOLLOW";

@@ -1,5 +1,5 @@
 //! Connections until they are links: the challenge, what may be said before `hello`, and `hello` itself.
-//! Spec: §7 "Connecting", "Pre-auth frames"; W4.24 `hello`, W5.3
+//! Spec: §7 "Connecting", "Pre-auth frames"
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
@@ -132,7 +132,7 @@ impl RelayEngine {
         self.close_with(conn, failure, code, out);
     }
 
-    /// Judges a `hello`, in the order of W4.24, and links the machine.
+    /// Judges a `hello`, in the order of §7, and links the machine.
     fn hello(
         &mut self,
         turn: &mut Turn<'_>,

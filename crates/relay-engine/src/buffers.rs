@@ -1,5 +1,5 @@
 //! Sockets that fall behind are dropped: one that has too much waiting, or the furthest behind when all together have.
-//! Spec: §7 "Limits", W5.9
+//! Spec: §7 "Limits"
 
 use messaging_store::Effects;
 

@@ -1,5 +1,5 @@
 //! What an operator decides for the relay's brain.
-//! Spec: §7 "Limits", W5.2
+//! Spec: §7 "Limits"
 
 use std::collections::BTreeSet;
 

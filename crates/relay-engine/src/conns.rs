@@ -1,5 +1,5 @@
 //! The connections: what each one is, what waits on its socket, and who is online.
-//! Spec: W5.3, W5.9
+//! Spec: §7
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
 //! Delivery: from committed rows to frames on the recipient's link.
-//! Spec: §7 "Delivery", W5.5
+//! Spec: §7 "Delivery"
 
 mod ack;
 mod pump;

@@ -1,5 +1,5 @@
 //! The key directory: one realm of hosted persons, in place of the teams of other relays.
-//! Spec: §15.10, W6
+//! Spec: §15.10
 //!
 //! | module | what |
 //! |---|---|
@@ -127,7 +127,7 @@ impl Directory {
         })
     }
 
-    /// Which conditions of `/readyz` fail, in their order. Spec: W6.11
+    /// Which conditions of `/readyz` fail, in their order. Spec: §15.10
     pub(crate) fn unready(&self, now: Ms) -> Vec<Unready> {
         let mut why = Vec::new();
         let signed = self.epochs.latest().map(|latest| latest.sth.ts);

@@ -1,5 +1,5 @@
 //! The relay's brain: one state machine over one store, and the order in which a turn is settled.
-//! Spec: §7, W5
+//! Spec: §7
 //!
 //! ```text
 //! In ─▶ handle (admit, route, deliver, presence, teams) ─▶ rows, staged memory, effects

@@ -1,5 +1,5 @@
 //! Everything the relay's brain tells the log: fixed words and numbers, never text that a peer chose.
-//! Spec: §7 "Store failures", "Limits"; W5.13
+//! Spec: §7 "Store failures", "Limits"
 
 use messaging_core::code::Code;
 use messaging_core::ids::{HostedPerson, MachineId};

@@ -1,5 +1,5 @@
 //! Why a frame is not carried out: it is refused, or the store failed.
-//! Spec: §13, W2.9 `nack`, `error`
+//! Spec: §13, §7
 
 use messaging_core::code::{Code, Failure};
 use messaging_store::StoreError;

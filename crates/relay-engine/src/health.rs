@@ -1,5 +1,5 @@
 //! Whether writes reach the disk: a failing store is a state with a probe and a back-off, never a crash.
-//! Spec: §7 "Store failures", W5.10, W5.11
+//! Spec: §7 "Store failures"
 
 use messaging_core::random::{self, Random};
 use messaging_core::time::Mono;

@@ -1,5 +1,5 @@
 //! What can happen to the relay's brain, and what it can wish for.
-//! Spec: W5.3, W5.9
+//! Spec: §7
 
 use std::net::IpAddr;
 use std::sync::Arc;

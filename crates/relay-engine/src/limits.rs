@@ -1,5 +1,5 @@
 //! Budgets: frames and bytes of a machine, presence, teams founded from an address.
-//! Spec: §7 "Rate limits", W5.6
+//! Spec: §7 "Rate limits"
 //!
 //! They live in memory, across connections, and are forgotten when they are full again.
 

@@ -1,5 +1,5 @@
 //! What the relay's brain counts. Every label comes from a fixed vocabulary.
-//! Spec: §7 "Metrics", W5.12
+//! Spec: §7 "Metrics"
 
 use std::collections::BTreeMap;
 

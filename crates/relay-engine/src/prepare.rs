@@ -1,5 +1,5 @@
 //! What a connection's own task does with a text before the brain sees it: parse, shape, canonical text, signature.
-//! Spec: W4.1, W4.24
+//! Spec: §2, §7
 //!
 //! It is pure and costs nearly all of a frame's CPU, so it runs on as many cores as there are connections. It judges
 //! nothing: the verdict of a signature travels with the frame, and the brain gives it its place in the order of checks.

@@ -1,5 +1,5 @@
 //! Presence: the latest of each machine is kept, and told to the other members.
-//! Spec: §6.5, §7 "presence"; W4.24 `presence`, W5.7
+//! Spec: §6.5, §7 "presence"
 
 use messaging_core::code::Code;
 use messaging_core::limits::PRESENCE_BYTES;
@@ -13,7 +13,7 @@ use crate::staged::Staged;
 use crate::store::{self, Party};
 
 impl RelayEngine {
-    /// Judges a presence in the order of W4.24, and keeps it. An outdated one is dropped without a word.
+    /// Judges a presence in the order of §7, and keeps it. An outdated one is dropped without a word.
     pub(crate) fn presence(
         &mut self,
         turn: &mut Turn<'_>,

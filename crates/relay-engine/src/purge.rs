@@ -1,5 +1,5 @@
 //! The purge: what has expired leaves the store, a bounded piece at a time.
-//! Spec: §7 "Queue size and fairness", "Dedupe"; W5.4, W5.7
+//! Spec: §7 "Queue size and fairness", "Dedupe"
 
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Now;

@@ -1,5 +1,5 @@
 //! How much waits in the queue and how much is remembered, and whether one more fits.
-//! Spec: §7 "Queue size and fairness", W5.4, R9, R10
+//! Spec: §7 "Queue size and fairness"
 //!
 //! A cache of counts over the rows: what is remembered is counted at the start, a recipient's queue when it is first met. It
 //! counts the open batch in; what is undone is taken back.

@@ -1,5 +1,5 @@
 //! The realms that this relay serves, as whoever routes sees them.
-//! Spec: §5 "Realm and anchor", §7, §15.10 "Routing in a directory realm"; W6.9
+//! Spec: §5 "Realm and anchor", §7, §15.10 "Routing in a directory realm"
 //!
 //! A relay serves teams, or one directory realm. Whoever routes does not see the difference.
 

@@ -1,5 +1,5 @@
 //! What the brain says: texts to connections, refusals, and goodbyes.
-//! Spec: W2.9 "Relay to client", W5.3
+//! Spec: §7
 
 use std::sync::Arc;
 

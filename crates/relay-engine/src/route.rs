@@ -1,5 +1,5 @@
 //! `send`: an envelope is judged, remembered and queued, and acknowledged once that is durable.
-//! Spec: §7 "`send`", "Dedupe"; W4.24 `send`, W5.4
+//! Spec: §7 "`send`", "Dedupe"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::Ulid;
@@ -22,7 +22,8 @@ use crate::store::seen::Seen;
 use crate::store::{Party, queue, seen};
 
 impl RelayEngine {
-    /// Takes an envelope: the steps of W4.24 after the first two, in order.
+    /// Checks header, both ends, signature, anchor, body size and time window, in that order; then dedupes, queues and
+    /// acknowledges.
     pub(crate) fn route(
         &mut self,
         turn: &mut Turn<'_>,
@@ -164,7 +165,7 @@ impl RelayEngine {
     }
 }
 
-/// The checks that `send` and `presence` share, in the order of W4.24.
+/// The checks that `send` and `presence` share, in the order of §7.
 pub(crate) struct Checks<'a> {
     /// The machine of this link.
     pub(crate) party: &'a Party,

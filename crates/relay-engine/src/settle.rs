@@ -1,5 +1,5 @@
 //! The end of a batch: staged changes are applied or taken back, and what the time asks for is done.
-//! Spec: §7 "Group commit", "Store failures"; W5.4
+//! Spec: §7 "Group commit", "Store failures"
 
 use std::sync::Arc;
 

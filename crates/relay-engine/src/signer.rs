@@ -1,5 +1,5 @@
 //! The key of a connection's machine, held in the form that its traffic is worth.
-//! Spec: §3, W4.24
+//! Spec: §3, §7
 
 use std::sync::LazyLock;
 

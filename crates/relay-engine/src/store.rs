@@ -1,5 +1,5 @@
 //! The relay's rows: the only SQL of this crate.
-//! Spec: §8.8, W5.14
+//! Spec: §8.8, §7
 
 pub(crate) mod devices;
 pub(crate) mod epochs;

@@ -1,5 +1,5 @@
 //! Teams: their chains as this relay holds them, appends, pages and removals.
-//! Spec: §4, §7 "Paging", "roster.append", "Removal"; W5.8
+//! Spec: §4, §7 "Paging", "roster.append", "Removal"
 
 mod append;
 mod page;

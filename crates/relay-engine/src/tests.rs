@@ -1,4 +1,4 @@
-//! The rules of W8 §7 for a team relay, driven through the loop, with a virtual clock and fixed randomness.
+//! The rules of §7 for a team relay, driven through the loop, with a virtual clock and fixed randomness.
 
 mod connecting;
 mod delivering;

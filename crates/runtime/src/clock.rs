@@ -1,5 +1,5 @@
 //! The system's clocks as the protocol reads them.
-//! Spec: W0 "Time"
+//! Spec: §2
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 

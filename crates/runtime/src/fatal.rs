@@ -1,5 +1,5 @@
 //! The honest end: a process that panicked logs where, never what, and exits with status 70.
-//! Spec: §7 "Process", W5.1, D3.30
+//! Spec: §7 "Process", §8.1
 //!
 //! A panic in a spawned task would otherwise leave the process running on state that nobody can vouch for. The panic's
 //! message may quote peer data, so neither the log nor stderr gets it.

@@ -1,5 +1,5 @@
 //! What every process of the stack does once: clocks, randomness, log lines, signals, and an honest end after a panic.
-//! Spec: W5.1, D3.30
+//! Spec: §7, §8.1
 //!
 //! Shells use this crate, engines do not: an engine is lent time and randomness and never asks for them.
 //!

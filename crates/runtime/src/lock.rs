@@ -1,5 +1,5 @@
 //! A lock on a file that is free the moment it is dropped.
-//! Spec: W5.1 "Start order", D3.1
+//! Spec: §7, §8.1
 //!
 //! Closing the file is not enough. A child that another thread is just starting holds a copy of every descriptor until it runs its
 //! program, and the lock lasts as long as any copy does.

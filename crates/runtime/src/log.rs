@@ -1,5 +1,5 @@
 //! Log lines: one JSON object each, `{ts, level, event, ...}`, to stderr or a rotated file.
-//! Spec: W5.13, D3.30
+//! Spec: §7, §8.1
 //!
 //! What may stand in a line is the events' business (the engines' event tables); this module only writes.
 

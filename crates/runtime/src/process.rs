@@ -1,5 +1,5 @@
 //! What the system reports about a process: memory, open files, CPU time, and whether it still runs its installed program.
-//! Spec: W5.12 `process_*`
+//! Spec: §7
 //!
 //! A figure is `None` where the system does not report it.
 

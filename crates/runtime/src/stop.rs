@@ -1,5 +1,5 @@
 //! The two signals that ask a server to stop.
-//! Spec: W5.1
+//! Spec: §7
 
 use std::io;
 

@@ -1,5 +1,5 @@
 //! Environment variables and paths, without what an env file with CRLF line ends or a missing shell leaves in them.
-//! Spec: D6.1 "Global flags", W5.2
+//! Spec: §11, §7
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
 //! A consistent copy of a store that is in use, made beside its owner.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 
 use std::ffi::c_int;
 use std::fs::File;

@@ -1,5 +1,5 @@
 //! The write-ahead log's size: how large it gets, and how it becomes small again.
-//! Spec: §8.8, D3.21
+//! Spec: §8.8, §8.5
 //!
 //! SQLite moves the log into the file each few thousand pages and begins it anew, unless somebody still reads from it: a
 //! backup, a person with a shell. Then it grows for as long as that takes, and nothing that has been deleted leaves it. When

@@ -1,5 +1,5 @@
 //! Opening a store: a new one gets the baseline, one of ours grows, any other is refused and stays as it was.
-//! Spec: §8.8 "Opening", "When stores grow", W5.14
+//! Spec: §8.8 "Opening", "When stores grow", §7
 
 use std::fs::OpenOptions;
 use std::io::ErrorKind;

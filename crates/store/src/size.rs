@@ -1,5 +1,5 @@
 //! How much of the database's file is in use.
-//! Spec: W5.12 `relay_store_bytes`
+//! Spec: §7
 
 use crate::error::StoreError;
 use crate::tx::View;

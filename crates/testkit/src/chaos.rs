@@ -1,5 +1,5 @@
 //! Two persons' real daemons and their real relay, killed without warning while their agents write to each other.
-//! Spec: §7 "Store failures", §8.4, D3.5, D3.7, D3.8
+//! Spec: §7 "Store failures", §8.4, §6.1, §5
 //!
 //! In every round some processes get `kill -9` at a random moment and start again. In the end, whatever was accepted stands
 //! in its recipient's inbox once, was shown at most once, and every stage that a sender was told is true. The moments are the

@@ -1,6 +1,6 @@
 //! A machine's life, in weeks: keys rotate, homes come back from copies, run twice, lose their keys or their place, clocks are
 //! wrong, and machines are away for days. Agents write to each other all the while.
-//! Spec: §4 "Encryption-key rotation", §8.9, D3.22, D3.23, D3.28
+//! Spec: §4 "Encryption-key rotation", §8.9
 //!
 //! Nobody sits at a machine for weeks: what passes between two sittings costs a run nothing, since every daemon is down
 //! then. In each sitting most machines are up for some minutes, and their agents write.

@@ -1,6 +1,6 @@
 //! A town of hosted persons and their key directory: devices are bound, linked, replaced and lost, persons are forgotten, the
 //! account service is away, disks fail, and the process dies between any two steps of an epoch.
-//! Spec: §15.10; W6.1 to W6.4, W6.10
+//! Spec: §15.10
 //!
 //! Whatever the directory was told and said yes to has to be in the log once, for ever, and somebody who believes nothing has to
 //! be able to verify every tree head and every person, before a crash and after it.

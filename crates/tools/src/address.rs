@@ -1,5 +1,5 @@
 //! Where a tool's message goes, as an agent writes it.
-//! Spec: §11 "Addresses", D7.3 `Addr`
+//! Spec: §11 "Addresses"
 
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;

@@ -1,5 +1,5 @@
 //! What each tool takes, parsed once. A schema only describes; these types check.
-//! Spec: D7.3
+//! Spec: §11
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::ids::{Reference, Ulid};

@@ -1,5 +1,5 @@
 //! `messaging_contacts`: who can be written to, and how.
-//! Spec: §11 "contacts", D7.3
+//! Spec: §11 "contacts"
 
 use std::collections::BTreeMap;
 

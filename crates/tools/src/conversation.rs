@@ -1,5 +1,5 @@
 //! `messaging_read` of a conversation: a channel's lines, or what the session exchanged with an agent.
-//! Spec: §11 "Conversations", D7.3
+//! Spec: §11 "Conversations"
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! How a tool says no: a code, what happened, and the one step that follows.
-//! Spec: §11 "Errors", D7.4
+//! Spec: §11 "Errors", §13
 
 use messaging_core::code::Code;
 use messaging_core::json::Misshape;

@@ -1,5 +1,5 @@
 //! `messaging_inbox`: what waits for the session.
-//! Spec: §11 "inbox", D7.3
+//! Spec: §11 "inbox"
 
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;

@@ -1,5 +1,5 @@
 //! What the tools need of the daemon: a registered session, and calls of the method table.
-//! Spec: §11 "MCP server", D7.1 "Methods used"
+//! Spec: §11 "MCP server"
 
 use std::future::Future;
 

@@ -1,5 +1,5 @@
 //! What a session has not seen yet, said once with the next result.
-//! Spec: D7.3 "News", §11 "MCP server"
+//! Spec: §11 "MCP server"
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! The fixed sentences that agents read.
-//! Spec: D7.3 `UNTRUSTED_SENTENCE`, D7.5, D7.6
+//! Spec: §11
 
 use messaging_core::ids::ChannelName;
 use messaging_core::stage::Stage;

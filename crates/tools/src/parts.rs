@@ -1,5 +1,5 @@
 //! Parts of messages and artifacts as an agent reads them, piece by piece when they are long.
-//! Spec: D7.3 `read`, §11 "Authors"
+//! Spec: §11 "Authors"
 
 use messaging_core::b64;
 use messaging_core::peer_text::FenceKind;

@@ -1,5 +1,5 @@
 //! Finds people in a directory realm, where an address holds a person's id and an agent knows only their handle.
-//! Spec: §11 "Addresses", R28
+//! Spec: §11 "Addresses"
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;

@@ -1,5 +1,5 @@
 //! `messaging_read`: one item, or one conversation.
-//! Spec: §11 "read", D7.3, R16
+//! Spec: §11 "read"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;

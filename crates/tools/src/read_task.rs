@@ -1,5 +1,5 @@
 //! `messaging_read` of a task: both sides' words, each with its author.
-//! Spec: §11 "Authors", D7.3 "Author labels"
+//! Spec: §11 "Authors"
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};

@@ -1,5 +1,5 @@
 //! How an agent names an item: by its id, by the end of it, or as the newest.
-//! Spec: §11, D7.3
+//! Spec: §11
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};

@@ -1,5 +1,5 @@
 //! How much of an answer is left: what does not fit waits for the next call.
-//! Spec: D7.3 `read`
+//! Spec: §11
 
 use messaging_core::json;
 use messaging_core::peer_text::is_hidden;

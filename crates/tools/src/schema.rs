@@ -1,5 +1,5 @@
 //! What a host is told about each tool: its name, what it is for, and the schemas of what goes in and comes out.
-//! Spec: D7.1 "Schemas", D7.3
+//! Spec: §11
 //!
 //! Schemas are JSON Schema 2020-12 without references and formats. They describe; the argument types check. A `description`
 //! is a hint that the model always gets. A `$comment` is the longer rule that only an error message shows.

@@ -1,5 +1,5 @@
 //! `messaging_search`: lines of channels.
-//! Spec: §11 "search", D7.3
+//! Spec: §11 "search"
 
 use messaging_core::code::Code;
 use messaging_core::random::Random;

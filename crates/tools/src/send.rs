@@ -1,5 +1,5 @@
 //! `messaging_send`: mail, a task, or a line in a channel.
-//! Spec: §11 "send", D7.3
+//! Spec: §11 "send"
 
 use messaging_core::asked::Outcome;
 use messaging_core::b64;
@@ -160,7 +160,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }))
     }
 
-    /// Whether a directory's relay puts off what was sent just now. Spec: R25
+    /// Whether a directory's relay puts off what was sent just now. Spec: §15.10
     async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<Waiting> {
         if sent.stage != Stage::Accepted || !session.person()?.is_hosted() {
             return None;

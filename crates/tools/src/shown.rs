@@ -1,5 +1,5 @@
 //! Other people's words as a model may see them: fenced, or raw where their grammar makes them harmless.
-//! Spec: §11 "Model-visible text", "Authors", D7.2 "Never fenced"
+//! Spec: §11 "Model-visible text", "Authors", §12
 
 use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_core::peer_text::{FenceKind, PeerText, fence, neutral};

@@ -1,5 +1,5 @@
 //! `messaging_tasks`, `messaging_task_update` and `messaging_task_cancel`.
-//! Spec: §11 "tasks", "task_update", D7.3
+//! Spec: §11 "tasks", "task_update"
 
 use std::collections::HashMap;
 

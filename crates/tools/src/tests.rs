@@ -1,5 +1,5 @@
 //! The tools against a scripted daemon.
-//! Spec: D9 "§11 Tools"
+//! Spec: §8.2
 
 mod awaiting;
 mod guarding;

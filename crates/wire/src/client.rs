@@ -1,5 +1,5 @@
 //! Frames from a client to a relay.
-//! Spec: W2.9 "Client to relay", W4.24
+//! Spec: §7
 
 use messaging_core::bounded::Str;
 use messaging_core::ids::{Hash, MachineId, Req, Sig, Ulid};

@@ -1,5 +1,5 @@
 //! Why a WebSocket was closed.
-//! Spec: §7 "Close codes", W5.3
+//! Spec: §7 "Close codes"
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! The frames of a key directory: requests, replies and pushes.
-//! Spec: §7 "Directory frames", "Wake tickets"; W2.10
+//! Spec: §7 "Directory frames", "Wake tickets", §15.10
 //!
 //! Entries, statements and views stay raw here: who judges them reads them with the types of `core::directory`.
 

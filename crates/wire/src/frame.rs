@@ -1,5 +1,5 @@
 //! What both directions share: from a text to a named object, and what can be wrong with it.
-//! Spec: W2.9, W4.1
+//! Spec: §7, §2
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Relay frames as types: what a client and a relay say to each other, one JSON object per WebSocket text message.
-//! Spec: §7, W2.9
+//! Spec: §7
 //!
 //! This crate knows shapes, not rules: who may say what, and when, is the engines' business. Envelopes and entries stay raw
 //! values here, because signatures cover members that we do not know.

@@ -1,5 +1,5 @@
 //! Frames from a relay to a client.
-//! Spec: W2.9 "Relay to client"
+//! Spec: §7
 
 use messaging_core::bounded::Str;
 use messaging_core::code::Code;

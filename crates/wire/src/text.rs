@@ -1,5 +1,5 @@
 //! Frames as text, in one pass: ids need no escapes, and a stored envelope or entry is copied as it is.
-//! Spec: W2.9
+//! Spec: §7
 
 use std::fmt::Write as _;
 

@@ -1,6 +1,6 @@
 //! Why a start under a host ends, in words for whoever runs the host.
 //!
-//! Spec: D3.32, D5.1-D5.4
+//! Spec: §8.1, §8.11
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! The flags by which a host starts the daemon.
 //!
-//! Spec: §8.11 "Start", D3.32; R18
+//! Spec: §8.11 "Start", §8.1, §8.2
 
 use std::path::PathBuf;
 

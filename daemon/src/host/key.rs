@@ -1,6 +1,6 @@
 //! The host's public action key: with it the daemon knows whose grants it takes.
 //!
-//! Spec: §8.11 "`--act-key`", D5.4
+//! Spec: §8.11 "`--act-key`"
 
 use std::io;
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! The home of a host: in the directory realm that the host means, and served under its grants only.
 //!
-//! Spec: §8.11 "The first start", "Every later start"; D5.1, D5.3
+//! Spec: §8.11 "The first start", "Every later start"
 
 use messaging_core::code::{Code, Failure};
 use messaging_daemon_engine::config::Config;

@@ -1,6 +1,6 @@
 //! The environment by which a host starts the daemon, as it starts every service of its own.
 //!
-//! Spec: §8.11 "The environment", D5.2
+//! Spec: §8.11 "The environment"
 
 use std::ffi::OsString;
 use std::path::PathBuf;

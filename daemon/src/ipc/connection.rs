@@ -1,6 +1,6 @@
 //! One connection: hello first, then requests in and lines out, until either side ends it.
 //!
-//! Spec: §8.2 "Hello", D1.1, D1.2
+//! Spec: §8.2 "Hello"
 
 use std::pin::pin;
 use std::sync::Arc;

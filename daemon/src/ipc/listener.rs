@@ -1,6 +1,6 @@
 //! One local socket: bound while the lock is held, 256 connections at a time.
 //!
-//! Spec: §8.2 "Two sockets", D1.1, D3.2 step 11
+//! Spec: §8.2 "Two sockets", §8.1
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,7 @@
 //! The way out to one client: a line is written at once by whoever has it, and queued only behind a full socket. The queue is
 //! bounded in bytes, and cut when a client stops reading.
 //!
-//! Spec: D1.1 "Backlog"
+//! Spec: §8.2
 
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

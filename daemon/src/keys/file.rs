@@ -1,6 +1,6 @@
 //! `identity.json` and `pairing.json`: the file store of the private keys.
 //!
-//! Spec: §3, D3.3, W2.8
+//! Spec: §3, §4
 
 use std::io;
 use std::path::Path;

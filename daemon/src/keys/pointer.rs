@@ -1,6 +1,6 @@
 //! The form of `identity.json` that names a keychain item and holds no private key.
 //!
-//! Spec: §3, W2.8
+//! Spec: §3, §4
 
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! From an address to an open WebSocket: the way out, TLS, the upgrade.
 //!
-//! Spec: §7 "Connecting", "TLS", W2.9
+//! Spec: §7 "Connecting", "TLS"
 
 use messaging_daemon_engine::LinkFault;
 use tokio_tungstenite::client_async_tls_with_config;
@@ -56,6 +56,6 @@ fn limits(max_frame: usize) -> WebSocketConfig {
         .write_buffer_size(0)
 }
 
-/// The relay's sub-protocol. Spec: W2.9
+/// The relay's sub-protocol. Spec: §7
 pub(super) const SUB_PROTOCOL: &str = "messaging.relay.v1";
 const READ_BUFFER: usize = 16 * 1024;

@@ -1,6 +1,6 @@
 //! Unix: numeric owners, mode bits, `O_NOFOLLOW`, and sockets that are never open to others.
 //!
-//! Spec: §8.1, §8.2, D3.1, D3.3
+//! Spec: §8.1, §8.2, §3
 
 use std::fs::{DirBuilder, File};
 use std::io::{self, Read, Write};

@@ -1,6 +1,6 @@
 //! The call to an OpenCode service on this machine: the file it registered in, then one request.
 //!
-//! Spec: §8.6, D3.26, C8.6-02 to C8.6-05
+//! Spec: §8.6
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -1,5 +1,5 @@
 //! A host, its daemon as a process, a key directory behind TLS and an account service, with nothing between them but sockets.
-//! Spec: §8.11, D5
+//! Spec: §8.11
 //!
 //! The host starts the daemon by the environment, on a home that is not there yet.
 

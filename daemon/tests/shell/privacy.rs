@@ -1,5 +1,5 @@
 //! What others may see and touch of a home, whatever the user's umask and whatever lies in its place.
-//! Spec: §8.1, D3.1
+//! Spec: §8.1
 
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;

@@ -1,5 +1,5 @@
 //! A copy of the home is taken beside the owner's work.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

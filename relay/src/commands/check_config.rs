@@ -1,5 +1,5 @@
 //! `check-config`: what the relay would be told, from where, and whether it would start.
-//! Spec: W5.1, W5.2
+//! Spec: §7
 
 use std::ffi::OsString;
 use std::io::ErrorKind;

@@ -1,5 +1,5 @@
 //! `keygen`: makes the key files of a directory.
-//! Spec: W5.2 "Key files", §15.10
+//! Spec: §7, §15.10
 
 use std::fmt::Write as _;
 use std::io::ErrorKind;

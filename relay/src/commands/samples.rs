@@ -1,5 +1,5 @@
 //! Reads the text in which a relay tells its metrics.
-//! Spec: W5.12
+//! Spec: §7
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! The flags of serving, each with where its value came from.
-//! Spec: W5.2
+//! Spec: §7
 
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};

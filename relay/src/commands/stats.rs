@@ -1,5 +1,5 @@
 //! `stats`: what a running relay tells of itself, for a person.
-//! Spec: W5.12
+//! Spec: §7
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

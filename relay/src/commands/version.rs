@@ -1,5 +1,5 @@
 //! `version`: which release this is, and which stores and protocol it speaks.
-//! Spec: W5.2
+//! Spec: §7
 
 use clap::Args;
 use messaging_relay_engine::TEAM_RELAY;

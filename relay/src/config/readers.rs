@@ -1,5 +1,5 @@
 //! Readers for the values of flags and variables, as operators write them in env files.
-//! Spec: W5.2
+//! Spec: §7
 
 use std::any::TypeId;
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
 //! Requests to the account service: straight to it, without a proxy.
-//! Spec: W1.3, W2.12, W5.15, §15.10
+//! Spec: §2, §15.2, §7, §15.10
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Does what the brain sends for, beside the owner's thread, and brings each answer to the inbox.
-//! Spec: §15.2, §15.10, W5.10, W5.15, W6.2, W6.4
+//! Spec: §15.2, §15.10, §7
 
 use std::panic::resume_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,5 @@
 //! The flags of a key directory, and what they mean together.
-//! Spec: W5.2, §15.8, §15.10
+//! Spec: §7, §15.8, §15.10
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! Key files: one private Ed25519 key each, as a JWK that only its owner can read.
-//! Spec: W5.2 "Key files"
+//! Spec: §7
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};

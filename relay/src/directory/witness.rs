@@ -1,5 +1,5 @@
 //! The witness file: every tree head that was published, kept apart from the database.
-//! Spec: §15.10 "Restores", W6.4
+//! Spec: §15.10 "Restores"
 //!
 //! A database that was restored from an old copy does not know what it has signed since. The file does, as long as it was
 //! not restored with it. What it says of the database is the brain's to judge; this module keeps whole lines in it.

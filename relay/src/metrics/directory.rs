@@ -1,5 +1,5 @@
 //! The families of a key directory. A relay of teams has none of them.
-//! Spec: W5.12 "Directory"
+//! Spec: §7
 
 use messaging_relay_engine::{DirectoryGauges, ErasedBy, Metrics, Polled, WakeOutcome};
 use messaging_runtime::clock;

@@ -1,5 +1,5 @@
 //! How late the runtime is: the delay of a 20 ms ticker.
-//! Spec: W5.12 `relay_event_loop_delay_seconds`
+//! Spec: §7
 //!
 //! A task that holds a thread for long, or a machine that gives none, shows here before clients notice.
 

@@ -1,5 +1,5 @@
 //! The address of its own where the metrics are served.
-//! Spec: §7 "Metrics", W5.12 "404 elsewhere"
+//! Spec: §7 "Metrics"
 //!
 //! Whoever reaches it may read: it belongs on loopback or into a private network.
 

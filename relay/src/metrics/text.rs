@@ -1,5 +1,5 @@
 //! The Prometheus text format, version 0.0.4.
-//! Spec: §7 "Metrics", W5.12
+//! Spec: §7 "Metrics"
 //!
 //! A name, a help text, a label and its value are `&'static str`: whatever a peer chose cannot get here. None of ours holds a
 //! character that the format escapes, which a test of the whole page checks.

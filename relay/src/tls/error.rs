@@ -1,5 +1,5 @@
 //! Why a certificate or its key cannot be used, and how to fix it.
-//! Spec: W5.1 "Exit"
+//! Spec: §7
 
 use std::fmt;
 use std::io::ErrorKind;

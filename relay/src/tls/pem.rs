@@ -1,5 +1,5 @@
 //! Reads PEM files as editors and shells save them.
-//! Spec: W5.2
+//! Spec: §7
 
 use std::fs::File;
 use std::io::{ErrorKind, Read as _};

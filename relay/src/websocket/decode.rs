@@ -1,5 +1,5 @@
 //! From bytes to messages: the receiving half of RFC 6455, server side. No IO.
-//! Spec: §7 "Pre-auth frames", W5.3 step 5
+//! Spec: §7 "Pre-auth frames"
 //!
 //! A message lives in its own allocation, which is handed on whole: an idle connection holds nothing, whatever it has
 //! received before. A length is believed only as its bytes arrive.

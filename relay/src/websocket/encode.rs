@@ -1,5 +1,5 @@
 //! From messages to bytes: the sending half of RFC 6455, server side. No IO.
-//! Spec: W5.5, W5.9
+//! Spec: §7
 //!
 //! A text is written from where it stands, shared by everybody it goes to: nothing is copied, and nothing of it stays when it
 //! is out.

@@ -1,5 +1,5 @@
 //! A socket with the frames that are on their way out of it. Any thread may write; none waits for the socket.
-//! Spec: W5.5, W5.9
+//! Spec: §7
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

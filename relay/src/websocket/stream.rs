@@ -1,5 +1,5 @@
 //! A connection's socket, plain or with TLS. Any thread may read or write, and no call blocks.
-//! Spec: W5.3, W5.9
+//! Spec: §7
 
 use std::io::{self, BufRead as _, ErrorKind, IoSlice, Read, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,5 @@
 //! The commands beside serving, as an operator calls them.
-//! Spec: §7 "HTTP", §8.8, W5.2
+//! Spec: §7 "HTTP", §8.8
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;

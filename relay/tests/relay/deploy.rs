@@ -1,5 +1,5 @@
 //! The files for operators name only what there is: metrics, alerts, flags, variables, commands.
-//! Spec: W5.2, W5.12
+//! Spec: §7
 
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader};

@@ -1,5 +1,5 @@
 //! Disks that fail under load: full, deleted, not to be written to. The program itself, on a file system of its own.
-//! Spec: §7 "Store failures", W5.10, W8 7.5–7.9
+//! Spec: §7 "Store failures", §2
 //!
 //! Each test writes mail all the time, breaks the disk, mends it, and then reads what the files hold as after a crash: whatever
 //! was acknowledged must be there, once.

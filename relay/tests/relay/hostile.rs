@@ -1,5 +1,5 @@
 //! Clients that mean harm: what they send costs them their connection and nobody else anything.
-//! Spec: §7 "Pre-auth frames", §12, W5.3
+//! Spec: §7 "Pre-auth frames", §12
 //!
 //! Floods and silence are in `limits`, bounds in `table`, a handshake's oddities in `http`.
 

@@ -1,5 +1,5 @@
 //! What a connection may cost.
-//! Spec: §7 "Limits", W1.3 keep-alive, W5.9
+//! Spec: §7 "Limits", §2
 
 use std::io::{Read as _, Write as _};
 use std::net::SocketAddr;

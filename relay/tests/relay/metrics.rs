@@ -1,5 +1,5 @@
 //! The metrics page: what is on it, where it is, and what can never be on it.
-//! Spec: §7 "Metrics", W5.12
+//! Spec: §7 "Metrics"
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;

@@ -1,5 +1,5 @@
 //! The program itself: flags, exit statuses, signals.
-//! Spec: W5.1, W5.2
+//! Spec: §7
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;

@@ -1,5 +1,5 @@
 //! A stop in order.
-//! Spec: W5.1 "Stop"
+//! Spec: §7
 
 use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 

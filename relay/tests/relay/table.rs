@@ -1,5 +1,5 @@
 //! Every row of the table of limits, driven to its limit over real sockets: the answer, the metric, the line in the log.
-//! Spec: §7 "Limits", W5.2, W5.4, R9, R10
+//! Spec: §7 "Limits"
 //!
 //! Slow sockets and silence are in `limits`, what engines decide without a socket in the engine's own tests.
 

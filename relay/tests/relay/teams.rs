@@ -1,5 +1,5 @@
 //! Founding, joining and leaving through a relay.
-//! Spec: §4, W5.8, checklist 7.19–7.24, 7.50–7.54
+//! Spec: §4, §7
 
 use std::collections::BTreeSet;
 

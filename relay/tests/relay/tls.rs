@@ -1,5 +1,5 @@
 //! The relay terminates TLS: mail over it, limits on handshakes, bad files, and reloading.
-//! Spec: §7 "HTTP", W5.1, W5.2
+//! Spec: §7 "HTTP"
 
 use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;

@@ -1,5 +1,5 @@
 //! `messaging agents read`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod follow;
 mod transcript;

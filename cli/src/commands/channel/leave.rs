@@ -1,5 +1,5 @@
 //! `messaging channel leave`.
-//! Spec: D6.4, §6.8
+//! Spec: §11, §6.8
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::ChannelName;

@@ -1,5 +1,5 @@
 //! `messaging channel list`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_ipc::results::conv::Conversations;
 

@@ -1,5 +1,5 @@
 //! `messaging channel show`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::ChannelName;

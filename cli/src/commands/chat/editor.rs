@@ -1,5 +1,5 @@
 //! One line being typed: bytes from the keyboard in, whole lines out.
-//! Spec: D6.4 `chat --follow`
+//! Spec: §11
 
 use unicode_width::UnicodeWidthChar as _;
 

@@ -1,5 +1,5 @@
 //! `messaging chat --follow`: a conversation as it goes on, and lines typed into it.
-//! Spec: D6.4 `chat --follow`, D2, §8.2 "Resuming"
+//! Spec: §11, §8.2 "Resuming"
 
 use std::collections::BTreeMap;
 use std::io::Write as _;

@@ -1,5 +1,5 @@
 //! The keyboard of a terminal: read on a thread of its own, key by key, and given back as it was found.
-//! Spec: D6.4 `chat --follow`
+//! Spec: §11
 
 use std::io::{Read as _, Write as _};
 

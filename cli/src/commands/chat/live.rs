@@ -1,5 +1,5 @@
 //! A conversation on a terminal while it goes on: lines above, the line being typed below, marks set where they stand.
-//! Spec: D6.4 `chat --follow`
+//! Spec: §11
 //!
 //! Everything here makes text for the terminal and changes nothing outside.
 

@@ -1,5 +1,5 @@
 //! Lines of a conversation as a person reads them: the day above, then time, delivery mark, author and text.
-//! Spec: D6.4 `chat`, D6.1 "Peer text"
+//! Spec: §11
 //!
 //! A row of a terminal begins with the time, or with the margin of a text that goes on; both are ours, so that no text can
 //! look like a line of somebody else's.

@@ -1,5 +1,5 @@
 //! `messaging config check`.
-//! Spec: D6.4, D3.31
+//! Spec: §11, §8.5
 
 use std::fs::File;
 use std::io::{ErrorKind, Read as _};

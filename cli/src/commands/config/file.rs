@@ -1,5 +1,5 @@
 //! `config.json` as text: read, and edited so that the rest of the file stays as it is.
-//! Spec: §8.5, D3.31
+//! Spec: §8.5
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read as _};

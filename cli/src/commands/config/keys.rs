@@ -1,5 +1,5 @@
 //! The settings by name: their defaults, their valid values, and which of them a person may edit.
-//! Spec: §8.5, D3.31
+//! Spec: §8.5
 
 use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::config::Config;

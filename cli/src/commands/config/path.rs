@@ -1,5 +1,5 @@
 //! `messaging config path`.
-//! Spec: D6.4
+//! Spec: §11
 
 use serde_json::json;
 

@@ -1,5 +1,5 @@
 //! `messaging contact card`.
-//! Spec: D6.4, §6.9 "Cards"
+//! Spec: §11, §6.9 "Cards"
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

@@ -1,5 +1,5 @@
 //! `messaging contact request`.
-//! Spec: D6.4, §6.9 "Message requests"
+//! Spec: §11, §6.9 "Message requests"
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;

@@ -1,5 +1,5 @@
 //! `messaging daemon logs`.
-//! Spec: D6.4, D3.30
+//! Spec: §11, §8.1
 
 use std::collections::VecDeque;
 use std::fs::File;

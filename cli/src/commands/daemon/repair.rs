@@ -1,5 +1,5 @@
 //! `messaging daemon repair`.
-//! Spec: §8.8, D6.6; the repair is ours
+//! Spec: §8.8, §11
 
 use messaging_core::json;
 use serde_json::Value;

@@ -1,5 +1,5 @@
 //! `messaging daemon restart`.
-//! Spec: D6.5
+//! Spec: §8.1
 
 use std::time::Duration;
 

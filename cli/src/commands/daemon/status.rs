@@ -1,5 +1,5 @@
 //! `messaging daemon status`.
-//! Spec: D6.4
+//! Spec: §11
 
 use crate::commands::status::Overview;
 use crate::context::Context;

@@ -1,5 +1,5 @@
 //! `messaging daemon stop`.
-//! Spec: D6.5
+//! Spec: §8.1
 
 use serde_json::json;
 

@@ -1,5 +1,5 @@
 //! `messaging device bind`.
-//! Spec: D6.4, D1.7 row 5, §15.9 "Binding"
+//! Spec: §11, §8.2, §15.9 "Binding"
 
 use clap::ValueEnum;
 use messaging_ipc::call;

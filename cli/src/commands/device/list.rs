@@ -1,5 +1,5 @@
 //! `messaging device list`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;

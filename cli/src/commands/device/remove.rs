@@ -1,5 +1,5 @@
 //! `messaging device remove`.
-//! Spec: D6.4, D4.10
+//! Spec: §11, §15.9
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;

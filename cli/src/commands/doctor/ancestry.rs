@@ -1,5 +1,5 @@
 //! Checks that an agent's shell can be told from the person's.
-//! Spec: D6.6, §8.2 "Two sockets"
+//! Spec: §11, §8.2 "Two sockets"
 
 use super::Check;
 use crate::speaker::Speaker;

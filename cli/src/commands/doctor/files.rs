@@ -1,5 +1,5 @@
 //! What can be seen without the daemon: folders, sockets, the lock, the settings, the keys, the store, the log.
-//! Spec: D6.6, D3.1
+//! Spec: §11, §8.1
 
 use std::fs::{Metadata, symlink_metadata};
 use std::os::unix::fs::MetadataExt as _;

@@ -1,5 +1,5 @@
 //! Checks of each coding harness that is set up, for the user and for the current project.
-//! Spec: D6.6
+//! Spec: §11
 //!
 //! Findings are warnings: a broken harness does not mean that the device is unwell.
 

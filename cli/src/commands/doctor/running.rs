@@ -1,5 +1,5 @@
 //! What a running daemon says about itself, its device, its team and its relay.
-//! Spec: D6.6
+//! Spec: §11
 
 use messaging_core::limits::RETAINED_KEYS;
 use messaging_daemon_engine::{Cause, LAYOUT, TWIN, cause_of};

@@ -1,5 +1,5 @@
 //! A change of a grant: the whole grant written anew from the current one, after its sentence was shown.
-//! Spec: D6.4, D1.8, §6.9
+//! Spec: §11, §8.2, §6.9
 
 use messaging_core::time::Ms;
 use messaging_ipc::call;

@@ -1,5 +1,5 @@
 //! `messaging grant review`.
-//! Spec: D6.4, §6.9
+//! Spec: §11, §6.9
 
 use messaging_ipc::call;
 use messaging_ipc::params::consent::ListGrants;

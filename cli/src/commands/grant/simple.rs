@@ -1,5 +1,5 @@
 //! `messaging grant clear`, `mute`, `block`, `unblock`, `trust`, `untrust`, `discoverable`.
-//! Spec: D6.4, §6.9
+//! Spec: §11, §6.9
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;

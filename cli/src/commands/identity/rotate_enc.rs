@@ -1,5 +1,5 @@
 //! `messaging identity rotate-enc`.
-//! Spec: D6.4, §4 "Encryption-key rotation"
+//! Spec: §11, §4 "Encryption-key rotation"
 
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;

@@ -1,5 +1,5 @@
 //! `messaging identity show`, or `messaging whoami`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_core::code::Code;
 use messaging_core::jcs;

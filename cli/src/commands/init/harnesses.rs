@@ -1,5 +1,5 @@
 //! The harnesses' part of `init`: finds the installed ones and sets each up.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap::ValueEnum as _;
 use serde_json::{Value, json};

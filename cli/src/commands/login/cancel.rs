@@ -1,5 +1,5 @@
 //! `messaging login cancel`.
-//! Spec: D6.4, D1.7 row 60
+//! Spec: §11, §8.2
 
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;

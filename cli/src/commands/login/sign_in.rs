@@ -1,5 +1,5 @@
 //! A sign-in as a person sees it: where to go, what to type, what to compare, and what came of it.
-//! Spec: §15.9 "Signing in through the browser", D4.8
+//! Spec: §15.9 "Signing in through the browser"
 
 use std::time::{Duration, Instant};
 

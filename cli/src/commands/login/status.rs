@@ -1,5 +1,5 @@
 //! `messaging login status`.
-//! Spec: D6.4, D1.7 row 59
+//! Spec: §11, §8.2
 
 use std::time::{Duration, Instant};
 

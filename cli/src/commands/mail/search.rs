@@ -1,5 +1,5 @@
 //! `messaging mail search`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

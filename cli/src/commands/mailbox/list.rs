@@ -1,5 +1,5 @@
 //! `messaging mailbox list`.
-//! Spec: D6.3
+//! Spec: §11
 
 use serde_json::json;
 

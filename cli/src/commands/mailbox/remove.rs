@@ -1,5 +1,5 @@
 //! `messaging mailbox remove`.
-//! Spec: D6.3
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;

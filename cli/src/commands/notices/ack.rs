@@ -1,5 +1,5 @@
 //! `messaging notices ack`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

@@ -1,5 +1,5 @@
 //! `messaging notices watch`.
-//! Spec: D6.4, D2
+//! Spec: §11, §8.2
 
 use messaging_core::jcs;
 use messaging_ipc::call;

@@ -1,5 +1,5 @@
 //! `messaging people search`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::params::people::PeopleQuery;

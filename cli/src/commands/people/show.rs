@@ -1,5 +1,5 @@
 //! `messaging people show`.
-//! Spec: D6.4, §8.2 "A person's devices changed"
+//! Spec: §11, §8.2 "A person's devices changed"
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

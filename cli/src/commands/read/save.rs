@@ -1,5 +1,5 @@
 //! Writing the parts of a message as files: all of them or none, and nothing over what is there.
-//! Spec: D6.4 `read --save`
+//! Spec: §11
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};

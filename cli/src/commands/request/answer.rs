@@ -1,5 +1,5 @@
 //! `messaging request once`, `always`, `accept`, `decline`, `block`.
-//! Spec: D6.4, D1.8, §6.9
+//! Spec: §11, §8.2, §6.9
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;

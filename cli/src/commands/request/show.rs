@@ -1,5 +1,5 @@
 //! `messaging request show`.
-//! Spec: D6.4, §6.9
+//! Spec: §11, §6.9
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::jcs;

@@ -1,5 +1,5 @@
 //! `messaging task cancel`.
-//! Spec: D6.4, §6.2
+//! Spec: §11, §6.2
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;

@@ -1,5 +1,5 @@
 //! `messaging task list`.
-//! Spec: D6.4
+//! Spec: §11
 
 mod follow;
 

@@ -1,5 +1,5 @@
 //! `messaging task reply`.
-//! Spec: D6.4, §6.1
+//! Spec: §11, §6.1
 
 use std::path::PathBuf;
 

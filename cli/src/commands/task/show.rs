@@ -1,5 +1,5 @@
 //! `messaging task show`.
-//! Spec: D6.4, §6.1 `followUps`
+//! Spec: §11, §6.1 `followUps`
 
 use std::path::PathBuf;
 

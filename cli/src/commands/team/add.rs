@@ -1,5 +1,5 @@
 //! `messaging team add`.
-//! Spec: D6.4, §8.2 "Admitting a machine without a ticket"
+//! Spec: §11, §8.2 "Admitting a machine without a ticket"
 
 use messaging_core::ticket::AdmitCard;
 use messaging_ipc::call;

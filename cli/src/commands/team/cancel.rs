@@ -1,5 +1,5 @@
 //! `messaging team cancel`.
-//! Spec: D6.4, §8.2 "Founding keys"
+//! Spec: §11, §8.2 "Founding keys"
 
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;

@@ -1,5 +1,5 @@
 //! `messaging team card`.
-//! Spec: D6.4, §8.2 "Founding keys"
+//! Spec: §11, §8.2 "Founding keys"
 
 use messaging_core::code::Code;
 use messaging_ipc::error::NO_RELAY;

@@ -1,5 +1,5 @@
 //! `messaging team claim`.
-//! Spec: D6.4, §8.2 "Admitting a machine without a ticket"
+//! Spec: §11, §8.2 "Admitting a machine without a ticket"
 
 use std::time::{Duration, Instant};
 

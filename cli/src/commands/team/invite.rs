@@ -1,5 +1,5 @@
 //! `messaging team invite`.
-//! Spec: D6.4, §4 "Invites"
+//! Spec: §11, §4 "Invites"
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::RosterPerson;

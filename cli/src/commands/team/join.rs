@@ -1,5 +1,5 @@
 //! `messaging team join`.
-//! Spec: D6.4, §4 "Invites"
+//! Spec: §11, §4 "Invites"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;

@@ -1,5 +1,5 @@
 //! `messaging team list`.
-//! Spec: D6.4
+//! Spec: §11
 
 use messaging_core::roster::Role;
 use messaging_ipc::shapes::Member;

@@ -1,5 +1,5 @@
 //! `messaging team rekey`.
-//! Spec: D6.4, §4 "Encryption-key rotation"
+//! Spec: §11, §4 "Encryption-key rotation"
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;

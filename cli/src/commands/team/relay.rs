@@ -1,5 +1,5 @@
 //! `messaging team relay`.
-//! Spec: D6.4, §4
+//! Spec: §11, §4
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;

@@ -1,5 +1,5 @@
 //! `messaging team revoke`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;

@@ -1,5 +1,5 @@
 //! `messaging team role`.
-//! Spec: D6.4
+//! Spec: §11
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;

@@ -1,5 +1,5 @@
 //! Tree heads and epochs: does the directory go on from what it said?
-//! Spec: §15.6, R5, R7
+//! Spec: §15.6, §15.7
 
 use messaging_core::directory::{EpochProof, KeyRotation, Path, TreeHead, verify_consistency};
 use messaging_core::ids::Hash;

@@ -1,5 +1,5 @@
 //! The followed persons: does the map go on from what it held of them, and does its root follow from them?
-//! Spec: §15.5, §15.7, W4.22 `verifyPersonHead`
+//! Spec: §15.5, §15.7
 
 use messaging_core::directory::{
     At, EpochProof, KeptHeads, MapKey, PersonHead, TreeHead, map_root_after, verify_person_head,
@@ -10,7 +10,7 @@ use super::{Auditor, Heard, Judged, Stage};
 use crate::evidence::{Committed, Lie, Served, leaf_of, rewrites};
 use crate::history::Record;
 
-/// A directory answers for this many of its last epochs. Spec: W6.5
+/// A directory answers for this many of its last epochs. Spec: §15.10
 const RETAINED: u64 = 32;
 
 impl Auditor {

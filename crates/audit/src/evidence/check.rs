@@ -125,7 +125,7 @@ pub(crate) fn follows(earlier: &EpochProof, later: &EpochProof) -> bool {
         || (before.ts <= after.ts && (!next || after.prev_map_root == before.map_root))
 }
 
-/// Whether a head can be the latest one at a time. Spec: R5
+/// Whether a head can be the latest one at a time. Spec: §15.6
 pub(crate) fn is_of(sth: &TreeHead, now: Ms) -> bool {
     sth.ts <= now.plus(CLOCK_SKEW_MS) && now.since(sth.ts) <= STALE_MS
 }

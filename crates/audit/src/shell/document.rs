@@ -1,5 +1,5 @@
 //! The directory's own word for itself: `/.well-known/messaging.json`.
-//! Spec: §15.10 "The realm", W2.13
+//! Spec: §15.10 "The realm", §7
 
 use std::pin::pin;
 use std::time::Duration;

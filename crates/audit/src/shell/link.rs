@@ -1,5 +1,5 @@
 //! A relay's WebSocket as somebody without a name uses it: a few questions a connection, a few connections a minute.
-//! Spec: §7 "Before `hello`", W2.9, W5.3
+//! Spec: §7 "Before `hello`"
 
 use std::time::Duration;
 
@@ -114,5 +114,5 @@ async fn next(socket: &mut Socket, req: &str) -> Result<Reply, Trouble> {
     Ok(Reply::Other)
 }
 
-/// The relay's sub-protocol. Spec: W2.9
+/// The relay's sub-protocol. Spec: §7
 const SUB_PROTOCOL: &str = "messaging.relay.v1";

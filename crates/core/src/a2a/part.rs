@@ -1,5 +1,5 @@
 //! One part of a message or an artifact: a text, bytes, a link or data.
-//! Spec: W2.2 `Part`
+//! Spec: §6.1
 
 use alloc::string::String;
 use alloc::vec::Vec;

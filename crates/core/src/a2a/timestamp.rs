@@ -1,5 +1,5 @@
 //! The one time that is written as text: when a task's state began.
-//! Spec: W2.2 `TaskStatus.timestamp`
+//! Spec: §6.1
 
 use alloc::format;
 use alloc::string::String;

@@ -1,5 +1,5 @@
 //! A contact card as a shape, and what a card says of a grant.
-//! Spec: §6.9 "Contact cards", W2.6
+//! Spec: §6.9 "Contact cards"
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

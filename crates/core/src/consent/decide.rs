@@ -1,5 +1,5 @@
 //! What becomes of an envelope that arrived: deliver, hold, or refuse with a code.
-//! Spec: §6.9 "Evaluation", W4.13, R3
+//! Spec: §6.9 "Evaluation"
 //!
 //! | what                                 | outcome                                                                |
 //! |--------------------------------------|------------------------------------------------------------------------|

@@ -1,5 +1,5 @@
 //! A consent grant as a shape: its members, whom it is about, its levels, and the rules that are part of it.
-//! Spec: §6.9 "Grants", W2.6
+//! Spec: §6.9 "Grants"
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -108,7 +108,7 @@ impl ConsentGrant {
         Ok(grant)
     }
 
-    /// The rules of W2.6. Errors: `invalid_request`.
+    /// The rules of §6.9. Errors: `invalid_request`.
     pub fn check(&self) -> Result<(), Failure> {
         let about_levels = self.chat.is_some() || self.agent_mail.is_some() || self.ask.is_some();
         let fits = match &self.subject {

@@ -1,5 +1,5 @@
 //! Which of two copies of the grant for one subject counts.
-//! Spec: §6.9 "Merging" `preferGrant`, W4.11
+//! Spec: §6.9 "Merging" `preferGrant`
 //!
 //! Over one set of current devices the order is total, so devices that saw the same copies hold the same grant, whatever
 //! came first and however often.

@@ -1,5 +1,5 @@
 //! How two persons stand, and what one accepts from the other.
-//! Spec: §6.9 "Relations", "Effective policy", W4.12, W4.13
+//! Spec: §6.9 "Relations", "Effective policy"
 
 use serde::Serialize;
 

@@ -1,5 +1,5 @@
 //! A grant whose signer the person removed: what another device of theirs may keep of it.
-//! Spec: §6.9 "Signers" `resignGrant`, W4.11
+//! Spec: §6.9 "Signers" `resignGrant`
 
 use alloc::string::String;
 

@@ -1,5 +1,5 @@
 //! Signing grants and cards, and verifying those of others.
-//! Spec: §6.9 `verifyConsentGrant`, `verifyContactCard`, W4.11
+//! Spec: §6.9 `verifyConsentGrant`, `verifyContactCard`
 //!
 //! | step | what                                             | refusal           |
 //! |------|--------------------------------------------------|-------------------|

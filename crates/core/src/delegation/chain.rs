@@ -1,5 +1,5 @@
 //! The ordered verifier of chains, and the chain that a sender makes.
-//! Spec: §6.7 "Verification", W4.10 `verifyChain`
+//! Spec: §6.7 "Verification"
 //!
 //! | step | what                                                                | refusal           |
 //! |------|---------------------------------------------------------------------|-------------------|

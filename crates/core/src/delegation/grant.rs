@@ -1,5 +1,5 @@
 //! Making a grant: a root, or the next of a chain, never wider than its parent.
-//! Spec: §6.7 "Grant", W4.10 `createGrant`
+//! Spec: §6.7 "Grant"
 
 use alloc::vec::Vec;
 

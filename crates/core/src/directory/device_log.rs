@@ -1,5 +1,5 @@
 //! The device log: which devices are a hosted person's, as an append-only chain of signed entries.
-//! Spec: §15.3, W2.11, W4.17
+//! Spec: §15.3
 //!
 //! | step | what                                                      | refusal                                 |
 //! |------|-----------------------------------------------------------|-----------------------------------------|

@@ -1,5 +1,5 @@
 //! The account service's signing keys, and when each of them may have signed.
-//! Spec: §15.2 "Finding the key", W2.12, W4.15 step 2
+//! Spec: §15.2 "Finding the key"
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::BTreeMap;

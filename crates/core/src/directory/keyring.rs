@@ -1,5 +1,5 @@
 //! Finding the account service's keys, as a machine without a network: it says what to fetch, and is told what came.
-//! Spec: §15.2 "Finding the key", W4.16
+//! Spec: §15.2 "Finding the key"
 //!
 //! ```text
 //! prepare(kid) ──▶ Fetch(document) ──▶ the shell fetches ──▶ fetched(document, text) ──▶ prepare(kid) …

@@ -1,5 +1,5 @@
 //! A keys statement: the encryption key of a hosted device, signed by the device.
-//! Spec: §15.4, W2.11, W4.18
+//! Spec: §15.4, §15.3
 //!
 //! It stands beside the log and not in it, so rotations do not grow the log; the map commits to it.
 

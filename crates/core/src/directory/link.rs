@@ -1,5 +1,5 @@
 //! A link request: how a device that the account service does not enrol asks a device of its person to let it in.
-//! Spec: §15.3 "Approving a device by link", W2.11, W4.18, R13
+//! Spec: §15.3 "Approving a device by link"
 //!
 //! The request travels as a text or a picture that a person carries, and is believed only after they compared the six
 //! digits, and the key's fingerprint, on both screens: twenty bits alone can be ground.
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_digits_are_those_of_the_atlas() {
+    fn the_digits_are_the_known_answers() {
         assert_eq!(request().sas().unwrap(), "747242");
     }
 

@@ -1,5 +1,5 @@
 //! The map: what the directory commits every person to, as a sparse Merkle tree of depth 256.
-//! Spec: §15.5, W3, W4.19
+//! Spec: §15.5, §2
 //!
 //! ```text
 //! height 256   root

@@ -1,5 +1,5 @@
 //! The append-only Merkle tree of RFC 9162, and its verifiers.
-//! Spec: §15.6, W3, W4.20
+//! Spec: §15.6, §2
 //!
 //! A leaf is `H(00 ‖ data)`, a node `H(01 ‖ left ‖ right)`, the root of no leaves `H()`. The verifiers answer false to
 //! anything malformed, and look at no more hashes than a path of the tree has.

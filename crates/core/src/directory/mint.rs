@@ -1,5 +1,5 @@
 //! What a refusal of the account service to mint a token means.
-//! Spec: §15.2 "Minting refusals", W4.15
+//! Spec: §15.2 "Minting refusals"
 
 /// Why the account service minted no token, and so what there is to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,5 +1,5 @@
 //! How a hosted person is called and found: their handle, and the organisation of their address.
-//! Spec: §15.8, W6.6, A7-3
+//! Spec: §15.8, §15.10
 
 use alloc::format;
 use alloc::string::String;

@@ -1,5 +1,5 @@
 //! The id of a hosted person, derived from their account.
-//! Spec: §15.1, W3 "PersonId"
+//! Spec: §15.1, §2
 
 use alloc::string::String;
 
@@ -43,7 +43,7 @@ mod tests {
     #[test]
     fn the_id_follows_from_issuer_and_account() {
         let person = person_id("https://id.example", "acc_alice").unwrap();
-        assert_eq!(person.as_str(), "p_elmokocvhtjapy3fc3soeimutu", "the atlas' check value");
+        assert_eq!(person.as_str(), "p_elmokocvhtjapy3fc3soeimutu", "the known answer");
         for (iss, sub) in [
             ("https://id.example/", "acc_alice"),
             ("HTTPS://id.example", "acc_alice"),

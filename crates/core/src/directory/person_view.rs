@@ -1,5 +1,5 @@
 //! A person as the directory serves them at a tree head, and whether that is to be believed.
-//! Spec: §15.7, W2.11, W4.22, R7
+//! Spec: §15.7
 //!
 //! | step | what                                                        | refusal                                      |
 //! |------|-------------------------------------------------------------|----------------------------------------------|

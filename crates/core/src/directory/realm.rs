@@ -1,5 +1,5 @@
 //! What fixes a directory realm: its relay's origin, its issuer, and the first key that signs its tree heads.
-//! Spec: §15.8, W3 "directory RealmId"
+//! Spec: §15.8, §2
 
 use alloc::string::String;
 

@@ -1,5 +1,5 @@
 //! What signatures of strict objects cover.
-//! Spec: §15.3-§15.6, W3
+//! Spec: §15.3-§15.6, §2
 //!
 //! A strict object has no member that its type does not have, so the typed value has the canonical text of the value
 //! that was received: signatures and hashes are made from it.

@@ -1,5 +1,5 @@
 //! Doubles for tests, vectors and simulations: an account service, and a directory that keeps its word.
-//! Spec: §15.10, W9
+//! Spec: §15.10, §2
 
 #![allow(clippy::expect_used, reason = "a fixture fails loudly")]
 

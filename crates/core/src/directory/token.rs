@@ -1,5 +1,5 @@
 //! A binding token: the account service's word that a device is an account's.
-//! Spec: §15.2, W2.12, W4.15
+//! Spec: §15.2
 //!
 //! | step | what                                              | refusal           |
 //! |------|---------------------------------------------------|-------------------|

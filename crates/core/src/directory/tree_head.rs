@@ -1,5 +1,5 @@
 //! The epoch log: its leaves, the signed heads over them, and what one head proves of another.
-//! Spec: §15.6, W2.11, W3, W4.20, W4.21
+//! Spec: §15.6, §2
 
 mod adopt;
 mod rotation;
@@ -185,7 +185,7 @@ impl TreeHead {
 
     /// Verifies that a proof is of its last epoch, made when it was signed.
     ///
-    /// Errors: `directory_inconsistent`. Spec: §15.7 step 1, R7
+    /// Errors: `directory_inconsistent`. Spec: §15.7 step 1
     pub fn verify_last(&self, head: &EpochProof) -> Result<(), Failure> {
         let inconsistent = |at| Failure::new(Code::DirectoryInconsistent, at);
         if head.index != self.last_epoch() {

@@ -1,5 +1,5 @@
 //! An envelope whose shape holds, together with the exact value that arrived.
-//! Spec: §5 step 1, W4.1, W4.4 step 2
+//! Spec: §5 step 1, §2
 
 use core::ops::Range;
 
@@ -62,7 +62,7 @@ impl Checked {
         &self.text
     }
 
-    /// The hash by which a resend is told from another envelope of the same id. Spec: W3 "resend identity"
+    /// The hash by which a resend is told from another envelope of the same id. Spec: §2
     #[must_use]
     pub fn digest(&self) -> Hash {
         self.text.hash()

@@ -110,7 +110,7 @@ pub(crate) fn request<'a>(
     }
 }
 
-/// A direct line from bob to alice, sealed with the ephemeral key and the nonce of the atlas.
+/// A direct line from bob to alice, sealed with the ephemeral key and the nonce of the known answers.
 pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
     let (bob, alice, payload) = (bob(), alice(), line(text));
     let request = request(

@@ -1,5 +1,5 @@
 //! The little that can be told of an envelope whose type or version this program does not know.
-//! Spec: §5 last paragraph, §9 `signedHead`, W4.3 step 0, R1
+//! Spec: §5 last paragraph, §9 `signedHead`
 
 use serde_json::Value;
 

@@ -1,5 +1,5 @@
 //! The members of an envelope as they stand on the wire, before they were held against each other.
-//! Spec: §5, W2.1
+//! Spec: §5
 
 use core::fmt;
 

@@ -1,5 +1,5 @@
 //! A sealed envelope that came as the canonical text its sender signed.
-//! Spec: §5 step 1, W4.24 `send`
+//! Spec: §5 step 1, §7
 
 use core::ops::Range;
 

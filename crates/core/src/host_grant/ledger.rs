@@ -1,5 +1,5 @@
 //! Grants that were spent: each admits one call, or one connection.
-//! Spec: §8.11, D5.5 step 7, D5.6
+//! Spec: §8.11
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;

@@ -1,5 +1,5 @@
 //! Session tickets: the host names the agent's session, and for how long.
-//! Spec: §8.11 "Session tickets", D5.7
+//! Spec: §8.11 "Session tickets"
 
 use alloc::string::String;
 

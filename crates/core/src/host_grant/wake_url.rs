@@ -1,5 +1,5 @@
 //! Where a host is woken: the route at the account service that takes its wake tickets.
-//! Spec: §7 "Wake tickets" (`WakeUrl`), §8.11 "Wake tickets"; D5.8
+//! Spec: §7 "Wake tickets" (`WakeUrl`), §8.11 "Wake tickets"
 
 use crate::ids::HostId;
 use crate::url;

@@ -1,5 +1,5 @@
 //! Keys, hashes and signatures: a fixed number of bytes, held as their canonical base64url text.
-//! Spec: §2, W0 `B64u(n)`
+//! Spec: §2
 
 use core::fmt;
 

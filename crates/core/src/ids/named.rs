@@ -1,5 +1,5 @@
 //! Names with a grammar: persons, labels, sessions, channels, and the rest of the spec's scalars.
-//! Spec: §3, W0 "Scalars"
+//! Spec: §3, §2
 
 use alloc::string::String;
 use core::fmt;

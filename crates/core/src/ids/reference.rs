@@ -1,5 +1,5 @@
 //! How a person or an agent names an item: by its id, by the end of it, or as the newest.
-//! Spec: D7.3
+//! Spec: §11
 
 use alloc::string::String;
 

@@ -1,5 +1,5 @@
 //! ULIDs: 48 bits of milliseconds and 80 random bits, in upper-case Crockford base32.
-//! Spec: §2 "ULID", W0 `Ulid`
+//! Spec: §2 "ULID"
 
 use core::fmt;
 

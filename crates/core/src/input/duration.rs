@@ -1,5 +1,5 @@
 //! The one syntax for durations: `90s`, `10m`, `1h30m`, `1.5h`, `2 days`, `1w`.
-//! Spec: D6.1
+//! Spec: §11
 
 use core::fmt;
 use core::ops::RangeInclusive;

@@ -1,5 +1,5 @@
 //! Tickets, cards and links as they arrive from an email, a chat or a terminal: wrapped, indented, quoted, amid other words.
-//! Spec: §4 "Invites" 2, W2.8
+//! Spec: §4 "Invites" 2
 
 use alloc::format;
 use alloc::string::String;

@@ -1,5 +1,5 @@
 //! Text files as editors and shells save them: UTF-8 with or without a byte-order mark, or UTF-16.
-//! Spec: D3.31, D6.4 `send`
+//! Spec: §8.5, §11
 
 use alloc::borrow::Cow;
 use alloc::string::String;

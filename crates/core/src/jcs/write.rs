@@ -1,5 +1,5 @@
 //! The canonical writer: one walk that checks and writes into one buffer.
-//! Spec: §2 "JCS", W0 "JCS", "Numbers"
+//! Spec: §2 "JCS"
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,5 +1,5 @@
 //! The strict reader: one pass over the bytes that builds a value and refuses what §2 refuses.
-//! Spec: §2, W0 "Wire JSON", "Numbers"
+//! Spec: §2
 
 use alloc::string::String;
 use alloc::vec::Vec;

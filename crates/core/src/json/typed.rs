@@ -1,5 +1,5 @@
 //! The typed step: from a value to a Rust type, more strictly than serde's own readers.
-//! Spec: W0 "Notation", D1.4 step 6
+//! Spec: §2, §8.2
 //!
 //! An object is due where a struct is; `null` is not an absent member; an integer may be written `1.0`; an enum is
 //! a string. What went wrong is told by a path of declared member names.
@@ -182,7 +182,7 @@ impl<'de> Deserializer<'de> for Reader<'de> {
     }
 }
 
-/// A number without a fraction within ±(2^53 − 1), however it is written. Spec: W0 `Int`
+/// A number without a fraction within ±(2^53 − 1), however it is written. Spec: §2
 fn whole(value: &Value) -> Option<i64> {
     const SAFE: f64 = 9_007_199_254_740_991.0;
     if let Some(n) = value.as_i64() {

@@ -1,5 +1,5 @@
 //! A key that many signatures are checked under: the verdict of [`PublicKey`], in under two thirds of its time.
-//! Spec: §3, W4.2
+//! Spec: §3
 //!
 //! Each signature is judged alone, by the equation without the cofactor. This is no batch verification, whose verdict differs.
 

@@ -1,5 +1,5 @@
 //! Which brackets of a text could open or close a tag that its reader obeys: a fence of ours, or a host's own.
-//! Spec: §12, D7.2 "Rule A", "Rule B", `HOST_TAGS`
+//! Spec: §12
 
 use alloc::vec::Vec;
 

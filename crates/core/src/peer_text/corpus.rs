@@ -1,5 +1,5 @@
 //! The attacks that were tried on the fence: a corpus made by hand, and one that is generated.
-//! Spec: §12, D7.2
+//! Spec: §12
 //!
 //! `docs/security/injection.md` shows each with what the model would have seen; run with `UPDATE_DOCS=1` to write it.
 

@@ -1,5 +1,5 @@
 //! The fence around other people's words in what a model reads: a tag that nothing inside it can close or pose as.
-//! Spec: §12, D7.2
+//! Spec: §12
 
 use alloc::format;
 use alloc::string::String;

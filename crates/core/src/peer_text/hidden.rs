@@ -1,5 +1,5 @@
 //! Which code points a reader cannot see, or a terminal would obey.
-//! Spec: D7.2 "Hidden"
+//! Spec: §12
 
 use unicode_properties::{GeneralCategory as Category, UnicodeGeneralCategory as _};
 

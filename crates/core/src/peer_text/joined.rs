@@ -1,5 +1,5 @@
 //! Invisible code points that belong to what a person sees: parts of emoji, and joiners in scripts that are spelled with them.
-//! Spec: D7.2 "Hidden"; Unicode UTS #51 "Emoji Sequences", RFC 5892 appendix A.1 and A.2
+//! Spec: §12; Unicode UTS #51 "Emoji Sequences", RFC 5892 appendix A.1 and A.2
 
 use icu_properties::props::{
     CanonicalCombiningClass, Emoji, EmojiModifier, ExtendedPictographic, JoiningType,

@@ -1,5 +1,5 @@
 //! How a reader who is easily fooled sees one character: as ASCII, whatever it is made of.
-//! Spec: D7.2 "Letter reading"
+//! Spec: §12
 
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_properties::{GeneralCategory as Category, UnicodeGeneralCategory as _};

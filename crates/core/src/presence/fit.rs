@@ -1,5 +1,5 @@
 //! What a sender leaves out when its presence would be too large.
-//! Spec: §6.5, W2.3, D3.18
+//! Spec: §6.5, §6.1
 
 use alloc::vec::Vec;
 

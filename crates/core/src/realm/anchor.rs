@@ -1,5 +1,5 @@
 //! Anchors: what the sender of an envelope had seen of the realm.
-//! Spec: §5 "Realm and anchor", "Roster head check"; W2.1
+//! Spec: §5 "Realm and anchor", "Roster head check"
 
 use alloc::borrow::Cow;
 

@@ -1,5 +1,5 @@
 //! A directory realm as a client has verified it: persons at tree heads that it adopted.
-//! Spec: §5 "Realm and anchor", "The successor rule"; §15.9, W4.25 "View", "Anchor"
+//! Spec: §5 "Realm and anchor", "The successor rule", §15.9
 
 use alloc::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub struct DirectoryView {
     settled: BTreeMap<(u64, Hash), Relation>,
 }
 
-/// Most anchors that are remembered. Spec: D4.5
+/// Most anchors that are remembered. Spec: §15.9
 const SETTLED: usize = 4_096;
 
 /// Whose device a key is, and the key, decoded once.

@@ -1,5 +1,5 @@
 //! `hello`: a machine names itself and signs the challenge.
-//! Spec: §7 "Connecting", W2.9, W4.24 `hello`
+//! Spec: §7 "Connecting"
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! Tests of the connection proofs.
-//! Spec: W8 7.12 to 7.14, 4.22
+//! Spec: §2
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! One entry of the roster: its typed view beside the exact value that was signed.
-//! Spec: §4, W2.7
+//! Spec: §4
 
 use alloc::string::String;
 use core::ops::Range;
@@ -273,7 +273,7 @@ impl Entry {
         RosterHead { seq: self.seq, hash: self.hash }
     }
 
-    /// Reads an entry: shape, size, and the keys it would admit. Spec: W4.9 step 2
+    /// Reads an entry: shape, size, and the keys it would admit. Spec: §4
     ///
     /// Errors: `invalid_request` for another shape, a value that is not I-JSON or a key that is
     /// not usable; `too_large` over [`ROSTER_ENTRY_BYTES`](limits::ROSTER_ENTRY_BYTES).

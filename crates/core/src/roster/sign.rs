@@ -1,5 +1,5 @@
 //! Writing entries: an operation becomes the signed entry that extends a chain.
-//! Spec: §4, W2.7, W3
+//! Spec: §4, §2
 
 use serde::Serialize;
 use serde_json::Value;

@@ -1,5 +1,5 @@
 //! What a chain of entries says: members, removals and invites; and who may change them.
-//! Spec: §4 "Authority rules", "Invites"; W4.9 steps 7 and 8
+//! Spec: §4 "Authority rules", "Invites"
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::sync::Arc;

@@ -1,5 +1,5 @@
 //! The seal itself: X25519, HKDF-SHA256 and AES-256-GCM.
-//! Spec: §5 "Sealing" 1–4, W3 "seal key", "X25519"
+//! Spec: §5 "Sealing" 1–4, §2
 
 use alloc::vec::Vec;
 
@@ -108,9 +108,9 @@ mod tests {
         );
     }
 
-    /// The check value of the atlas: the key of a direct line from bob to alice.
+    /// A known answer: the key of a direct line from bob to alice.
     #[test]
-    fn the_key_of_the_atlas() {
+    fn the_key_is_the_known_answer() {
         let key = sealing_key(
             &EncSecret::from_bytes([0x13; 32]),
             EncSecret::from_bytes([0x11; 32]).public(),

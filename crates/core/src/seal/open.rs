@@ -1,5 +1,5 @@
 //! Opening a sealed body with this device's keys.
-//! Spec: §5 step 9, W4.6
+//! Spec: §5 step 9
 
 use serde_json::Value;
 use zeroize::Zeroizing;

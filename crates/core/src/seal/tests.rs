@@ -1,4 +1,4 @@
-//! Round trips, the check values of the atlas, and what must not open.
+//! Round trips, known answers, and what must not open.
 
 use alloc::format;
 use alloc::string::String;
@@ -21,7 +21,7 @@ fn alice_opens(raw: Value) -> Result<Opened, Code> {
 }
 
 #[test]
-fn the_check_values_of_the_atlas() {
+fn sealing_gives_the_known_answers() {
     let sealed = sealed_line("hi");
     assert_eq!(
         sealed.envelope["body"],

@@ -1,5 +1,5 @@
 //! The detectors: one function a format, each tried where its prefix may begin.
-//! Spec: D3.25
+//! Spec: §8.7
 //!
 //! The text is walked once. Each byte that begins a prefix tries the detectors of that prefix, and a detector reads
 //! forward from there without ever turning back. Where a format ends with a run of characters, no other prefix of that

@@ -1,5 +1,5 @@
 //! The kinds of credentials, in the order in which they are looked for.
-//! Spec: D3.25
+//! Spec: §8.7
 
 macro_rules! kinds {
     ($($name:ident $text:literal $words:literal;)*) => {

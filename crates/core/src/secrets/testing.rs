@@ -1,6 +1,6 @@
 //! Examples of every kind of credential, for tests. They are put together at run time: no file holds a text that would be
 //! refused.
-//! Spec: D3.25
+//! Spec: §8.7
 
 use alloc::format;
 use alloc::string::String;

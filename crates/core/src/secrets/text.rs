@@ -1,5 +1,5 @@
 //! Reading bytes from the front: each step gives what is left, or says that it does not fit.
-//! Spec: D3.25
+//! Spec: §8.7
 
 /// What follows `literal`.
 pub(super) fn after<'a>(text: &'a [u8], literal: &str) -> Option<&'a [u8]> {

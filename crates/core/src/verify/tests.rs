@@ -214,7 +214,7 @@ fn a_signed_head_needs_a_signature_and_nothing_else() {
     }
 }
 
-/// R1: a relay must not obtain signed refusals for envelopes that it has only seen.
+/// A relay must not obtain signed refusals for envelopes that it has only seen.
 #[test]
 fn what_cannot_be_understood_is_answered_only_to_its_signer() {
     let (alice, bob) = (alice(), bob());
@@ -244,7 +244,7 @@ fn what_cannot_be_understood_is_answered_only_to_its_signer() {
     assert_eq!(answer(&resigned(good, &eve, |raw| raw["from"] = json!(eve.end))), None);
 }
 
-/// W2.1, every line of the header shape check, under a good signature.
+/// Every line of the header shape check, under a good signature.
 #[test]
 fn a_header_out_of_shape_is_refused() {
     let line = sealed_line("hi").envelope;

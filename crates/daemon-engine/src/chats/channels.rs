@@ -1,5 +1,5 @@
 //! Channels: what changes here goes to every machine of every member, and what arrives is judged and applied.
-//! Spec: §6.8, W4.14, D3.19
+//! Spec: §6.8
 //!
 //! A change files a notice line, which this daemon writes from the change's own fields.
 

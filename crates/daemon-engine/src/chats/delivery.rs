@@ -1,5 +1,5 @@
 //! What became of the copies of a line: each settles once, and together they tell how far the line came.
-//! Spec: §6.8 "Delivery", D3.19
+//! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, PersonId, Ulid};

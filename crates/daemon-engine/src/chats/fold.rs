@@ -1,5 +1,5 @@
 //! Text as it is searched: letters that a reader takes for the same are the same.
-//! Spec: D3.20 "Search"
+//! Spec: §6.8
 
 use unicode_normalization::UnicodeNormalization as _;
 

@@ -1,5 +1,5 @@
 //! A notice line calls a person by their id until they were read, and by their name from then on.
-//! Spec: §6.8 "Receiver rules", D1.8
+//! Spec: §6.8 "Receiver rules", §8.2
 //!
 //! A change of a channel is applied first, and whom it names is looked up afterwards: its line cannot wait for the name.
 

@@ -1,5 +1,5 @@
 //! How fast lines go out and agents' lines come in.
-//! Spec: §8.2 "Pacing", §6.9, D3.6, D3.9
+//! Spec: §8.2 "Pacing", §6.9, §6.8, §8.3
 //!
 //! Everything for the persons of one machine stays below that machine's budget, with room for clocks that run apart. What
 //! agents write to people is bounded at both ends, since nobody should have to trust the other one for it. All of it is

@@ -1,5 +1,5 @@
 //! A line that is written here: its copies are sealed, then line, copies and envelopes are stored at once.
-//! Spec: §6.8 "Wire", D3.6
+//! Spec: §6.8 "Wire"
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -1,5 +1,5 @@
 //! Lines and rooms as clients see them, and rooms as clients name them.
-//! Spec: §8.2 "Chats", D1.6
+//! Spec: §8.2 "Chats"
 
 use std::collections::BTreeMap;
 

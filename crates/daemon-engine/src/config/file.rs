@@ -1,5 +1,5 @@
 //! The bytes of `config.json` as JSON, however an editor saved them.
-//! Spec: §8.5, D3.31
+//! Spec: §8.5
 
 use std::collections::BTreeSet;
 use std::fmt;

@@ -1,11 +1,11 @@
 //! The names of the settings: what a fault is called by, and what this release does not know.
-//! Spec: D3.31
+//! Spec: §8.5
 
 use serde_json::{Map, Value};
 
 use crate::events::ConfigKey;
 
-/// Every key of D3.31, by its path. An object that is a prefix of one is walked into.
+/// Every key of §8.5, by its path. An object that is a prefix of one is walked into.
 pub(super) const KEYS: &[&str] = &[
     "relay",
     "person",

@@ -1,5 +1,5 @@
 //! `wake.hosts`: the commands that a person named to wake clients.
-//! Spec: §8.6, D3.31
+//! Spec: §8.6, §8.5
 
 use std::collections::BTreeMap;
 

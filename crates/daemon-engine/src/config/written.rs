@@ -1,5 +1,5 @@
 //! `config.json` as it is written: every key may be absent, and its values are judged when they are settled.
-//! Spec: §8.5, D3.31, D5.3
+//! Spec: §8.5, §8.11
 
 use std::collections::BTreeSet;
 

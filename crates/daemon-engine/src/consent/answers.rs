@@ -1,5 +1,5 @@
 //! The person's answer to what is held: delivered, declined, and what they say about the sender from now on.
-//! Spec: §6.9 "Holds", D1.7 rows 30 to 32, D3.11
+//! Spec: §6.9 "Holds", §8.2
 //!
 //! Everything that an answer does is one turn: the grant and its sync, the held row gone, the item or the task in, the
 //! receipt on its way, the notice of it seen. A crash leaves a request held or answered, never both.

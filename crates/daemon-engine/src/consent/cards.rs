@@ -1,5 +1,5 @@
 //! Cards: each person tells the others what they may send them, and is told nothing back.
-//! Spec: §6.9 "Contact cards", "Cards on the daemon", D3.12, ruling R4
+//! Spec: §6.9 "Contact cards", "Cards on the daemon"
 //!
 //! A card is advice: what it says shows in `contacts.list`, and the grants of whoever sent it decide.
 

@@ -1,5 +1,5 @@
 //! What the person sets: a grant is checked, signed by this device, kept, and told to their other devices.
-//! Spec: §6.9 "Grants", D1.7 rows 27 to 29, D3.13
+//! Spec: §6.9 "Grants", §8.2
 
 use messaging_core::code::Code;
 use messaging_core::consent::{GrantDraft, Levels, Subject, VerifiedGrant};
@@ -72,7 +72,7 @@ pub(super) fn keep_untold(
 }
 
 /// Sends what this device dated ahead again when its time has come: until then the others took it for one from the future.
-/// So it is with what was signed while the clock was ahead, or right after (R4).
+/// So it is with what was signed while the clock was ahead, or right after (§6.9).
 pub(crate) fn tell_again(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,

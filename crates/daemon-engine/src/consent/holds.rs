@@ -1,5 +1,5 @@
 //! Asks that wait for the person: held with their envelope and what was sealed in it, until they answer or the ask ends.
-//! Spec: §6.9 "Holds", D3.11
+//! Spec: §6.9 "Holds"
 
 use messaging_core::code::Code;
 use messaging_core::delegation::DelegationSummary;

@@ -1,5 +1,5 @@
 //! Permissions belong to the holder of a name's keys: they lapse when the name's last device leaves the team.
-//! Spec: §6.9, R24
+//! Spec: §6.9
 //!
 //! An admin can admit any keys under any name. Each of the person's devices applies this rule by itself, from the roster.
 

@@ -1,5 +1,5 @@
 //! Message requests: somebody of another organisation asks to write to the person, and the person asks others.
-//! Spec: §6.9 "Message requests", D3.11
+//! Spec: §6.9 "Message requests"
 //!
 //! What the person says about whoever asks is their answer, on whichever device and in whichever way they say it: a grant that
 //! opens lines accepts, one that blocks declines. So the devices of a person answer alike without a word about the request.
@@ -194,7 +194,7 @@ pub(crate) fn send(
         Some(grant) if contacts::of_person(work.tx, person, now)?.is_some() => {
             grants::keep(engine, work, &grant)?;
         }
-        // Nobody else would keep a card of a stranger. Spec: R19
+        // Nobody else would keep a card of a stranger. Spec: §6.9
         Some(grant) => grants::keep_untold(engine, work, &grant)?,
         None => {}
     }

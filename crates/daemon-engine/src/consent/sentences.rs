@@ -1,5 +1,5 @@
 //! The fixed sentences that say, before it is done, what an act will mean.
-//! Spec: D1.8
+//! Spec: §8.2
 //!
 //! Names are one line, cleaned and cut: whoever chose one cannot forge a sentence with it.
 

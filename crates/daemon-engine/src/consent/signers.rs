@@ -1,5 +1,5 @@
 //! Grants outlive the devices that signed them only as far as they restrict: what a removed device let in lapses.
-//! Spec: §6.9 "Signers", D3.13
+//! Spec: §6.9 "Signers"
 //!
 //! Whenever the verified view changes, and whenever the link comes up, every grant whose signer is no current device of
 //! the person is signed anew by this one. Several devices may do so at once: the merge settles it.

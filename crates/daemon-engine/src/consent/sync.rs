@@ -1,5 +1,5 @@
 //! Grants between the devices of one person: sent when they change, all of them to a device that is new, and merged.
-//! Spec: §6.9 "Sync", D3.13, rulings R4 and R6
+//! Spec: §6.9 "Sync"
 
 use messaging_core::code::Code;
 use messaging_core::consent::{

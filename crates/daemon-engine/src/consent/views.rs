@@ -1,5 +1,5 @@
 //! Grants and what is held as clients see them, and the sentence of an act before it is done.
-//! Spec: D1.6, D1.7 rows 27 to 32
+//! Spec: §8.2
 
 use messaging_core::consent::{
     ConsentGrant, EffectivePolicy, Levels, Relation, Subject, VerifiedGrant,

@@ -1,5 +1,5 @@
 //! A machine without a place in a team talks to a relay: it founds, joins, or finds out whether it already did.
-//! Spec: §4 "Invites", §7 "`join`", "Paging"; W5.3, W5.8, D3.3
+//! Spec: §4 "Invites", §7 "`join`", "Paging", §3
 //!
 //! ```text
 //!          save keys            challenge

@@ -1,5 +1,5 @@
 //! What a create or join is about to do, stored before it is done: a machine that dies in between finds it at its next start.
-//! Spec: §8.9, D3.3
+//! Spec: §8.9, §3
 
 use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, View};

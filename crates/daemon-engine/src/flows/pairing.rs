@@ -1,5 +1,5 @@
 //! Keys that wait for a place in a team are made, kept and dropped here; nothing is told before their file says it.
-//! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys"; D3.3
+//! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys", §3
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::keys::Identity;

@@ -1,5 +1,5 @@
 //! `team.*` that admits a machine without a ticket, and that cuts a machine's key off.
-//! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine without a ticket", "Founding keys"; D1.7 rows 67–71, 77
+//! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine without a ticket", "Founding keys"
 
 use messaging_core::code::Code;
 use messaging_core::keys::Identity;

@@ -1,5 +1,5 @@
 //! `agents.*`: what the person's own agents exchanged, for the person to look at.
-//! Spec: §8.2 "Your agents", D1.7 rows 36 and 37
+//! Spec: §8.2 "Your agents"
 
 use std::cmp::Reverse;
 

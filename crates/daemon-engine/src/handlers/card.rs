@@ -1,5 +1,5 @@
 //! `card.get`.
-//! Spec: §6.9 "Cards on the daemon", D1.7 row 35
+//! Spec: §6.9 "Cards on the daemon", §8.2
 
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::CardAsked;

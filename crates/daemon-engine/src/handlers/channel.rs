@@ -1,5 +1,5 @@
 //! `channel.*`: founding, changing and leaving channels, by the names that this machine holds them under.
-//! Spec: §6.8, §8.2 "Chats", D1.7 rows 45-48
+//! Spec: §6.8, §8.2 "Chats"
 
 use messaging_core::ids::{ChannelName, PersonId};
 use messaging_ipc::params::channel::{Create, Members, OneChannel};

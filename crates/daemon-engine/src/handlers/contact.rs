@@ -1,5 +1,5 @@
 //! `contact.request*`: the person asks somebody of another organisation whether they may write to them. A team is one organisation.
-//! Spec: §6.9 "Message requests", D1.7 rows 33 and 34, D3.11
+//! Spec: §6.9 "Message requests", §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;

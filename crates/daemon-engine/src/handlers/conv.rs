@@ -1,5 +1,5 @@
 //! `conv.*`: the person's conversations, page by page and as they change.
-//! Spec: §8.2 "Chats", "Resuming"; D1.7 rows 12, 21-23; D3.20
+//! Spec: §8.2 "Chats", "Resuming", §6.8
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_ipc::event::Event;

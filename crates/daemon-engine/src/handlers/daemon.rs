@@ -1,5 +1,5 @@
 //! `daemon.*`.
-//! Spec: §8.2, D1.7, D3.2
+//! Spec: §8.2, §8.1
 
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::daemon::Snapshot;

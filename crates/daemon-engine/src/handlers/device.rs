@@ -1,5 +1,5 @@
 //! `device.*`: this device and the others of its person.
-//! Spec: §8.2 "Devices", D1.7
+//! Spec: §8.2 "Devices"
 
 mod link;
 mod login;

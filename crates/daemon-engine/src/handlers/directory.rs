@@ -1,5 +1,5 @@
 //! `directory.*`: how this home comes into a key directory, and how its person leaves one for good.
-//! Spec: §15.8, §15.10 "Erasure"; D4.10
+//! Spec: §15.8, §15.10 "Erasure", §15.9
 
 mod erase;
 

@@ -1,5 +1,5 @@
-//! One request from its name to its handler, in the one order of D1.4.
-//! Spec: §8.2 "Strict params", "Two sockets"; D1.4
+//! One request from its name to its handler, in the one order of §8.2.
+//! Spec: §8.2 "Strict params", "Two sockets"
 
 use messaging_core::code::Code;
 use messaging_ipc::call::{self, Call as Typed};

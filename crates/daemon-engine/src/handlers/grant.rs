@@ -1,5 +1,5 @@
 //! `grant.*`.
-//! Spec: §6.9 "Grants", §8.2 "Consent", D1.7 rows 27 to 29
+//! Spec: §6.9 "Grants", §8.2 "Consent"
 
 use messaging_core::code::Code;
 use messaging_core::consent::{AskLevel, Levels, Subject};

@@ -1,5 +1,5 @@
 //! `identity.*`: this device's keys.
-//! Spec: §4 "Encryption-key rotation", D1.7
+//! Spec: §4 "Encryption-key rotation", §8.2
 
 mod replace;
 

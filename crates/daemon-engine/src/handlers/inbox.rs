@@ -1,5 +1,5 @@
 //! `inbox.*`.
-//! Spec: §8.2 "inbox.list", D1.7
+//! Spec: §8.2 "inbox.list"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;

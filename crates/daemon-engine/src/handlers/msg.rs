@@ -1,5 +1,5 @@
 //! `msg.send`: mail, a task request, or more about a task, from a session to an agent; or a line to a person or a channel.
-//! Spec: §8.2 "msg.send", D1.7, D3.4, D3.5
+//! Spec: §8.2 "msg.send", §3, §6.1
 
 mod answered;
 mod draft;

@@ -1,5 +1,5 @@
 //! `notice.*`: what the person is told about, as a list and as it comes.
-//! Spec: §8.2 "Notices", D1.7 rows 38-40
+//! Spec: §8.2 "Notices"
 
 use messaging_ipc::event::Event;
 use messaging_ipc::params::notice::{AckNotices, ListNotices, Subscribe};

@@ -1,5 +1,5 @@
 //! `people.*`: the persons of the realm, their devices, and how those changed lately.
-//! Spec: §8.2 "A person's devices changed", D1.7 rows 25 and 26
+//! Spec: §8.2 "A person's devices changed"
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub(super) fn search(
     Ok(Answer::Now(people))
 }
 
-/// The search that agents may use. It finds no stranger, and never asks the directory who has an email. Spec: R28
+/// The search that agents may use. It finds no stranger, and never asks the directory who has an email. Spec: §11
 pub(super) fn find_contacts(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,

@@ -1,5 +1,5 @@
 //! `person.*`: what the person says, and whether a window of theirs is open.
-//! Spec: §8.2 "Chats", D1.7, D3.6
+//! Spec: §8.2 "Chats", §6.8
 
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::daemon::Attached;

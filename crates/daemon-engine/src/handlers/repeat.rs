@@ -1,5 +1,5 @@
 //! Calls that may be made again: the first result of a key is the result of every repeat.
-//! Spec: §8.2 "clientId", D3.5, D3.6
+//! Spec: §8.2 "clientId", §6.1, §6.8
 
 use messaging_core::jcs;
 use messaging_core::limits::TTL_MS;

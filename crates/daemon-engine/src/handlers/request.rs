@@ -1,5 +1,5 @@
 //! `request.*`.
-//! Spec: §6.9 "Holds", §8.2 "Consent", D1.7 rows 30 to 32
+//! Spec: §6.9 "Holds", §8.2 "Consent"
 
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::AnswerRequest;

@@ -1,5 +1,5 @@
 //! The scan of what a call is about to send: a credential in it is told by field and kind, and never by its value.
-//! Spec: §8.7, D1.4 step 12, D3.25
+//! Spec: §8.7, §8.2
 
 use messaging_core::code::Failure;
 use messaging_core::secrets::{Found, scan};

@@ -1,5 +1,5 @@
 //! `search`: the lines of the person's conversations that hold every word asked for.
-//! Spec: §8.2 `search`, D1.7 row 13, D3.20
+//! Spec: §8.2 `search`, §6.8
 
 use messaging_ipc::params::conv::Search;
 use messaging_ipc::results::conv::Hits;

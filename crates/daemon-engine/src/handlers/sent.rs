@@ -1,5 +1,5 @@
 //! `sent.list`: what a session sent to agents, and what of it waits for an answer. This implementation's own.
-//! Spec: §8.4, R25
+//! Spec: §8.4, §15.10
 
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;

@@ -1,5 +1,5 @@
 //! `task.*`.
-//! Spec: §6.2, §6.3, §8.2 "task.update", D1.7 rows 14 to 17, D3.15
+//! Spec: §6.2, §6.3, §8.2 "task.update"
 
 use messaging_core::b64;
 use messaging_core::code::Code;
@@ -85,7 +85,7 @@ pub(super) fn get_any(
     Ok(Answer::Now(OneTask { task: view::record(work.tx, &any(work, &params.task_id)?)? }))
 }
 
-/// The person cancels a task of any session: as its requester, or else as its executor. Spec: R21
+/// The person cancels a task of any session: as its requester, or else as its executor. Spec: §6.2
 pub(super) fn cancel_any(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,

@@ -1,5 +1,5 @@
 //! `wake.*`: the host of this daemon is about to sleep, and leaves word how the relay may wake it.
-//! Spec: §8.11 "Wake tickets", D1.7 rows 53 and 54, D5.8
+//! Spec: §8.11 "Wake tickets", §8.2
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;

@@ -1,5 +1,5 @@
 //! Action grants: the host's word that the person wants this very call.
-//! Spec: §8.11 "Action grants", "Host-scope grants", "Refusals"; D5.5, D5.6
+//! Spec: §8.11 "Action grants", "Host-scope grants", "Refusals"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::host_grant::{Call, Grant, GrantScope};

@@ -1,5 +1,5 @@
 //! Session tickets: which session an engine of the host may register, for which agent, and how long.
-//! Spec: §8.11 "Session tickets", "One registration per agent", "Renewal"; D5.7
+//! Spec: §8.11 "Session tickets", "One registration per agent", "Renewal"
 
 use messaging_core::code::Code;
 use messaging_core::host_grant::SessionTicket;

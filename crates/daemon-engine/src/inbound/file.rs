@@ -1,5 +1,5 @@
 //! Files what was opened: each kind by its own rules, the sender's binding to earlier traffic first.
-//! Spec: §5 "Counterpart binding", §6.4, §6.6, §6.9 "Enforcement", §8.3; D3.8 steps 13 to 15, D3.10
+//! Spec: §5 "Counterpart binding", §6.4, §6.6, §6.9 "Enforcement", §8.3
 
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
@@ -206,7 +206,7 @@ fn mail(
     }
 }
 
-/// What ties a message to earlier traffic of this machine. Spec: R3, D3.10 "answer"
+/// What ties a message to earlier traffic of this machine. Spec: §6.9
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tie {
     /// It goes on with a task that this machine runs for its sender.
@@ -407,7 +407,7 @@ fn kind(payload: &MessagePayload) -> ItemKind {
     }
 }
 
-/// The start of the text. Spec: D1.6 `preview`
+/// The start of the text. Spec: §8.2
 pub(crate) fn preview(message: &Message) -> String {
     let text = message.texts().collect::<Vec<_>>().join("\n");
     utf16_cut(&text, views::PREVIEW_UNITS).to_owned()

@@ -1,5 +1,5 @@
 //! The receiver's order: the first step that fails decides what becomes of an envelope.
-//! Spec: §5 "Receiver verification order", W4.3, D3.8, rulings R1 and R2
+//! Spec: §5 "Receiver verification order"
 //!
 //! Up to the signature nothing is answered and nothing is marked: a frame that nobody signed must not make this machine
 //! speak, nor keep out what its real sender sends under the same id. From the addressee on the sender is known: what ends
@@ -75,7 +75,7 @@ fn dropped(is_presence: bool) -> Outcome {
     if is_presence { Outcome::Unacked } else { Outcome::Done }
 }
 
-/// Step 0: a type or version of a later release. It is told so only when its sender is beyond doubt (R1).
+/// Step 0: a type or version of a later release. It is told so only when its sender is beyond doubt (§5).
 fn foreign(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
@@ -140,7 +140,7 @@ pub(super) fn judge(
             Some(Ok(())) => {}
         }
     }
-    // When only the time check fails, the fault may be this device's clock. Spec: R23
+    // When only the time check fails, the fault may be this device's clock. Spec: §5
     let &Envelope { ts, exp, .. } = checked.envelope();
     if via == Via::Relay
         && !is_presence
@@ -249,7 +249,7 @@ fn no_counterpart(
 
 /// Step 3a: the head that a sender has seen and this machine has not, when the envelope is its sender's beyond doubt.
 ///
-/// The sender itself may be one that this machine does not know yet. Spec: W4.3 3a
+/// The sender itself may be one that this machine does not know yet. Spec: §5
 fn catch_up(
     checked: &Checked,
     view: &dyn RealmView,
@@ -294,7 +294,7 @@ fn addressee(checked: &Checked, own: &MachineId, person: &PersonId) -> Result<()
     }
 }
 
-/// Steps 9 to 11 of D3.8: the size before opening, then the seal.
+/// Checks the size, and then decrypts. Spec: §5
 fn open(
     engine: &DaemonEngine,
     work: &Work<'_, '_>,
@@ -321,7 +321,7 @@ fn is_stale(engine: &DaemonEngine, checked: &Checked) -> bool {
     own.is_some_and(|own| engine.realm.is_before_key(&checked.envelope().anchor, own))
 }
 
-/// Step 9 of D3.8: over its budget an envelope waits, unless it would expire before there is room for it.
+/// Over its budget an envelope waits, unless it would expire before there is room for it.
 fn over_budget(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,

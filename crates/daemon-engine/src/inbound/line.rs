@@ -1,5 +1,5 @@
 //! Lines, posts and channel changes that arrive: the person's consent, the channel's rules, then the transcript.
-//! Spec: §6.8 "Receiver rules", "Delivery"; D3.8 steps 14 and 15, D3.19, D3.20
+//! Spec: §6.8 "Receiver rules", "Delivery", §5
 
 use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, Decision};

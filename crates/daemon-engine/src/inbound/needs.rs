@@ -1,5 +1,5 @@
 //! What this machine has to learn of its key directory before an envelope can be judged.
-//! Spec: §15.9 "Its view", "The epoch anchor check"; W4.25, D3.8 steps 4 and 5, D4.5, R5
+//! Spec: §15.9 "Its view", "The epoch anchor check", §5, §15.6
 //!
 //! An envelope that needs something waits, unacknowledged, while the directory is asked for it. What came of that is remembered for
 //! a moment: without that, one envelope could have this machine ask for ever.

@@ -1,5 +1,5 @@
 //! An ask that the person let in: it passes the policy as any other would now, and becomes an item or a task.
-//! Spec: §6.9 "Holds", D3.11
+//! Spec: §6.9 "Holds"
 
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;

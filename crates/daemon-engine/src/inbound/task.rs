@@ -1,5 +1,5 @@
 //! Task requests and what follows them, each bound to the machine that may say it.
-//! Spec: §5 "Counterpart binding", §6.1, §6.2, §6.7; W4.8, D3.15, D3.16
+//! Spec: §5 "Counterpart binding", §6.1, §6.2, §6.7
 
 use messaging_core::code::Code;
 use messaging_core::delegation::{Hop, verify_chain};

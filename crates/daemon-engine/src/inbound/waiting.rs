@@ -1,5 +1,5 @@
 //! Deliveries that wait to be judged, each in its sender's order, within a bound on what they hold.
-//! Spec: §8.3 "deferred", D3.8 "one envelope at a time per sender", D3.9
+//! Spec: §8.3 "deferred", §5
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

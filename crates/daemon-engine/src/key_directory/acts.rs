@@ -1,5 +1,5 @@
 //! What this device does at the directory, and who is told how it ended.
-//! Spec: §8.2 "Devices", D4.6
+//! Spec: §8.2 "Devices", §15.9
 
 use std::collections::BTreeMap;
 

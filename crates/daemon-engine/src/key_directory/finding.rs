@@ -1,6 +1,6 @@
 //! Persons whom a call needs to know: who was never read is read first, who is named by an address is looked for, and the call is
 //! made again.
-//! Spec: §15.10 "Resolution", D1.7 rows 25, 26 and 33, D3.4, D4.3
+//! Spec: §15.10 "Resolution", §8.2, §3, §15.9
 //!
 //! Whom the directory finds is its own word. Who they are is what their log says, so nobody is shown or written to before that
 //! was verified.
@@ -135,7 +135,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> Step<Vec<Person
     Ok(found)
 }
 
-/// Tells the directory whether others find this person by their address, as the person's own grant says now. Spec: D3.13, D4.12
+/// Tells the directory whether others find this person by their address, as the person's own grant says now. Spec: §6.9, §15.9
 ///
 /// A grant that keeps out holds also between the removal of the device that signed it and its next signature.
 pub(crate) fn say_discoverable(

@@ -1,6 +1,6 @@
 //! The keys of a home of a directory: they are made at its first start, since a device has to have some before anybody can vouch
 //! for it, and new ones when they are replaced.
-//! Spec: §8.9, D4.1, D4.6 step 1, D4.9, D3.3
+//! Spec: §8.9, §15.9, §3
 //!
 //! Keys count once their file is written. Whose place they take was recorded before that: a process that finds others than the
 //! store knows takes them for the new ones.

@@ -1,5 +1,5 @@
 //! A person signs in through the browser: who is shown the code, who waits for a change, and who hears of it.
-//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"; D2 `login`, D4.8
+//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 //!
 //! The sign-in itself is the client's, and lives in memory. Its code is told in results alone: no event and no log line has it.
 

@@ -1,5 +1,5 @@
 //! Calls that have to know somebody better first: put aside as they came, and made again once they were read.
-//! Spec: §15.9 "Freshness", D4.3, D4.4, R28
+//! Spec: §15.9 "Freshness", §11
 //!
 //! So no handler has a second half: it asks [`check`] before it writes anything, and the second time it is told what there is.
 
@@ -128,7 +128,7 @@ pub(crate) fn check<'p>(
     Ok(())
 }
 
-/// How new the view of a person has to be before what this call seals to them goes out; none when it is. Spec: D4.4
+/// How new the view of a person has to be before what this call seals to them goes out; none when it is. Spec: §15.9
 pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshness> {
     engine.key_directory.parked.learned.late.get(person).copied()
 }

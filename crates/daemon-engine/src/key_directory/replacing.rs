@@ -1,5 +1,5 @@
 //! New keys take the place of this device's: whoever asked for it is told what comes next.
-//! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device", D4.9
+//! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device"
 //!
 //! How far it is, the client knows; [`keys`](super::keys) makes the new ones. A replacement that ended while nobody waited for it
 //! is told to whoever asks next, for an hour: else that call would begin another one.

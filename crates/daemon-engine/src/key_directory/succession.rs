@@ -1,5 +1,5 @@
 //! Between the binding of new keys and the removal of the old ones, what is said of the old ones' tasks waits.
-//! Spec: §5 "The successor rule", D4.9
+//! Spec: §5 "The successor rule", §15.9
 //!
 //! Only the removal makes this device a successor, and only once an epoch has it. Before that the other side of a task has to
 //! refuse it, and what was refused is never sent again.

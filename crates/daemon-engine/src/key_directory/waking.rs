@@ -1,5 +1,5 @@
 //! Wake tickets: before its host sleeps, this device leaves one at the relay, which may present it once there is mail worth it.
-//! Spec: §8.11 "Wake tickets", D5.8
+//! Spec: §8.11 "Wake tickets"
 //!
 //! What the relay is still to be told is a row until it answered: neither a link that breaks nor a process that ends loses it.
 //! The latest wish counts; an answer to one before it changes nothing any more.

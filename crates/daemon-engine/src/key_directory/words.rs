@@ -1,5 +1,5 @@
 //! What a refusal of the realm's client says to the person or agent that asked.
-//! Spec: D1.3 `message`
+//! Spec: §8.2
 //!
 //! The client names what was wrong; who called has never heard of those names.
 

@@ -1,5 +1,5 @@
 //! A relay that lacks entries which this machine holds: its database is an older copy, and it gets them back.
-//! Spec: §4 "Sequencing and forks", §7 "Welcome, client side"; D3.28
+//! Spec: §4 "Sequencing and forks", §7 "Welcome, client side"
 //!
 //! One entry at a time, and the answer to each says how far the chain is by then: machines that do it at once share the work.
 //! Meanwhile mail is taken and none is sent, because a relay refuses what names a head that it does not know.

@@ -1,5 +1,5 @@
 //! How fast this machine speaks: the relay's own budget, counted here too, so that nothing is said that it would refuse.
-//! Spec: §7 "Limits", D3.7
+//! Spec: §7 "Limits"
 
 use messaging_core::bucket::TokenBucket;
 use messaging_core::limits::{RELAY_BYTES_PER_MINUTE, RELAY_FRAMES_PER_MINUTE};

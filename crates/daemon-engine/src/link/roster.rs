@@ -1,5 +1,5 @@
 //! Brings the roster up to what the relay, or a member, says there is: pages, broadcasts, and what is wrong with them.
-//! Spec: §4 "Live entries", "Sequencing and forks"; §7 "Paging"; D3.7, D3.28
+//! Spec: §4 "Live entries", "Sequencing and forks", §7 "Paging"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::Req;

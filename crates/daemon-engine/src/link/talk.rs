@@ -1,5 +1,5 @@
 //! What the relay says, frame by frame: who may say what depends on how far the conversation is.
-//! Spec: §7 "Connecting", "Other frames", "Welcome, client side"; W2.9
+//! Spec: §7 "Connecting", "Other frames", "Welcome, client side"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
@@ -37,7 +37,7 @@ pub(crate) fn frame(
             return fail(engine, work, "the relay sent something that is no frame", Wait::Usual);
         }
     };
-    // One person's log may be as long as a page of a roster. Spec: R8
+    // One person's log may be as long as a page of a roster. Spec: §7
     let may_be_long = matches!(&frame, RelayFrame::Roster(_))
         || matches!(&frame, RelayFrame::Directory(reply) if matches!(**reply, DirReply::Persons(_)));
     if text.len() > FRAME_BYTES && !may_be_long {

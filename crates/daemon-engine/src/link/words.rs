@@ -1,5 +1,5 @@
 //! What is said about the relay: fixed words of our own, never text that came from it.
-//! Spec: D3.30 "Every `reason`"
+//! Spec: §8.1
 
 use messaging_core::code::Code;
 use messaging_ipc::error::TURNED_AWAY;

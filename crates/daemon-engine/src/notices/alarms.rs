@@ -1,5 +1,5 @@
 //! Alerts of this machine's alarms: each is told once for as long as it stands.
-//! Spec: D1.8, D3.23, D3.27
+//! Spec: §8.2, §8.9
 
 use messaging_store::StoreError;
 

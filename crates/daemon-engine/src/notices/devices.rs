@@ -1,5 +1,5 @@
 //! Alerts of changes of the person's devices, told from what this machine verified alone.
-//! Spec: §8.2 "Device alerts", D3.27
+//! Spec: §8.2 "Device alerts"
 //!
 //! A cursor in the store says up to which place of the realm's history the changes were told: what happened while this
 //! machine was away is told when it learns of it, and nothing is told twice.

@@ -1,5 +1,5 @@
 //! Seals again what a wrong clock dated, once the relay has confirmed the clock.
-//! Spec: R23
+//! Spec: §5
 //!
 //! An envelope keeps its id, so it arrives once even if the first copy was taken. It gets new times and a fresh ephemeral key.
 

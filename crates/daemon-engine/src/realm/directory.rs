@@ -1,5 +1,5 @@
 //! A key directory: the persons whom this home has verified there, and who of them was heard of lately.
-//! Spec: §15.8, §15.9, D4
+//! Spec: §15.8, §15.9
 //!
 //! What is believed, and what this device does at the directory, is [`DirectoryClient`]'s. It is driven by
 //! [`key_directory`](crate::key_directory).
@@ -222,7 +222,7 @@ impl Directory {
     }
 }
 
-/// The current devices of a person that have a key: one without is none. Spec: D4.3
+/// The current devices of a person that have a key: one without is none. Spec: §15.9
 fn devices<'a>(
     person: &'a HostedPerson,
     held: &'a VerifiedPerson,

@@ -1,5 +1,5 @@
 //! The devices of persons as a realm's history tells them: when one came, when and how it went.
-//! Spec: §8.2 "Devices", "Device alerts"; D1.6, D1.7, D3.27
+//! Spec: §8.2 "Devices", "Device alerts"
 
 use std::collections::BTreeMap;
 

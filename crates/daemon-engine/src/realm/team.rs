@@ -1,5 +1,5 @@
 //! A team: the roster as this machine has verified it, what members and the relay say beside it, and what is wrong with them.
-//! Spec: §4, §5 "Roster head check", D3.28
+//! Spec: §4, §5 "Roster head check"
 //!
 //! The roster in memory is the one in the store: an entry is applied and stored in one step, and after a failed write both
 //! are read again.

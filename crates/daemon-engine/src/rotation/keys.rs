@@ -1,5 +1,5 @@
 //! What a rotation makes of the keys of `identity.json`, step by step.
-//! Spec: §4 "Encryption-key rotation", D3.22
+//! Spec: §4 "Encryption-key rotation"
 
 use messaging_core::ids::EncKey;
 use messaging_core::keys::EncSecret;

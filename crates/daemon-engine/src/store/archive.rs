@@ -1,5 +1,5 @@
 //! Everything of a person's correspondence that this machine holds, read over `inbox`, `sent` and `lines` in the order of time.
-//! Spec: D3.29
+//! Spec: §8.8
 
 use messaging_core::ids::{Label, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! `cards` and `card_asks`: what others say this person may send them, and when cards were asked for.
-//! Spec: §6.9 "Cards on the daemon", D3.12
+//! Spec: §6.9 "Cards on the daemon"
 //!
 //! A card is kept as it was signed, one for each person.
 

@@ -1,5 +1,5 @@
 //! `channels`: the channels that this machine's person is in, and the ids that they left (`channels_left`).
-//! Spec: §6.8, D3.19
+//! Spec: §6.8
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! `contact_requests` and `contact_sent`: message requests that wait here for the person's answer, and those that this device sent.
-//! Spec: §6.9 "Message requests", D3.11
+//! Spec: §6.9 "Message requests"
 
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! `line_copies`: what became of each envelope that carries a line, or a channel's change, to one machine.
-//! Spec: §6.8 "Delivery", D3.19
+//! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, PersonId, Ulid};

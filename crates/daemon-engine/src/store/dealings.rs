@@ -1,5 +1,5 @@
 //! What a session exchanged with other agents, read over `inbox`, `sent` and `tasks`.
-//! Spec: §8.2 "conv.read", "Your agents"; D1.6 `ConvEntry`
+//! Spec: §8.2 "conv.read", "Your agents"
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;

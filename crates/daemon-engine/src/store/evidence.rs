@@ -1,5 +1,5 @@
 //! `evidence`: signed envelopes that prove a fault of the relay or of a member, newest hundred.
-//! Spec: §5 "Roster head check", D3.21
+//! Spec: §5 "Roster head check", §8.5
 
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};

@@ -1,5 +1,5 @@
 //! `grants`, `grant_review` and `grant_peers`: what the person allows, what lapsed, and which of their devices know.
-//! Spec: §6.9, D3.13
+//! Spec: §6.9
 //!
 //! A grant is kept as it was signed, one for each subject.
 

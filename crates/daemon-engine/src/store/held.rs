@@ -1,5 +1,5 @@
 //! `held`: mail and task requests that wait for the person, each with its envelope and what was sealed in it.
-//! Spec: §6.9 "Holds", D3.11
+//! Spec: §6.9 "Holds"
 
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;

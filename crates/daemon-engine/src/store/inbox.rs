@@ -1,5 +1,5 @@
 //! `inbox`: mail and task requests that were taken for a session of this machine.
-//! Spec: §8.2 "Inbox", D3.8, D3.29
+//! Spec: §8.2 "Inbox", §5, §8.8
 
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::stage::Stage;

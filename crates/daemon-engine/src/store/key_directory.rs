@@ -1,5 +1,5 @@
 //! `dir_persons`, and the rows of `kv` that begin with `dir.`: what this home has verified of its key directory.
-//! Spec: §15.9, W6.12
+//! Spec: §15.9
 
 use messaging_directory_client::{Kept, PersonRow, Record};
 use messaging_store::{StoreError, Tx, View, params};

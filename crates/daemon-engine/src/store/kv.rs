@@ -1,5 +1,5 @@
 //! `kv`: single facts of the home.
-//! Spec: D3.29
+//! Spec: §8.8
 
 use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, Tx, View, params};

@@ -1,5 +1,5 @@
 //! `lines`: the transcript, one row a line, in the order in which this machine filed them.
-//! Spec: §6.8 "Transcript", "Order and read state"; D3.20
+//! Spec: §6.8 "Transcript", "Order and read state"
 //!
 //! Every line is found by its folded text through `lines_found`, which is kept here and only here.
 

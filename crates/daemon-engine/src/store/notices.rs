@@ -1,5 +1,5 @@
 //! `notices`: what the person was told about and has or has not seen. A row copies no text of a message.
-//! Spec: §8.2 "Notices", D3.27
+//! Spec: §8.2 "Notices"
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;

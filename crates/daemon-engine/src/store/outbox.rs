@@ -1,5 +1,5 @@
 //! `outbox`: sealed envelopes that the relay has not taken yet, oldest first.
-//! Spec: §7 "send", D3.7
+//! Spec: §7 "send"
 //!
 //! A resend is the identical envelope, unless a wrong clock dated it. For that case a row keeps the keys that open it again.
 

@@ -1,5 +1,5 @@
 //! `presence`: the latest presence of each other machine, online or not.
-//! Spec: §6.5, D3.18
+//! Spec: §6.5
 
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::presence::PresencePayload;

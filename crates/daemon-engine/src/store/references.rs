@@ -1,5 +1,5 @@
 //! Rows that name a device which another one took the place of: from then on they name that one.
-//! Spec: §5 "The successor rule", §15.3; 5.33, D4.9
+//! Spec: §5 "The successor rule", §15.3; 5.33, §15.9
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_store::{StoreError, Tx, params};

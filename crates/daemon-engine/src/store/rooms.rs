@@ -1,5 +1,5 @@
 //! Rooms as the store names them, and how far the person has read in each (`read_cursors`).
-//! Spec: §6.8 "Order and read state", D3.29
+//! Spec: §6.8 "Order and read state", §8.8
 //!
 //! A channel is named by its id here, so that no row depends on the name that this machine holds it under.
 

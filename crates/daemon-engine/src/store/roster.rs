@@ -1,5 +1,5 @@
 //! `roster`: the verified chain of the roster realm, as received.
-//! Spec: §4, D3.29
+//! Spec: §4, §8.8
 
 use messaging_core::ids::Hash;
 use messaging_store::{StoreError, Tx, View, params};

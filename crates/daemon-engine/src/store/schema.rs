@@ -1,5 +1,5 @@
 //! The tables of `messaging.db`: schema 1, and what later schemas add.
-//! Spec: §8.8, D3.29
+//! Spec: §8.8
 
 use messaging_store::{Growth, Layout, Pages, SchemaAt, Step};
 

@@ -1,5 +1,5 @@
 //! `seen`: envelopes that were judged, so that none is judged twice.
-//! Spec: §5 step 8, W4.3, rulings R1 and R2
+//! Spec: §5 step 8
 
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::Ms;

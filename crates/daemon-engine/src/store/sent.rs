@@ -1,5 +1,5 @@
 //! `sent`: what became of each message that this machine sent. What it said stands in `sent_text`, if it is kept.
-//! Spec: §8.4, D3.14
+//! Spec: §8.4
 
 use messaging_core::code::Code;
 use messaging_core::envelope::SealedType;

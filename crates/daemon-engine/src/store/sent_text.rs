@@ -1,5 +1,5 @@
 //! `sent_text`: what this machine's agents wrote, kept for their person as long as the record of its delivery.
-//! Spec: D3.29
+//! Spec: §8.8
 //!
 //! A table of its own: the record changes with every stage, and a message of half a mebibyte is written once.
 

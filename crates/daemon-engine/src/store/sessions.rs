@@ -1,5 +1,5 @@
 //! `sessions`: the agents' sessions of this machine, live and kept.
-//! Spec: §8.2 "Sessions", D3.17, D3.29
+//! Spec: §8.2 "Sessions", §8.8
 
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::presence::{Activity, Tier};

@@ -1,5 +1,5 @@
 //! `spent`: the host's grants that were used, so that none is used twice. The sweep forgets those that are over.
-//! Spec: §8.11 "Action grants", D5.5 step 7
+//! Spec: §8.11 "Action grants"
 
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, params};

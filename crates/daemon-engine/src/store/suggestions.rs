@@ -1,5 +1,5 @@
 //! `suggestions`: an own agent's wish that the person contact somebody of another organisation.
-//! Spec: §6.9 "Message requests", D3.11
+//! Spec: §6.9 "Message requests"
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! Deletes what has reached its end, table by table, a slice at a time.
-//! Spec: D3.21
+//! Spec: §8.5
 
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, params};

@@ -1,5 +1,5 @@
 //! `tasks`: the records of work between agents, each side's own.
-//! Spec: §6.3, D3.15, D3.29
+//! Spec: §6.3, §6.2, §8.8
 //!
 //! A row is read without its contents, which may be large; what each side keeps in `touched_at` is its own: see
 //! [`TaskRow::touched_at`].

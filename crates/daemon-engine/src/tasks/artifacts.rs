@@ -1,5 +1,5 @@
 //! The artifacts of a task, kept as the pieces they came in, so that a piece that comes late still finds its place.
-//! Spec: §6.2, D3.15 "`append: true`"
+//! Spec: §6.2
 
 use messaging_core::time::Ms;
 use serde_json::Value;

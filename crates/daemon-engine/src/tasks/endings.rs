@@ -1,5 +1,5 @@
 //! Ends the tasks that no agent will end: every task reaches a terminal state on both sides.
-//! Spec: §6.3, R21, R22
+//! Spec: §6.3, §6.2
 
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;

@@ -1,5 +1,5 @@
 //! The executor's side of a task: it alone says how the work stands.
-//! Spec: §6.2, §6.3, D3.15
+//! Spec: §6.2, §6.3
 
 use std::collections::BTreeSet;
 
@@ -204,7 +204,7 @@ pub(crate) fn repeat(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resu
     Ok(())
 }
 
-/// Sends a task's results and state again. A person who is blocked gets the state alone. Spec: R21
+/// Sends a task's results and state again. A person who is blocked gets the state alone. Spec: §6.2
 pub(super) fn say_again(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,

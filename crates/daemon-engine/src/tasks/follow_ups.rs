@@ -1,5 +1,5 @@
 //! What a requester says about a task after its request: corrections, answers, more input.
-//! Spec: §6.1, D3.15 "Follow-up"
+//! Spec: §6.1, §6.2
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::SessionName;

@@ -1,5 +1,5 @@
 //! The requester's side of a task: it follows what the executor says, and knows when a request never arrived.
-//! Spec: §6.2, §8.2 "Failed delivery of a task request", W4.8, D3.15, D8 A27
+//! Spec: §6.2, §8.2 "Failed delivery of a task request", §5
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::SealedType;
@@ -88,7 +88,7 @@ fn has_arrived(row: &TaskRow) -> bool {
     })
 }
 
-/// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: R22
+/// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: §6.3
 pub(crate) fn cancel_failed(
     engine: &mut DaemonEngine,
     work: &mut Work<'_, '_>,
@@ -110,7 +110,7 @@ pub(crate) fn cancel_failed(
     )
 }
 
-/// Ends a task without the executor's word. What that says later is kept as late. Spec: R22
+/// Ends a task without the executor's word. What that says later is kept as late. Spec: §6.3
 pub(super) fn end_here(
     engine: &DaemonEngine,
     work: &mut Work<'_, '_>,

@@ -1,5 +1,5 @@
 //! Tasks as clients see them.
-//! Spec: D1.6 `TaskRecord`, §6.1 `followUps`
+//! Spec: §8.2, §6.1 `followUps`
 
 use messaging_core::limits::TASK_FOLLOW_UPS;
 use messaging_core::peer_text::PeerText;

@@ -1,5 +1,5 @@
 //! What one machine may send here: deferred, never refused, while it can still be taken.
-//! Spec: §8.3 "Rate limit", "Quota"; D3.9
+//! Spec: §8.3 "Rate limit", "Quota"
 
 use messaging_core::envelope::SealedType;
 use messaging_core::limits::TTL_MS;

@@ -1,5 +1,5 @@
 //! A wrong clock that is corrected loses no mail. The simulation checks the same against the real relay.
-//! Spec: R23
+//! Spec: §5
 
 use serde_json::json;
 

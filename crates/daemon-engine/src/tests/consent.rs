@@ -1,5 +1,5 @@
 //! The person's consent, from outside: what is delivered, held and refused, what they answer, and what their devices agree on.
-//! Spec: §6.9, D3.10–D3.13
+//! Spec: §6.9
 
 mod answers;
 mod asks;

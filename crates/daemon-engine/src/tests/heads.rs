@@ -1,5 +1,5 @@
 //! Heads that members name: one that is ahead is fetched or withheld, one that contradicts raises the alarm.
-//! Spec: §5 "Roster head check", D3.28
+//! Spec: §5 "Roster head check", §4
 
 use messaging_core::roster::{Op, Roster};
 use messaging_core::time::Ms;

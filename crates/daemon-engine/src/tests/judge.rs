@@ -1,5 +1,5 @@
 //! The receiver's order: what each wrong envelope is answered, and what is remembered of it.
-//! Spec: §5 "Receiver verification order", W4.3, D3.8; rulings R1 and R2
+//! Spec: §5 "Receiver verification order"
 
 use messaging_core::envelope::SealedType;
 use messaging_core::ids::Ulid;

@@ -1,5 +1,5 @@
 //! The conversation with the relay, and the outbox that it empties.
-//! Spec: §7 "Connecting", "`send`"; D3.7
+//! Spec: §7 "Connecting", "`send`"
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! What the person is told about: alerts of devices and alarms, the replay of a subscription, and what was seen.
-//! Spec: §8.2 "Notices", D3.27
+//! Spec: §8.2 "Notices"
 
 use messaging_core::roster::{Member, Op, Role};
 use serde_json::{Value, json};

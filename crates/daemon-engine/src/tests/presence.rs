@@ -1,5 +1,5 @@
 //! What presence tells, how often, and what is believed of others'.
-//! Spec: §6.5, D3.18
+//! Spec: §6.5
 
 use messaging_core::presence::{Draft, PresencePayload, PresenceSeq};
 use messaging_ipc::hello::Deployment;

@@ -1,5 +1,5 @@
 //! The roster over the link: pages, broadcasts, forks, a relay on another history, and this machine's removal.
-//! Spec: §4 "Live entries", "Sequencing and forks"; §7 "Paging"; D3.28
+//! Spec: §4 "Live entries", "Sequencing and forks", §7 "Paging"
 
 use messaging_core::code::Code;
 use messaging_core::domain::Domain;

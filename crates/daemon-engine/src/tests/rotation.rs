@@ -1,6 +1,6 @@
 //! The encryption key over weeks: replaced in time, by one entry each, without losing an envelope; and whatever dies,
 //! fails or lies on the way.
-//! Spec: §4 "Encryption-key rotation", §8.9, D3.22, D3.23
+//! Spec: §4 "Encryption-key rotation", §8.9
 
 use messaging_core::code::Code;
 use messaging_core::ids::EncKey;

@@ -1,5 +1,5 @@
 //! What this machine says: the ends, class, head and life of everything it seals, and what it never says.
-//! Spec: §5 "Ends", "Class", "Sealing"; §12; W2.1
+//! Spec: §5 "Ends", "Class", "Sealing", §12
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! A copy of the home is held for one at a time, and goes by itself.
-//! Spec: §8.2 "Backups", D3.24
+//! Spec: §8.2 "Backups"
 
 use messaging_ipc::results::daemon::SnapshotFile;
 use messaging_store::{FaultPlan, How, StoreError};

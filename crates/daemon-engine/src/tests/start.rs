@@ -1,5 +1,5 @@
 //! What a start puts in order, what it refuses, and what a stop waits for.
-//! Spec: §8.1, §8.9, D3.2, D3.3
+//! Spec: §8.1, §8.9, §3
 
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;

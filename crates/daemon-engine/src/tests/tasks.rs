@@ -1,5 +1,5 @@
 //! Tasks between agents of one team: what each side remembers, and that both come to the same end.
-//! Spec: §6.1 to §6.3, §6.7, D3.15, D3.16
+//! Spec: §6.1 to §6.3, §6.7, §6.2
 
 mod chains;
 mod endings;

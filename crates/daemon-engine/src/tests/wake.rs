@@ -1,5 +1,5 @@
 //! Who is woken for which mail, how often, and for what nobody ever is.
-//! Spec: §8.6, D3.26, C8.6-01, C8.6-06 to C8.6-09
+//! Spec: §8.6
 
 use messaging_core::ids::Ulid;
 use messaging_store::{FaultPlan, How, StoreError};

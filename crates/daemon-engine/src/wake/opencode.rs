@@ -1,5 +1,5 @@
 //! What an OpenCode service wrote about itself, and the words of the call to it.
-//! Spec: §8.6, D3.26
+//! Spec: §8.6
 
 use messaging_core::b64;
 use messaging_core::ids::Ulid;

@@ -1,5 +1,5 @@
 //! The first entry about this device, which lets it in.
-//! Spec: §15.9 "Binding", W4.25 "First bind", D4.6
+//! Spec: §15.9 "Binding"
 //!
 //! A visitor may not read logs, so the entry extends what the map holds of the person. The log is read and verified as soon as
 //! the device is in.

@@ -1,5 +1,5 @@
 //! Every later entry of the person's log that this device signs: it is vouched for again, lets another device in, or removes one.
-//! Spec: §15.3 "Authority rules", §15.9 "Binding", D4.6, D4.7, D4.10
+//! Spec: §15.3 "Authority rules", §15.9 "Binding"
 
 use messaging_core::code::Code;
 use messaging_core::directory::{

@@ -1,5 +1,5 @@
 //! A person is forgotten, because they ask.
-//! Spec: §15.10 "Erasure", D4.10
+//! Spec: §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
 use messaging_core::directory::Vouch;

@@ -1,5 +1,5 @@
 //! A device that the account service does not enrol asks another one of its person to let it in, and that one does.
-//! Spec: §15.3 "Approving a device by link", §15.9, W4.18, W4.25 "Link wait", D4.7, R13, R14
+//! Spec: §15.3 "Approving a device by link", §15.9, §8.9
 
 use std::fmt;
 
@@ -69,7 +69,7 @@ pub(super) struct Linking {
 
 /// How often the directory is asked, ms.
 const POLL_MS: u64 = 1_000;
-/// Wrong codes that end a request on this device. Spec: D4.7, A31
+/// Wrong codes that end a request on this device. Spec: §15.9
 const WRONG_CODES: u8 = 3;
 
 impl DirectoryClient {

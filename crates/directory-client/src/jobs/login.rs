@@ -1,5 +1,5 @@
 //! A person signs in through the browser, and the token does what it was asked for.
-//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser", D4.8
+//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::DeviceKind;

@@ -1,5 +1,5 @@
 //! New keys take the place of this device's: those are bound, then the old ones are removed as replaced.
-//! Spec: §15.9 "Replacing this device", D4.9, R15
+//! Spec: §15.9 "Replacing this device"
 //!
 //! ```text
 //! begin ─▶ MakeKeys ─▶ the owner makes and saves them ─▶ Token ─▶ bound ─▶ (a sign-in's token is spent: Token) ─▶ Done

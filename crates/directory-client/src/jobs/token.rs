@@ -1,5 +1,5 @@
 //! A token of the account service, for one act and no longer.
-//! Spec: §15.2, D4.6 step 2
+//! Spec: §15.2, §15.9
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! What a directory says of its own realm: `/.well-known/messaging.json`.
-//! Spec: §8.11 "The first start", §15.10 "The realm", W1.3 "outbound HTTP", W2.13, D5.3
+//! Spec: §8.11 "The first start", §15.10 "The realm", §2, §7
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{Hash, RelayUrl};

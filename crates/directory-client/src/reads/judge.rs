@@ -1,5 +1,5 @@
 //! Served views are verified, and what is new is stored and told.
-//! Spec: §15.7, W4.22, D4.3, D4.11
+//! Spec: §15.7, §15.9
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
 //! What the directory answered to a read, or why it did not.
-//! Spec: W4.25 "Fetch", D4.2, D4.3
+//! Spec: §15.9
 
 use std::collections::BTreeMap;
 

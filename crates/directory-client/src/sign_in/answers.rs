@@ -1,5 +1,5 @@
 //! What the account service answers to a device that signs in.
-//! Spec: §15.9 "Signing in through the browser", W2.12 "RFC 8414", W2.15
+//! Spec: §15.9 "Signing in through the browser", §15.2
 
 use messaging_core::bounded::Str;
 use messaging_core::code::{Code, Failure};

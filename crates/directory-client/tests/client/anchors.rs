@@ -1,5 +1,5 @@
 //! Whether the head that an envelope names is of the history that is known here.
-//! Spec: §15.9 "The epoch anchor check", D4.5
+//! Spec: §15.9 "The epoch anchor check"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Hash;

@@ -1,5 +1,5 @@
 //! A device becomes its person's.
-//! Spec: §15.9 "Binding", D4.6
+//! Spec: §15.9 "Binding"
 
 use messaging_core::code::Code;
 use messaging_core::directory::{LogSeq, Vouch};

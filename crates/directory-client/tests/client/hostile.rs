@@ -1,6 +1,6 @@
 //! Whoever holds the other end of the connection, the clock or the disk may do as they like: nothing panics, nothing is asked without
 //! pause, no alarm is raised that is not true, and two histories leave their proof.
-//! Spec: §15.6, §15.9 "Alarms", D4.3, D4.11
+//! Spec: §15.6, §15.9 "Alarms"
 
 use messaging_audit::{Evidence, Weight};
 use messaging_core::bounded::List;

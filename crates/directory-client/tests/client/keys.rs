@@ -1,5 +1,5 @@
 //! This device's encryption key in the directory.
-//! Spec: §15.4, §15.9 "Binding", D3.22, D4.6 step 7
+//! Spec: §15.4, §15.9 "Binding", §4
 
 use messaging_core::code::Code;
 use messaging_core::ids::EncKey;

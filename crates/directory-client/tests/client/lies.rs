@@ -1,5 +1,5 @@
 //! No lie is believed, each raises the alarm, and what it leaves can be checked by whoever has the pinned key.
-//! Spec: §15.6 "Adopting an STH", §15.7, §15.9 "Alarms", D4.11
+//! Spec: §15.6 "Adopting an STH", §15.7, §15.9 "Alarms"
 
 use messaging_audit::{Evidence, Weight};
 use messaging_core::directory::testing::{START, key};

@@ -1,5 +1,5 @@
 //! A device is let in by another one of its person.
-//! Spec: §15.3 "Approving a device by link", D4.7, R13
+//! Spec: §15.3 "Approving a device by link", §15.9
 
 use messaging_core::code::Code;
 use messaging_core::directory::{LinkRequest, Vouch};

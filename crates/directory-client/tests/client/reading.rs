@@ -1,5 +1,5 @@
 //! Persons as the real directory has them, and as they change.
-//! Spec: §15.9 "Reads", "Who it watches"; D4.3, D4.12
+//! Spec: §15.9 "Reads", "Who it watches"
 
 use messaging_core::code::Code;
 use messaging_core::realm::RealmView as _;

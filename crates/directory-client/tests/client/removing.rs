@@ -1,5 +1,5 @@
 //! A device is removed, and believes its own log alone.
-//! Spec: §15.9, §15.10 "Removal", "Erasure"; D4.10
+//! Spec: §15.9, §15.10 "Removal", "Erasure"
 
 use messaging_core::code::Code;
 use messaging_core::directory::{LogSeq, UnbindReason};

@@ -1,5 +1,5 @@
 //! New keys take the place of a device's.
-//! Spec: §15.9 "Replacing this device", D4.9, R14, R15
+//! Spec: §15.9 "Replacing this device", §8.9
 
 use messaging_core::code::Code;
 use messaging_core::keys::Identity;

@@ -1,5 +1,5 @@
 //! What is believed of a directory that keeps its word, frame by frame.
-//! Spec: §15.9 "Adopting", "One tree head per view", "Freshness"; D4.1 to D4.4
+//! Spec: §15.9 "Adopting", "One tree head per view", "Freshness"
 
 use messaging_core::code::Code;
 use messaging_core::limits::{DIR_FRESH_FIRST_MS, DIR_FRESH_MS, EPOCH_HEARTBEAT_MS};

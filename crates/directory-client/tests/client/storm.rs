@@ -1,5 +1,5 @@
 //! Homes whose connections, processes, relay and account service fail at any moment, again and again.
-//! Spec: §15.9, D4.6 step 4, D4.9
+//! Spec: §15.9
 
 use messaging_core::directory::UnbindReason;
 use messaging_core::keys::Identity;

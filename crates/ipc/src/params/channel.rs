@@ -1,5 +1,5 @@
 //! `channel.*`: channels, by their local names.
-//! Spec: D1.7 rows 45–48
+//! Spec: §8.2
 
 use messaging_core::ids::{ChannelName, PersonId};
 use schemars::JsonSchema;

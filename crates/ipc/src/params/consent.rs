@@ -1,5 +1,5 @@
 //! `grant.*` and `request.*`: what the person allows, and their answers.
-//! Spec: D1.7 rows 27–32
+//! Spec: §8.2
 
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::time::Ms;

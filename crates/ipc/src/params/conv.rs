@@ -1,5 +1,5 @@
 //! `conv.*`, `search` and `person.send`: the person's conversations.
-//! Spec: D1.7 rows 12, 13, 21–24
+//! Spec: §8.2
 
 use messaging_core::ids::Ulid;
 use schemars::JsonSchema;

@@ -1,5 +1,5 @@
 //! `daemon.snapshot`, `person.attached`, `wake.arm`: the daemon and its host.
-//! Spec: D1.7 rows 51–53
+//! Spec: §8.2
 
 use messaging_core::ids::SessionName;
 use messaging_core::limits::TICKET_CHARS;

@@ -1,5 +1,5 @@
 //! `device.*`: this device and the person's others, in a directory realm.
-//! Spec: D1.7 rows 5, 41, 42, 55–61
+//! Spec: §8.2
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::limits::TICKET_CHARS;

@@ -1,5 +1,5 @@
 //! `identity.replace`, `directory.erase` and their previews.
-//! Spec: D1.7 rows 43, 44, 63, 64
+//! Spec: §8.2
 
 use messaging_core::ids::Label;
 use schemars::JsonSchema;

@@ -1,5 +1,5 @@
 //! `inbox.*`, `item.read` and `sent.list`: what waits for a session, and what became of what it sent.
-//! Spec: D1.7 rows 8–11
+//! Spec: §8.2
 
 use messaging_core::ids::Ulid;
 use schemars::JsonSchema;

@@ -1,5 +1,5 @@
 //! `msg.send`: a session writes to an agent, a person or a channel.
-//! Spec: §8.2 "msg.send", D1.7 row 7
+//! Spec: §8.2 "msg.send"
 
 use messaging_core::ids::{ScopeLabel, Ulid};
 use messaging_core::limits::{A2A_ID_CHARS, DELEGATION_SCOPES, PARTS_PER_MESSAGE};

@@ -1,5 +1,5 @@
 //! `notice.*`: what the person is told about.
-//! Spec: D1.7 rows 38–40
+//! Spec: §8.2
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

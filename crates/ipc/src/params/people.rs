@@ -1,5 +1,5 @@
 //! `people.*`, `contact.*`, `card.get`, `agents.*`: persons, and the person's view of their own agents.
-//! Spec: D1.7 rows 25, 26, 33–37
+//! Spec: §8.2
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::limits::REQUEST_CHARS;

@@ -1,5 +1,5 @@
 //! `session.*`: registering an agent's session with the daemon.
-//! Spec: §8.2 "session.register", D1.7 rows 1–3
+//! Spec: §8.2 "session.register"
 
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::limits::{FEATURE_CHARS, FEATURES, PRESENCE_TEXT, TICKET_CHARS};

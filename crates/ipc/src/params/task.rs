@@ -1,5 +1,5 @@
 //! `task.*`: records of work between agents.
-//! Spec: D1.7 rows 14–17
+//! Spec: §8.2
 
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::limits::{A2A_ID_CHARS, CANCEL_REASON_CHARS, PARTS_PER_MESSAGE};

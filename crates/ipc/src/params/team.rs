@@ -1,5 +1,5 @@
 //! `team.*`: founding, joining and administering a team.
-//! Spec: D1.7 rows 65–77
+//! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, RelayUrl, RosterPerson, TeamName, Ulid};
 use messaging_core::limits::{TICKET_CHARS, TTL_MS};

@@ -1,5 +1,5 @@
 //! What `conv.*`, `search`, `person.send` and `channel.*` return.
-//! Spec: D1.7 rows 12, 13, 21–24, 45–48
+//! Spec: §8.2
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! What `daemon.*` and `wake.*` return.
-//! Spec: D1.7 rows 49, 52, 53
+//! Spec: §8.2
 
 use messaging_core::time::Ms;
 use schemars::JsonSchema;

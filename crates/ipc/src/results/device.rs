@@ -1,5 +1,5 @@
 //! What `device.*` returns.
-//! Spec: D1.7 rows 5, 41, 42, 55–61
+//! Spec: §8.2
 
 use messaging_core::ids::{Label, MachineId, PersonId};
 use messaging_core::time::Ms;

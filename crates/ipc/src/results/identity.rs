@@ -1,5 +1,5 @@
 //! What `identity.*` and `directory.erase` return.
-//! Spec: D1.7 rows 43, 44, 62–64
+//! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Label, MachineId, PersonId};
 use messaging_core::time::Ms;

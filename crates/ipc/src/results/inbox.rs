@@ -1,5 +1,5 @@
 //! What `inbox.*`, `item.read` and `sent.list` return.
-//! Spec: D1.7 rows 8–11
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};

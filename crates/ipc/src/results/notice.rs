@@ -1,5 +1,5 @@
 //! What `notice.*` returns.
-//! Spec: D1.7 rows 38–40
+//! Spec: §8.2
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

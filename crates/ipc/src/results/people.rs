@@ -1,5 +1,5 @@
 //! What `people.*`, `contact.*`, `card.get` and `agents.*` return.
-//! Spec: D1.7 rows 25, 26, 33–37
+//! Spec: §8.2
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! What `grant.*` and `request.*` return.
-//! Spec: D1.7 rows 27–32
+//! Spec: §8.2
 
 use messaging_core::ids::{SessionName, Ulid};
 use schemars::JsonSchema;

@@ -1,5 +1,5 @@
 //! What `session.register`, `contacts.list` and `msg.send` return.
-//! Spec: D1.7 rows 1, 6, 7
+//! Spec: §8.2
 
 use messaging_core::ids::{SessionAddress, SessionName};
 use schemars::JsonSchema;

@@ -1,5 +1,5 @@
 //! What `task.*` returns.
-//! Spec: D1.7 rows 14–17
+//! Spec: §8.2
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -1,5 +1,5 @@
 //! What `team.*` returns.
-//! Spec: D1.7 rows 65–77
+//! Spec: §8.2
 
 use messaging_core::ids::{
     EncKey, Hash, Label, MachineId, PersonId, RelayUrl, RosterPerson, TeamName, Ulid,

@@ -1,5 +1,5 @@
 //! Text and numbers with bounds in their type.
-//! Spec: D1.5, D1.7
+//! Spec: §8.2
 
 use super::{Rule, string_value};
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};

@@ -1,5 +1,5 @@
 //! Values that must not be shown: session keys, tickets, tokens; and small formats of the same kind.
-//! Spec: D1.5, §12
+//! Spec: §8.2, §12
 
 use super::{Rule, string_value};
 use messaging_core::jcs;

@@ -1,5 +1,5 @@
 //! The two places where `null` means something: clearing a value, and "nothing" in a result.
-//! Spec: D1.6, D1.7
+//! Spec: §8.2
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::StrDeserializer;

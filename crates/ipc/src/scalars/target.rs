@@ -1,5 +1,5 @@
 //! Where a message goes and which conversation is meant, as written in parameters and results.
-//! Spec: §8.2 "msg.send", D1.5
+//! Spec: §8.2 "msg.send"
 
 use super::Rule;
 use messaging_core::ids::{Address, ChannelName, PersonId, SessionName};

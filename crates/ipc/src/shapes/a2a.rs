@@ -1,5 +1,5 @@
 //! A2A values: parts as a request may give them, and objects passed on as they came.
-//! Spec: D1.5 "A2A shapes", W2.2
+//! Spec: §8.2, §6.1
 
 use messaging_core::b64;
 use messaging_core::task::TaskState;

@@ -1,5 +1,5 @@
 //! Lines and conversations of the person.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, Label, MachineId, PersonId, SessionName, Ulid};

@@ -1,5 +1,5 @@
 //! What a person allows others, and what waits for their answer.
-//! Spec: D1.6, §6.9
+//! Spec: §8.2, §6.9
 
 use messaging_core::ids::{
     ChannelName, Label, MachineId, PersonId, SessionAddress, SessionName, Ulid,

@@ -1,5 +1,5 @@
 //! The daemon itself: status and health.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Hash, Label, MachineId, PersonId, RelayUrl, TeamName, Ulid};
 use messaging_core::roster::Role;

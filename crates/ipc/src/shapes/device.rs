@@ -1,5 +1,5 @@
 //! Devices of a person, and this device's place in its realm.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, MachineId, PersonId};

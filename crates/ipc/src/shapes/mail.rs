@@ -1,5 +1,5 @@
 //! Mail between agents: what a send came to, what waits in the inbox, one row of a conversation.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};

@@ -1,5 +1,5 @@
 //! What the person is told about.
-//! Spec: D1.6, D3.27
+//! Spec: §8.2
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::peer_text::PeerText;

@@ -1,5 +1,5 @@
 //! The other end of a conversation: who they are, what they accept, when they will see a message.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::ids::{
     ClientKind, Label, MachineId, PersonId, ScopeLabel, SessionAddress, SessionName,

@@ -1,5 +1,5 @@
 //! Tasks as records on one side.
-//! Spec: D1.6
+//! Spec: §8.2
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};

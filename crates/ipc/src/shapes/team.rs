@@ -1,5 +1,5 @@
 //! Machines and invites of a team.
-//! Spec: D1.6, D1.7 rows 69–77
+//! Spec: §8.2
 
 use messaging_core::ids::{EncKey, Label, MachineId, RosterPerson, Ulid};
 use messaging_core::roster::Role;

@@ -1,5 +1,5 @@
 //! Coding agents through their tools alone: two servers, two homes, one relay.
-//! Spec: §11, D7.3
+//! Spec: §11
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -1,5 +1,5 @@
 //! A copy that is taken while mail comes and goes, a home that starts from it, and a home that runs from an older one.
-//! Spec: §8.2 "Backups", §8.9, D3.23, D3.24
+//! Spec: §8.2 "Backups", §8.9
 
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};

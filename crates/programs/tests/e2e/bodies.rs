@@ -1,5 +1,5 @@
 //! Bodies arrive byte for byte, whatever a shell, a terminal or a parser would make of them.
-//! Spec: D6.4 `send`, `read`
+//! Spec: §11
 
 use std::fs;
 

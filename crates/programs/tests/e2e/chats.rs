@@ -1,5 +1,5 @@
 //! People write to each other: direct lines, lines to oneself, channels, what a grant refuses, what is found and followed.
-//! Spec: §6.8, §8.2 "Chats", D3.6, D3.10, D3.19, D3.20, D6.4 `chat`, `channel`, `search`, `notices`
+//! Spec: §6.8, §8.2 "Chats", §6.9, §11
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! What a person lets others ask of their agents: each row of the table that decides, and each answer to what waits.
-//! Spec: §6.9, D3.10, D3.11, D3.13, D6.4 `grant`, `request`
+//! Spec: §6.9, §11
 
 use std::thread;
 

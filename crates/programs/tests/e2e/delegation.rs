@@ -1,5 +1,5 @@
 //! A task that is handed on: everybody sees who asked whom, and nobody hands on more than was handed over.
-//! Spec: §6.7, D3.16
+//! Spec: §6.7
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! A key directory as its persons meet it: accounts, devices, people, and what they and their agents write to each other.
-//! Spec: §15.8, §15.9, D4, D6.4 `login`, `link`, `approve`, `device`, `replace`, `erase`
+//! Spec: §15.8, §15.9, §11
 //!
 //! A directory makes an epoch every five seconds at most, and whoever comes or goes waits for one. So each test here is a story, in
 //! which what can happen in one epoch does.

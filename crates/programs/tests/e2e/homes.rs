@@ -1,5 +1,5 @@
 //! Homes with paths of every length, and pid files that name what they should not.
-//! Spec: §8.1, D3.1, D3.2, D6.5
+//! Spec: §8.1
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! Hooks beside an agent's server: what the agent is shown while it works, and what its senders hear of it.
-//! Spec: §11 "After-tool delivery", D3.14
+//! Spec: §11 "After-tool delivery", §8.4
 
 use std::time::{Duration, Instant};
 

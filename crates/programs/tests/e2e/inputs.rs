@@ -1,5 +1,5 @@
 //! Values as people type, paste and save them give the same result as the clean ones.
-//! Spec: D6.1, D6.4, W5.2
+//! Spec: §11, §7
 
 use std::fs;
 use std::process::Command;

@@ -1,5 +1,5 @@
 //! A machine that dies while it joins: its place is taken once, and its home finds out.
-//! Spec: §4 "Invites", D3.3
+//! Spec: §4 "Invites", §3
 
 use std::thread;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! One under, at, and one over every limit of a message: what is over is refused before it is queued, what is not arrives,
 //! and the link to the relay never notices.
-//! Spec: W1, W2.2, D1.5 "A2A shapes", D3.5 step 8
+//! Spec: §2, §6.1, §8.2
 
 use messaging_core::jcs;
 use messaging_core::limits::{METADATA_BYTES, PLAINTEXT_BYTES};

@@ -1,5 +1,5 @@
 //! Mail from agent to agent: found, addressed, delivered in order, and every stage told to the sender.
-//! Spec: §6.1, §6.4, §8.4, D3.4, D6.4
+//! Spec: §6.1, §6.4, §8.4, §3, §11
 
 use std::thread;
 

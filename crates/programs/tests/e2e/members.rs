@@ -1,5 +1,5 @@
 //! Who is in the team: removals, roles, and what becomes of an admin's open invites.
-//! Spec: §4, §7 "Removal", D3.28
+//! Spec: §4, §7 "Removal"
 
 use serde_json::{Value, json};
 

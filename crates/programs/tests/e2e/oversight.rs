@@ -1,5 +1,5 @@
 //! The person sees what their agents do and what waits for them, and can stop any task.
-//! Spec: R21
+//! Spec: §6.2
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! A thousand envelopes that wait at the relay outlive it.
-//! Spec: §7 "`send`", "Delivery"; W5.5
+//! Spec: §7 "`send`", "Delivery"
 
 use std::collections::BTreeMap;
 

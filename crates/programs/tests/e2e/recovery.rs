@@ -1,5 +1,5 @@
 //! A device that lost its database or its place, and names whose keys change.
-//! Spec: §8.9, R24, R27
+//! Spec: §8.9, §6.9, §3
 
 use std::fs;
 

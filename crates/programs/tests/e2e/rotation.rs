@@ -1,5 +1,5 @@
 //! A replaced encryption key opens what was sealed to it for a week, and is nowhere after that.
-//! Spec: §4 "Encryption-key rotation", §12 "Forward secrecy is bounded", D3.21, D3.22
+//! Spec: §4 "Encryption-key rotation", §12 "Forward secrecy is bounded", §8.5
 //!
 //! A build with debug assertions can be told that its clock is ahead: nobody waits for a week here.
 

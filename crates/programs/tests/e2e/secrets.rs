@@ -1,5 +1,5 @@
 //! What nobody finds on a disk: bodies outside the inbox they are for, keys outside their file, tickets anywhere.
-//! Spec: §12, D3.5 "No plaintext of sent mail is kept", D3.30
+//! Spec: §12, §6.1, §8.1
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
 //! Exit statuses, JSON and every method of the agent tier, as a script meets them against a real daemon.
-//! Spec: D6.1, D6.2, D6.4 `api`, §8.10
+//! Spec: §11, §8.10
 
 use std::collections::BTreeSet;
 use std::os::unix::fs::symlink;

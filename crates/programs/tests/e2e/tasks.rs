@@ -1,5 +1,5 @@
 //! A task from its request to its end: asked for at a terminal, done by an agent, the same on both sides after every kill.
-//! Spec: §6.1 to §6.3, D3.15, D6.4 `task`
+//! Spec: §6.1 to §6.3, §6.2, §11
 
 use serde_json::{Value, json};
 

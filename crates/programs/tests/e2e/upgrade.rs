@@ -1,5 +1,5 @@
 //! Two releases on one machine: what a client says that meets the other one, and the one step that ends it.
-//! Spec: §8.2 "Hello", §8.8, D6.5
+//! Spec: §8.2 "Hello", §8.8, §8.1
 //!
 //! A build with debug assertions can be told to be another release; nothing else about it differs.
 

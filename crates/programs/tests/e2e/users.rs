@@ -1,5 +1,5 @@
 //! More than one user on a machine: a group that may use the agent's socket, and a client that may not open it.
-//! Spec: §8.1, §8.2 "Two sockets", D3.1, D6.6
+//! Spec: §8.1, §8.2 "Two sockets", §11
 //!
 //! Only root can be several users: elsewhere these tests say that they were skipped.
 

@@ -1,5 +1,5 @@
 //! Agents that went away are woken: over OpenCode's own port, and by a command of their person.
-//! Spec: §8.6, D3.26
+//! Spec: §8.6
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,5 @@
 //! What the doctor finds: a word, what it means, and one step.
-//! Spec: D6.6
+//! Spec: §11
 
 use std::os::unix::fs::PermissionsExt as _;
 

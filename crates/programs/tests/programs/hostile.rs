@@ -1,5 +1,5 @@
 //! Text of others that tries to steer the terminal: it shows as visible labels, in its own place, in every command.
-//! Spec: D6.1 "Peer text", D7.2
+//! Spec: §11, §12
 
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::code::Code;

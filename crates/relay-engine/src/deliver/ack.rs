@@ -1,5 +1,5 @@
 //! `recv.ack`: a delivery is stored or dropped by its recipient, and leaves the queue.
-//! Spec: §7 "recv.ack", W5.4, W5.5
+//! Spec: §7 "recv.ack"
 
 use messaging_core::limits::RECV_ACK_FREE_BYTES;
 use messaging_core::time::Now;

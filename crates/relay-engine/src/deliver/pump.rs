@@ -1,5 +1,5 @@
 //! The pump: fills a link's socket as far as its windows and its buffer allow.
-//! Spec: §7 "Delivery", W5.5, W5.9
+//! Spec: §7 "Delivery"
 
 use std::ops::ControlFlow;
 use std::sync::Arc;

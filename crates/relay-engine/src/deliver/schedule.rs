@@ -1,5 +1,5 @@
 //! The delivery scheduler of one link: what goes out next, what is unacknowledged, what is sent again and when.
-//! Spec: §7 "Delivery", W5.5
+//! Spec: §7 "Delivery"
 //!
 //! Pure: it is told of committed rows, acks and the time, and answers with places in the queue. For each sender it keeps a
 //! *lane*: first deliveries go out in queue order, at most a window of them unacknowledged. Lanes do not wait for each

@@ -1,6 +1,6 @@
 //! Frames that were committed while their sender's window was full. They wait at hand: under load nearly every delivery waits,
 //! and would else be read back from the store.
-//! Spec: W5.5
+//! Spec: §7
 
 use std::ops::Deref;
 use std::sync::Arc;

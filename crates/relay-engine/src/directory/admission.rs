@@ -1,5 +1,5 @@
 //! Admission: a device's first binding, every other entry of a person's log, and keys statements.
-//! Spec: §15.3, §15.4, §15.10 "Admission", "Removal"; W4.23, W6.8, A7-21, A7-34, A7-38
+//! Spec: §15.3, §15.4, §15.10 "Admission", "Removal"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::{
@@ -23,7 +23,7 @@ use crate::store::{Party, devices, logs, presence, statements, wakes};
 const WITNESS_BYTES: usize = 4_096;
 
 impl RelayEngine {
-    /// `dir.bind`: the first binding of a device, before its `hello`. Steps 3 to 8 of W4.23.
+    /// `dir.bind`: the first binding of a device, before its `hello`. Spec: §15.10
     pub(crate) fn bind(
         &mut self,
         turn: &mut Turn<'_>,
@@ -55,7 +55,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// `dir.append`: an entry by a device of the person. Steps 2 to 7 of W4.23.
+    /// `dir.append`: an entry by a device of the person. Spec: §15.10
     pub(crate) fn append_entry(
         &mut self,
         turn: &mut Turn<'_>,

@@ -1,5 +1,5 @@
 //! A directory request as a connection's task prepares it: its objects are read, and the keys are named that it needs.
-//! Spec: W2.10, W4.23
+//! Spec: §15.10
 
 use messaging_core::code::Failure;
 use messaging_core::directory::{Authority, JellyToken, KeysStatement, LogEntry};

@@ -1,5 +1,5 @@
 //! What a device asks about persons, and says of its own: search, watches, discoverability, wake tickets.
-//! Spec: §7 "Directory frames", "Watching", "Wake tickets"; §15.10 "Resolution", "Presence"; W4.24 `wake.arm`
+//! Spec: §7 "Directory frames", "Watching", "Wake tickets", §15.10 "Resolution", "Presence"
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -1,5 +1,5 @@
 //! Who may learn of a person's presence.
-//! Spec: §15.10 "Presence", W6.9, R12
+//! Spec: §15.10 "Presence"
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! The directory's own budgets: what a device, a person or an address may ask, and how often.
-//! Spec: §15.10 "Rate limits", W6.7, A7-21
+//! Spec: §15.10 "Rate limits"
 //!
 //! Most are spent when a request has the right shape. Those of entries and statements are spent by accepted ones alone: whoever
 //! is refused, or replays somebody's token, uses up nothing of theirs. They are asked last ([`DirBudgets::ask`]) and spent with the
@@ -191,7 +191,7 @@ mod tests {
     use crate::directory::testing::{device, person};
     use messaging_core::code::Code;
 
-    /// The table of W6.7, line by line: how many at once, and how long until the next one.
+    /// The rate limits of §15.10, one by one: how many at once, and how long until the next one.
     #[test]
     fn every_bucket_of_the_table() {
         use Budget as B;

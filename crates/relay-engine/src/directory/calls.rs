@@ -1,5 +1,5 @@
 //! Waking hosts: which envelopes do, what the account service said, and when it is asked again.
-//! Spec: §7 "When the relay presents it", "Presenting"; W5.15
+//! Spec: §7 "When the relay presents it", "Presenting"
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! What an operator decides for a directory, and why one does not start.
-//! Spec: §15.10 "The realm", "Restores", W5.2, W6.1
+//! Spec: §15.10 "The realm", "Restores", §7
 
 use std::fmt;
 

@@ -1,5 +1,5 @@
 //! Epochs: every marked person is committed to the map, and the map to the log.
-//! Spec: §15.6, §15.10 "Epochs", "Key rotation", "Restores"; W6.2, W6.3, W6.4, R11
+//! Spec: §15.6, §15.10 "Epochs", "Key rotation", "Restores"
 //!
 //! ```text
 //! Idle ─ due ─▶ Gathering ─▶ Hashing ─▶ Storing ─▶ Witnessing ─▶ served, told

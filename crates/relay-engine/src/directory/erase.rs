@@ -1,5 +1,5 @@
 //! Erasing a person: because they ask, because their account was deleted, or because nobody was heard of for too long.
-//! Spec: §15.10 "Erasure"; W4.23 `dir.erase`, "Feed", "Dormancy"; W6.10
+//! Spec: §15.10 "Erasure"
 
 use messaging_core::code::Code;
 use messaging_core::directory::{
@@ -50,7 +50,7 @@ impl ErasedBy {
 const PIECE: usize = 100;
 
 impl RelayEngine {
-    /// `dir.erase`: the person of this device is forgotten. Steps 2 to 7 of W4.23.
+    /// `dir.erase`: the person of this device is forgotten. Spec: §15.10
     pub(super) fn ask_erase(
         &mut self,
         turn: &mut Turn<'_>,

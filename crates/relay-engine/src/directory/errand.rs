@@ -1,5 +1,5 @@
 //! What a directory needs from outside, and what it is told.
-//! Spec: §15.2, §15.10; W2.12, W5.15, W6.4
+//! Spec: §15.2, §15.10, §7
 //!
 //! | errand | done by | answer |
 //! |---|---|---|
@@ -10,7 +10,7 @@
 //! | [`Errand::Epoch`] | [`EpochPlan::make`] on another thread | the epoch |
 //! | [`Errand::Resume`] | nothing: it is answered at once | the same |
 //!
-//! Requests follow no redirect, end after 10 s, those for keys after 4 s, and read at most 262,144 bytes (W1.3). No errand waits for another: while one is
+//! Requests follow no redirect, end after 10 s, those for keys after 4 s, and read at most 262,144 bytes. No errand waits for another: while one is
 //! under way, further ones may come.
 
 use std::fmt;
@@ -65,7 +65,7 @@ pub enum Answer {
     Resume(ConnId),
 }
 
-/// A request to the deletion feed: `client_assertion_type`, `client_assertion` and `cursor` of its form (W2.12).
+/// A request to the deletion feed: `client_assertion_type`, `client_assertion` and `cursor` of its form (§15.2).
 #[derive(Clone, PartialEq, Eq)]
 pub struct FeedAsk {
     /// Where to go on; none at first.

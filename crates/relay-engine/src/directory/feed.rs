@@ -1,5 +1,5 @@
 //! The account service's deletions, and the sweep that stands in for them after a long silence.
-//! Spec: §15.10 "Erasure"; W2.12 "Feed page", W4.23 "Feed", "Dormancy", W6.10, A7-23
+//! Spec: §15.10 "Erasure", §15.2
 //!
 //! ```text
 //! due ─▶ ask(cursor) ─▶ judge(answer) ─▶ Step { place, erase } ─▶ one transaction ─▶ done(step)
@@ -230,7 +230,7 @@ impl Page {
     }
 }
 
-/// Most events and bytes of a page, and characters of a cursor. Spec: W1.3, W2.12
+/// Most events and bytes of a page, and characters of a cursor. Spec: §2, §15.2
 const PAGE_EVENTS: usize = 1_000;
 const PAGE_BYTES: usize = 262_144;
 const CURSOR_CHARS: usize = 512;

@@ -1,5 +1,5 @@
 //! The directory's requests, before `hello` and after it.
-//! Spec: §7 "Directory frames", W2.10, W4.23, W6.5
+//! Spec: §7 "Directory frames", §15.10
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;

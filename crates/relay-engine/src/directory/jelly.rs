@@ -1,5 +1,5 @@
 //! The account service's keys as the directory finds them, and the frames that wait for one.
-//! Spec: §15.2 "Finding the key", §15.10 "Admission", "Readiness"; W4.16
+//! Spec: §15.2 "Finding the key", §15.10 "Admission", "Readiness"
 //!
 //! A frame whose token names a key that nobody looked up yet waits, and with it every later frame of its connection, so that
 //! answers keep their order. Keys that cannot be fetched are `jelly_unavailable`.

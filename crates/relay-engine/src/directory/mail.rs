@@ -1,5 +1,5 @@
 //! Mail between hosted persons: paced before it is queued, and a reason to wake a host after.
-//! Spec: §15.10 "Routing in a directory realm", W4.24 `send` steps 12 and 13
+//! Spec: §15.10 "Routing in a directory realm", §7
 
 use messaging_core::code::Code;
 use messaging_core::envelope::{Class, SealedType};
@@ -30,7 +30,7 @@ fn kind(mail: &Mail) -> LetterKind {
 }
 
 impl RelayEngine {
-    /// Sets whether a directory paces two persons of one organisation like strangers. By default it does not. Spec: R25
+    /// Sets whether a directory paces two persons of one organisation like strangers. By default it does not. Spec: §15.10
     pub fn pace_same_org(&mut self, on: bool) {
         if let Some(directory) = self.realms.directory.as_deref_mut() {
             directory.pacing.same_org = on;

@@ -1,5 +1,5 @@
 //! Pacing: how much one person may send another who did not write to them.
-//! Spec: §15.10 "Pacing", W6.9, A7-47, R12, R25
+//! Spec: §15.10 "Pacing"
 //!
 //! | envelope | from a colleague, or a person whom the target wrote to within 30 days | from anybody else |
 //! |---|---|---|

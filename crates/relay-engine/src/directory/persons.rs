@@ -1,5 +1,5 @@
 //! Persons' logs as they are stored, verified when they are first met.
-//! Spec: §15.10 "Admission", W6.1 "Load"
+//! Spec: §15.10 "Admission"
 //!
 //! A million logs cannot be verified before the relay listens, so each is when it is first needed: one that does not verify
 //! any more is refused from then on, and the others go on. A long log costs some 50 ms on the thread that serves everybody, so

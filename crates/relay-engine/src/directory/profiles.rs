@@ -1,5 +1,5 @@
 //! How persons are found: by handle, by address and by search, within the bounds of their organisation.
-//! Spec: §15.8, §15.10 "Resolution"; W6.6
+//! Spec: §15.8, §15.10 "Resolution"
 
 use std::collections::BTreeSet;
 

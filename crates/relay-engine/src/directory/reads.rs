@@ -1,5 +1,5 @@
 //! Reads: tree heads of any size, and persons at the epochs that are kept.
-//! Spec: §7 "Directory frames", §15.7; W6.5, R8
+//! Spec: §7 "Directory frames", §15.7, §15.10
 //!
 //! What is served at a tree head is what its epoch committed, never an entry or a statement that waits for the next one.
 

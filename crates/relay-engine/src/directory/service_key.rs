@@ -1,5 +1,5 @@
 //! The service key: what the relay speaks to the account service with.
-//! Spec: §15.10 "The service key"; W2.12 "Client assertion", W6.11
+//! Spec: §15.10 "The service key", §15.2
 
 use messaging_core::b64;
 use messaging_core::jws;

@@ -1,5 +1,5 @@
 //! How a directory begins: its realm is fixed or found again, the map and the log are rebuilt, and the witness is heard.
-//! Spec: §15.8, §15.10 "The realm", "Restores", "Key rotation", "Store"; W2.13, W6.1, W6.3, W6.4
+//! Spec: §15.8, §15.10 "The realm", "Restores", "Key rotation", "Store", §7
 
 use std::collections::{BTreeMap, BTreeSet};
 

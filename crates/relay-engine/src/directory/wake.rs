@@ -1,5 +1,5 @@
 //! Wake tickets: a device whose host is about to sleep leaves one, and mail that is worth it presents it.
-//! Spec: §7 "Wake tickets"; W4.24 `wake.arm`, W5.15
+//! Spec: §7 "Wake tickets"
 //!
 //! The relay checks who may leave a ticket and which mail presents it; whether the ticket is good is the account service's to
 //! say. Rows are written before a ticket leaves, with the time of the next try: should the relay die before it hears the answer,
@@ -100,7 +100,7 @@ impl WakeOutcome {
     }
 }
 
-/// Judges a ticket: steps 2 to 4 of W4.24. `host` is the one that the device's latest binding names. Until when it is good.
+/// Judges a ticket (§7). `host` is the one that the device's latest binding names. Until when it is good.
 ///
 /// Errors: `invalid_request`, `forbidden`.
 pub(crate) fn judge(

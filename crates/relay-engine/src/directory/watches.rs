@@ -1,5 +1,5 @@
 //! Who watches whom: each connection has one list, and a new one replaces it.
-//! Spec: §7 "Watching"; W2.10 `dir.watch`, `presence.watch`
+//! Spec: §7 "Watching", §15.10
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! The table `dir_devices`: every device that was ever bound, found by the hash of its id.
-//! Spec: §15.10 "Admission", "Erasure"; W5.14
+//! Spec: §15.10 "Admission", "Erasure", §7
 //!
 //! The hash stays for ever: a device is bound once. After an erasure nothing else does.
 

@@ -1,5 +1,5 @@
 //! The tables `dir_epochs`, `dir_map` and `dir_rotations`: the epoch log, what the map holds, and who signs.
-//! Spec: §15.10 "Epochs", "Key rotation", "Store"; W5.14
+//! Spec: §15.10 "Epochs", "Key rotation", "Store", §7
 
 use messaging_core::directory::{EpochLeaf, KeyRotation, LeafEdge, MapKey, NodeHash, TreeHead};
 use messaging_core::ids::Hash;

@@ -1,5 +1,5 @@
 //! What is left of an erased person: their id, the hashes that the trees commit to, and those of their devices.
-//! Spec: §15.10 "Erasure", W6.10, A7-36
+//! Spec: §15.10 "Erasure"
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;

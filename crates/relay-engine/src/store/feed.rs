@@ -1,5 +1,5 @@
 //! The table `dir_feed`: how far the account service's deletions were read.
-//! Spec: §15.10 "Erasure", W5.14
+//! Spec: §15.10 "Erasure", §7
 
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, View, params};

@@ -1,5 +1,5 @@
 //! The table `dir_log`: the device log of every person, entry by entry, and where each entry was committed first.
-//! Spec: §15.10 "Epochs", "Erasure"; W5.14
+//! Spec: §15.10 "Epochs", "Erasure", §7
 //!
 //! An entry without a `first_epoch` waits for the next epoch. One without a text is of an erased person: only its hash stays.
 

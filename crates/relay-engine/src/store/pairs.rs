@@ -1,5 +1,5 @@
 //! The table `dir_pairs`: who wrote to whom, and when last.
-//! Spec: §15.10 "Pacing", W6.9, R12
+//! Spec: §15.10 "Pacing"
 
 use messaging_core::ids::HostedPerson;
 use messaging_core::time::Ms;

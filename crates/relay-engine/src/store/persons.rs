@@ -1,5 +1,5 @@
 //! The tables `dir_persons` and `dir_terms`: what the directory knows of a person, and what they are found by.
-//! Spec: §15.10 "Resolution", "Store"; W5.14, W6.6
+//! Spec: §15.10 "Resolution", "Store", §7
 
 use std::collections::BTreeSet;
 

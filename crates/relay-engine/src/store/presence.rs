@@ -1,5 +1,5 @@
 //! The table `presence`: the latest presence of each machine.
-//! Spec: §7 "presence", W5.7
+//! Spec: §7 "presence"
 
 use messaging_core::ids::{Hash, HostedPerson, MachineId, PersonId};
 use messaging_core::time::Ms;

@@ -1,5 +1,5 @@
 //! The table `queue`: sealed envelopes that wait for their recipient.
-//! Spec: §7 "Queue size and fairness", "Delivery"; W5.14
+//! Spec: §7 "Queue size and fairness", "Delivery"
 
 use std::ops::ControlFlow;
 

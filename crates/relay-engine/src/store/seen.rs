@@ -1,5 +1,5 @@
 //! The table `seen`: which envelopes were taken, until they could not be valid any more.
-//! Spec: §7 "Dedupe", W5.4, R9
+//! Spec: §7 "Dedupe"
 //!
 //! Its key begins with the id, which begins with a time: what many senders send at once then lands on a few pages.
 

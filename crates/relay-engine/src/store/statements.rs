@@ -1,5 +1,5 @@
 //! The table `dir_keys`: keys statements, the committed one of each device and those that wait or were replaced of late.
-//! Spec: §15.4, §15.10 "Epochs"; W5.14
+//! Spec: §15.4, §15.10 "Epochs", §7
 
 use messaging_core::directory::{KeysSeq, KeysStatement};
 use messaging_core::ids::{Hash, HostedPerson, MachineId};

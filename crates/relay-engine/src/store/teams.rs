@@ -1,5 +1,5 @@
 //! The tables `teams` and `roster`: the chain of each team, as its entries were signed.
-//! Spec: §4, §7 "roster.append", W5.14
+//! Spec: §4, §7 "roster.append"
 
 use messaging_core::ids::Hash;
 use messaging_core::roster::{Entry, RosterHead};

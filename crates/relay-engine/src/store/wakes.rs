@@ -1,5 +1,5 @@
 //! The table `dir_wakes`: the wake ticket of each device whose host may sleep.
-//! Spec: §7 "Wake tickets", W5.15
+//! Spec: §7 "Wake tickets"
 
 use std::fmt;
 

@@ -1,6 +1,6 @@
 //! Appends: the relay orders the entries of a chain, keeps them, and tells everybody. What it had before its database was
 //! replaced by an older copy, it takes back.
-//! Spec: §4 "Sequencing and forks", §7 "roster.append", "Removal"; W4.24, W5.8
+//! Spec: §4 "Sequencing and forks", §7 "roster.append", "Removal"
 
 use std::sync::Arc;
 

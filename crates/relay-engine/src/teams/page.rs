@@ -1,5 +1,5 @@
 //! Pages of a chain: for a member, and for whoever holds an open invite.
-//! Spec: §7 "Paging", "Pre-auth frames"; W4.24 `join`, W5.8
+//! Spec: §7 "Paging", "Pre-auth frames"
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;

@@ -1,4 +1,5 @@
-//! The challenge, what may be said before `hello`, `hello`, replacing, closing. W8 7.12 to 7.24.
+//! The challenge, what may be said before `hello`, `hello`, replacing, closing.
+//! Spec: §7
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! Windows, redelivery, acks, the pump. W8 7.35 to 7.45.
+//! Windows, redelivery, acks, the pump.
+//! Spec: §7
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! Failing writes and commits: nothing acked is lost, nothing undurable is seen. W8 7.5 to 7.8, 7.31, 7.32.
+//! Failing writes and commits: nothing acked is lost, nothing undurable is seen.
+//! Spec: §7
 
 use super::*;
 use crate::events::Place;

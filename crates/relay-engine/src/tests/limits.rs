@@ -1,4 +1,5 @@
-//! Budgets, caps and slow sockets: each bound, at it and one past it. W8 7.35, 7.41, 7.44 to 7.46, 7.55, 7.56; R9, R10.
+//! Budgets, caps and slow sockets: each bound, at it and one past it.
+//! Spec: §7
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! `send` and `presence`: each check, its code and its place in the order. W8 7.25 to 7.36, 7.43, 7.46 to 7.49.
+//! `send` and `presence`: each check, its code and its place in the order.
+//! Spec: §7
 
 use messaging_core::limits::PRESENCE_BYTES;
 

@@ -1,4 +1,5 @@
-//! Founding, joining, appending, paging, removal. W8 7.19, 7.22 to 7.24, 7.50 to 7.54.
+//! Founding, joining, appending, paging, removal.
+//! Spec: §7
 
 use super::*;
 use messaging_core::ids::Sig;

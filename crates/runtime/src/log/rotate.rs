@@ -1,5 +1,5 @@
 //! A log file that stays small and private: it is renamed away when full, and the oldest goes.
-//! Spec: D3.30
+//! Spec: §8.1
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};

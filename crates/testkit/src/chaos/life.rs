@@ -1,5 +1,5 @@
 //! One machine, killed in the middle of what happens once in its life: it always opens again, and is whole.
-//! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine", "Backups", §8.8, D3.3, D3.21, D3.22, D3.24
+//! Spec: §4 "Encryption-key rotation", §8.2 "Admitting a machine", "Backups", §8.8, §3, §8.5
 //!
 //! Each round begins one act, kills at a random moment, looks at the store as it lies there, starts again, and brings the act
 //! to its end. A mail to the machine and one from it show that it is who it was.

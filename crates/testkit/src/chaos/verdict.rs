@@ -1,5 +1,5 @@
 //! What must hold when everything is up again and nothing is under way.
-//! Spec: §8.4, D3.14
+//! Spec: §8.4
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,5 +1,5 @@
 //! What befalls one machine in the middle of its life, what must hold then, and the remedy.
-//! Spec: §4, §8.9, D3.22, D3.23
+//! Spec: §4, §8.9
 
 use super::{DAY, HOUR, Life, MINUTE};
 use crate::dice::Dice;
@@ -100,7 +100,7 @@ impl Life {
             Kind::Clock { relay, by } => {
                 let party = if relay { Party::Relay } else { Party::Daemon(victim) };
                 self.world.set_clock(party, by);
-                // A device's wrong clock loses no mail (R23). The relay's decides what has expired.
+                // A device's wrong clock loses no mail (§5). The relay's decides what has expired.
                 if relay {
                     self.letters.excuse(None);
                 }

@@ -1,5 +1,5 @@
 //! A client of a daemon's admin socket that blocks.
-//! Spec: D1.1, D1.2
+//! Spec: §8.2
 
 use std::collections::VecDeque;
 use std::fmt;

@@ -1,6 +1,6 @@
 //! What persons do about their devices in a key directory: sign in, let one in by another, have them vouched for again, replace
 //! their keys, remove them.
-//! Spec: §15.3, §15.9, D4.6 to D4.10
+//! Spec: §15.3, §15.9
 
 use super::end::knows_its_removal;
 use super::teams::Standing;

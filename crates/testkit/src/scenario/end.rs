@@ -70,7 +70,7 @@ impl Scenario {
     }
 
     /// Whether mail waits as a directory told it to. Its limits for strangers are by the day, so the time to settle begins after
-    /// that; the mail has to arrive all the same. Spec: §15.10 "Pacing", D3.7
+    /// that; the mail has to arrive all the same. Spec: §15.10 "Pacing", §7
     fn is_paced(&self) -> bool {
         let sql =
             "SELECT max(next_at) FROM outbox WHERE code = 'rate_limited' AND class = 'contact'";
@@ -251,7 +251,7 @@ impl Scenario {
                 .position(|seat| seat.machine.as_deref() == Some(sent.to_device.as_str()));
             let item = to.and_then(|to| self.rows(to)).and_then(|rows| item_stage(&rows, id));
             arrived += usize::from(item.is_some());
-            // A wrong clock is no excuse: it has been corrected by now. Spec: R23
+            // A wrong clock is no excuse: it has been corrected by now. Spec: §5
             let excused = self.parted(chain, from) || to.is_none_or(|to| self.parted(chain, to));
             if !in_order(&sent.history) {
                 found.push(format!("{} ({id}): its stages are {}", message.token, sent.history));

@@ -1,5 +1,5 @@
 //! Everybody comes back at once: a relay was restarted, and every client behind one address dials again, each with mail waiting.
-//! Spec: §7 "Limits" (the pre-auth defaults), "Delivery"; W1.3 client backoff
+//! Spec: §7 "Limits" (the pre-auth defaults), "Delivery", §2
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;

@@ -1,5 +1,5 @@
 //! A relay that is killed again and again while machines write to each other through it.
-//! Spec: §7 "Group commit", "Dedupe", "Delivery"; W5.4, W5.5
+//! Spec: §7 "Group commit", "Dedupe", "Delivery"
 //!
 //! After every kill the senders send again what was not acknowledged, as clients do. In the end everything that was
 //! acknowledged has been delivered, each sender's first deliveries in its order, and nothing came again once its own

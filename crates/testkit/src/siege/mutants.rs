@@ -1,5 +1,5 @@
 //! Frames that are nearly right, sent to a relay without end, while two members go on writing to each other.
-//! Spec: §7, §12, W4.1, W5.3 step 5
+//! Spec: §7, §12, §2
 //!
 //! Every kind of frame that there is, in both directions, is signed as it should be and then changed in one to three places, in
 //! its value or in its text; some connections change the bytes of the WebSocket itself. Two relays are attacked at once: one that

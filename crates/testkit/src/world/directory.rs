@@ -156,7 +156,7 @@ impl World {
     }
 
     /// Whether the account service's key is so new that a daemon may take what it signed for invalid: whoever fetched the keys just
-    /// before does not fetch them again for a minute, and goes by that answer. Spec: §15.2 "Finding the key", W4.16 step 5
+    /// before does not fetch them again for a minute, and goes by that answer. Spec: §15.2 "Finding the key"
     pub(crate) fn has_new_account_key(&self) -> bool {
         let at = self.outside.as_ref().and_then(|outside| outside.rekeyed_at);
         at.is_some_and(|at| self.true_time().since(at) <= WEB_MS + REFETCH_MS)

@@ -1,5 +1,5 @@
 //! Homes that are copied and put back, and whether a home may publish a key.
-//! Spec: §8.9, D3.22, D3.23
+//! Spec: §8.9, §4
 
 use super::{Files, World};
 use messaging_core::ids::{EncKey, MachineId};

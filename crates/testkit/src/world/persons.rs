@@ -1,6 +1,6 @@
 //! What must hold, after every turn, of what a person says about others and of the transcript: a restriction goes only when
 //! something later is said, what a removed machine let in ends, numbers are used once, and cursors go forward.
-//! Spec: §6.8 "Order and read state", §6.9 "Merging", "Signers", D3.13, D3.20
+//! Spec: §6.8 "Order and read state", §6.9 "Merging", "Signers"
 
 use messaging_store::{View, params};
 use serde_json::{Map, Value};

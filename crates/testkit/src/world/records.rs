@@ -1,6 +1,6 @@
 //! What must hold of what a daemon keeps, after every turn: tasks end once, pieces come once and in order, and nothing
 //! comes from a machine that was removed.
-//! Spec: §4 "Removal", §6.2, §6.3, W4.8, D3.15
+//! Spec: §4 "Removal", §6.2, §6.3, §5
 
 use messaging_core::task::TaskState;
 use messaging_store::{View, params};

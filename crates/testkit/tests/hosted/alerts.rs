@@ -1,5 +1,5 @@
 //! A person's devices tell of what became of the others.
-//! Spec: §8.2 "Device alerts", D3.27
+//! Spec: §8.2 "Device alerts"
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! A home's store fails, or its process dies, at any step of what it does at its directory: nothing is left half done.
-//! Spec: §15.9, D4.6 to D4.10, C8.2-156, C15.9-65
+//! Spec: §15.9
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 use messaging_testkit::world::Party;

@@ -1,5 +1,5 @@
 //! A person leaves the directory for good.
-//! Spec: §8.2 `directory.erase`, §15.10 "Erasure"; D1.7 rows 44 and 64, D4.10
+//! Spec: §8.2 `directory.erase`, §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
 use serde_json::json;

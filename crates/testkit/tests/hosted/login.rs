@@ -1,5 +1,5 @@
 //! A person signs in through the browser.
-//! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"; D1.7 rows 58 to 60, D2 `login`, D4.8
+//! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"
 
 use messaging_core::code::Code;
 use serde_json::{Value, json};

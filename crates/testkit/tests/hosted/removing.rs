@@ -1,5 +1,5 @@
 //! A person removes devices.
-//! Spec: §8.2 "Devices", D1.7 rows 42 and 56, D4.10
+//! Spec: §8.2 "Devices", §15.9
 
 use messaging_core::code::Code;
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
 //! New keys take the place of a device's.
-//! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device"; D1.7 rows 43 and 63, D4.9, R14, R15
+//! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device", §8.9
 
 use messaging_core::code::Code;
 use messaging_store::View;

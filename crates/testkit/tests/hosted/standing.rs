@@ -1,5 +1,5 @@
 //! What a home says of itself, whatever it is to its directory.
-//! Spec: §8.2 `device.status`, `daemon.status`, `daemon.health`; D1.6, D3.24, D4.1, D4.11
+//! Spec: §8.2 `device.status`, `daemon.status`, `daemon.health`, §15.9
 
 use messaging_core::code::Code;
 use serde_json::{Value, json};

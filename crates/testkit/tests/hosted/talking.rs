@@ -1,5 +1,5 @@
 //! Persons of one directory, and the devices of one person, write to each other.
-//! Spec: §15.9 "Messaging", "Freshness when sending"; D4.4, D4.5, D4.12
+//! Spec: §15.9 "Messaging", "Freshness when sending"
 
 use messaging_core::code::Code;
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
 //! Handles in a directory realm.
-//! Spec: R28
+//! Spec: §11
 
 use super::*;
 use messaging_core::ids::PersonId;

@@ -1,5 +1,5 @@
 //! Contacts, the inbox, tasks, search and news.
-//! Spec: D7.3
+//! Spec: §11
 
 use super::*;
 use std::collections::BTreeSet;

@@ -1,5 +1,5 @@
 //! `messaging_read`: pieces, receipts, authors, conversations.
-//! Spec: D7.3 `read`, C12-21
+//! Spec: §11
 
 use super::*;
 

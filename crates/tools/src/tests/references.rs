@@ -1,5 +1,5 @@
 //! What may stand for an id.
-//! Spec: §11, D7.3
+//! Spec: §11
 
 use super::*;
 

@@ -1,5 +1,5 @@
 //! `messaging_send`, the task tools, and references.
-//! Spec: D7.3 `send`, `task_update`, `task_cancel`
+//! Spec: §11
 
 use messaging_ipc::error::BY_ID;
 

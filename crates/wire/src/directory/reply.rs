@@ -1,5 +1,5 @@
 //! Replies and pushes of a key directory, as a client reads them.
-//! Spec: §7 "Directory frames", W2.10 "Replies and pushes"
+//! Spec: §7 "Directory frames", §15.10
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::directory::{EpochProof, KeyRotation, Path, TreeHead};

@@ -1,5 +1,5 @@
 //! Requests to a key directory.
-//! Spec: §7 "Directory frames", W2.10 "Requests"
+//! Spec: §7 "Directory frames", §15.10
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Replies and pushes as text, in one pass: a tree head and its last leaf are written once an epoch, entries and views as they are
 //! stored.
-//! Spec: W2.10 "Replies and pushes"
+//! Spec: §15.10
 
 use messaging_core::directory::{EpochProof, KeyRotation, Path};
 use messaging_core::ids::{HostedPerson, Req};

@@ -5,62 +5,25 @@ use std::fmt;
 /// The text with the sections of the protocol: `§ title`.
 const SECTIONS: &str = include_str!("../../spec-sections.txt");
 
-/// One part of the specification.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
-    /// The protocol text, written `§4`.
-    Protocol,
-    /// The wire atlas: shapes, limits and orders of core and relay, written `W4.9`.
-    Wire,
-    /// The daemon atlas: IPC, daemon, command line, written `D3.8`.
-    Daemon,
-    /// A ruling over both, written `R5`.
-    Ruling,
-}
-
-/// A section: its part and its number (`8`, or `8.2`).
+/// A section's number: `8`, or `8.2`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Section {
-    pub(crate) part: Part,
     chapter: u8,
     article: Option<u8>,
 }
 
 impl Section {
-    /// Reads `§8.2`, `W4.9`, `D3.8` or `R5`; `None` when there is no such section.
+    /// Reads `§8.2`; `None` when `docs/protocol` has no such section.
     pub(crate) fn parse(token: &str) -> Option<Self> {
-        let (part, number) = if let Some(number) = token.strip_prefix('§') {
-            (Part::Protocol, number)
-        } else if let Some(number) = token.strip_prefix('W') {
-            (Part::Wire, number)
-        } else if let Some(number) = token.strip_prefix('D') {
-            (Part::Daemon, number)
-        } else {
-            (Part::Ruling, token.strip_prefix('R')?)
-        };
-        let (chapter, article) = match number.split_once('.') {
-            Some((chapter, article)) => (chapter.parse().ok()?, Some(article.parse().ok()?)),
-            None => (number.parse().ok()?, None),
-        };
-        let section = Self { part, chapter, article };
-        let exists = match part {
-            Part::Protocol => listed().any(|listed| listed.section == section),
-            Part::Wire | Part::Daemon => chapter <= 9,
-            Part::Ruling => (1..=29).contains(&chapter) && article.is_none(),
-        };
-        exists.then_some(section)
+        let (chapter, article) = bare(token.strip_prefix('§')?)?;
+        Some(Self { chapter, article })
+            .filter(|section| listed().any(|listed| listed.section == *section))
     }
 }
 
 impl fmt::Display for Section {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = match self.part {
-            Part::Protocol => "§",
-            Part::Wire => "W",
-            Part::Daemon => "D",
-            Part::Ruling => "R",
-        };
-        write!(f, "{sign}{}", self.chapter)?;
+        write!(f, "§{}", self.chapter)?;
         self.article.map_or(Ok(()), |article| write!(f, ".{article}"))
     }
 }
@@ -85,11 +48,8 @@ impl Listed {
 pub(crate) fn listed() -> impl Iterator<Item = Listed> {
     SECTIONS.lines().filter(|line| line.starts_with('§')).filter_map(|line| {
         let (number, title) = line.trim_start_matches('§').split_once(' ')?;
-        let (chapter, article) = match number.split_once('.') {
-            Some((chapter, article)) => (chapter.parse().ok()?, Some(article.parse().ok()?)),
-            None => (number.parse().ok()?, None),
-        };
-        let section = Section { part: Part::Protocol, chapter, article };
+        let (chapter, article) = bare(number)?;
+        let section = Section { chapter, article };
         Some(Listed { section, title })
     })
 }
@@ -115,16 +75,17 @@ pub(crate) fn tokens(text: &str) -> Vec<String> {
     tokens
 }
 
+/// A letter and a number also count, so that a citation of another document is a fault.
 fn looks_like_a_section(word: &str) -> bool {
     let mut letters = word.chars();
     match letters.next() {
         Some('§') => true,
-        Some('W' | 'D' | 'R') => letters.next().is_some_and(|c| c.is_ascii_digit()),
+        Some('A'..='Z') => letters.next().is_some_and(|c| c.is_ascii_digit()),
         _ => false,
     }
 }
 
-/// Writes a span out: `W4.1-4.3` and `W4.1–4.3` are three sections.
+/// Writes a span out: `§6.1-6.3` and `§6.1–6.3` are three sections.
 fn span(word: &str) -> Vec<String> {
     let Some((first, last)) = word.split_once(['-', '–']) else {
         return vec![word.to_owned()];
@@ -146,7 +107,7 @@ fn span(word: &str) -> Vec<String> {
 }
 
 fn bare(token: &str) -> Option<(u8, Option<u8>)> {
-    let number = token.trim_start_matches(['§', 'W', 'D', 'R']);
+    let number = token.trim_start_matches('§');
     match number.split_once('.') {
         Some((chapter, article)) => Some((chapter.parse().ok()?, Some(article.parse().ok()?))),
         None => Some((number.parse().ok()?, None)),
@@ -159,13 +120,13 @@ mod tests {
 
     #[test]
     fn sections_parse_and_print() {
-        for token in ["§4", "§8.2", "W4.9", "D3.8", "W0", "R19"] {
+        for token in ["§4", "§8.2"] {
             assert_eq!(
                 Section::parse(token).map(|section| section.to_string()),
                 Some(token.to_owned())
             );
         }
-        for token in ["§16", "§8.99", "W10.1", "R30", "R1.2", "Q1", "§", "W"] {
+        for token in ["§16", "§8.99", "Q1", "§", "4"] {
             assert!(Section::parse(token).is_none(), "{token}");
         }
     }
@@ -174,8 +135,8 @@ mod tests {
     fn a_line_gives_its_sections() {
         let tokens =
             |line: &str| tokens(&format!("//! X.\n//!\n//! Spec: {line}\n\nfn x() {{}}\n"));
-        assert_eq!(tokens("§4, W4.9, D3.8."), ["§4", "W4.9", "D3.8"]);
-        assert_eq!(tokens("§5 (steps 1–6); W4.1–4.3"), ["§5", "W4.1", "W4.2", "W4.3"]);
+        assert_eq!(tokens("§4, §8.2, Q1."), ["§4", "§8.2", "Q1"]);
+        assert_eq!(tokens("§5 (steps 1–6); §6.1–6.3"), ["§5", "§6.1", "§6.2", "§6.3"]);
         assert_eq!(tokens("§2-4"), ["§2", "§3", "§4"]);
         assert_eq!(tokens("none of these"), ["none of these"]);
     }

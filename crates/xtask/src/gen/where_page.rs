@@ -1,7 +1,7 @@
 //! `docs/where.md`: which module implements which section of the specification.
 
 use super::Page;
-use super::spec::{self, Part, Section};
+use super::spec::{self, Section};
 use crate::tree::TextFile;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -11,18 +11,14 @@ const HEAD: &str = "\
 
 # Where is it?
 
-Every module that implements a rule names the section at its top. This page turns that round.
-
-The specification of `messaging/1` has four parts: the protocol text (`§`), the wire atlas with the shapes, limits and
-orders of core and relay (`W`), the daemon atlas with the IPC, the daemon's behaviour and the command line (`D`), and
-the rulings, which win over both atlases (`R`).
+The modules that implement each section of the [protocol](protocol/README.md).
 ";
 
 /// Makes the page; a section that should have code and has none is a fault.
 pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
     let modules = modules(files);
     let mut text = HEAD.to_owned();
-    text.push_str("\n## The protocol\n\n| Section | What | Modules |\n|---|---|---|\n");
+    text.push_str("\n| Section | What | Modules |\n|---|---|---|\n");
     for listed in spec::listed() {
         let places = match modules.get(&listed.section) {
             Some(places) => links(places),
@@ -33,16 +29,6 @@ pub(super) fn page(files: &[TextFile], faults: &mut Vec<String>) -> Page {
             }
         };
         let _ = writeln!(text, "| {} | {} | {places} |", listed.section, listed.title);
-    }
-    for (part, title) in [
-        (Part::Wire, "The wire atlas"),
-        (Part::Daemon, "The daemon atlas"),
-        (Part::Ruling, "The rulings"),
-    ] {
-        let _ = write!(text, "\n## {title}\n\n| Section | Modules |\n|---|---|\n");
-        for (section, places) in modules.iter().filter(|(section, _)| section.part == part) {
-            let _ = writeln!(text, "| {section} | {} |", links(places));
-        }
     }
     Page { path: "docs/where.md".to_owned(), text }
 }

@@ -24,7 +24,7 @@ mod tests {
 
     #[test]
     fn sections_are_known() {
-        assert_eq!(faults("//! X.\n//! Spec: §4, W4.9, D3.8, R5.\n"), 0);
+        assert_eq!(faults("//! X.\n//! Spec: §4, Q4.9.\n"), 1);
         assert_eq!(faults("//! X.\n//!\n//! Spec: §8.2\n"), 0);
         assert_eq!(faults("//! X.\n//! Spec: section four\n"), 1);
         assert_eq!(faults("//! X.\n"), 0);

@@ -1,5 +1,5 @@
 //! `messaging task list --follow`: the list, then each change as it happens.
-//! Spec: D6.4, D2 `task`
+//! Spec: §11, §8.2
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
 //! One entry of a device log as a shape.
-//! Spec: §15.3, W2.11
+//! Spec: §15.3
 
 use alloc::boxed::Box;
 use alloc::string::String;

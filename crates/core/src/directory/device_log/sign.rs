@@ -1,5 +1,5 @@
 //! Writing entries: an act becomes the signed entry that extends a log.
-//! Spec: §15.3, W3
+//! Spec: §15.3, §2
 
 use super::super::signed;
 use super::entry::{Authority, LogEntry, LogHead, LogOp, LogSeq, Members, OpName, Prev};

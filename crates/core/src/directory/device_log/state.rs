@@ -1,5 +1,5 @@
 //! What a log's entries say: devices, who vouches for them, and who may change them.
-//! Spec: §15.3 "Authority rules", W4.17 steps 5 to 7
+//! Spec: §15.3 "Authority rules"
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;

@@ -1,5 +1,5 @@
 //! The two documents of keys, as the account service serves them.
-//! Spec: W2.12 `jwks.json`, `jwks-history.json`
+//! Spec: §15.2
 //!
 //! Members of no known name are ignored, and so are keys of another kind. A document in which an Ed25519 key cannot be
 //! read, or two have one name, is no such document: half of one would turn a fault of the service into a refusal of a

@@ -1,5 +1,5 @@
 //! The hashes of the map and of the epoch log.
-//! Spec: §15.5, §15.6, W3
+//! Spec: §15.5, §15.6, §2
 //!
 //! A node is 65 bytes, of which SHA-256 makes two blocks; here they are laid out once, since a check of one map proof
 //! is 257 of them and nothing else.

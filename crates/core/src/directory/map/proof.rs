@@ -1,5 +1,5 @@
 //! A map proof, and its check.
-//! Spec: §15.5 "map proof", W2.11, W4.19
+//! Spec: §15.5 "map proof"
 //!
 //! A check is one hash a level: its cost is the same for every proof, and no proof can make it more.
 

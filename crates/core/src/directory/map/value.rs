@@ -1,5 +1,5 @@
 //! What the map holds of a person: the head of their log and their keys, or that they were erased.
-//! Spec: §15.5, W2.11, W3 "map value", "tombstone value"
+//! Spec: §15.5, §2
 
 use alloc::vec::Vec;
 
@@ -84,7 +84,7 @@ mod tests {
     use crate::directory::LogSeq;
 
     #[test]
-    fn values_are_those_of_the_atlas() {
+    fn values_are_the_known_answers() {
         assert_eq!(
             Hash::from_bytes(&tombstone()).as_str(),
             "1MwoBsw0vsYqN_P_pdXlkH8xAH86E_HgmU8oJm4Ggpw"

@@ -1,5 +1,5 @@
 //! Whether a proof leads from one root to another.
-//! Spec: §15.6, W4.20
+//! Spec: §15.6
 
 use super::super::map::{NodeHash, hash_node};
 

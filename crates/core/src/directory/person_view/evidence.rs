@@ -1,5 +1,5 @@
 //! What a client keeps when the directory contradicts itself, and what it remembers so that it notices.
-//! Spec: §15.7 "carries its evidence", R7
+//! Spec: §15.7 "carries its evidence"
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! A person's head: what the map commits them to, without their log.
-//! Spec: §15.7, §15.9 "First bind", W2.11, W4.22 `verifyPersonHead`
+//! Spec: §15.7, §15.9 "First bind"
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

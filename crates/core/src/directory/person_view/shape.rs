@@ -1,5 +1,5 @@
 //! A person view as it is sent.
-//! Spec: §15.7, W2.11
+//! Spec: §15.7
 
 use alloc::vec::Vec;
 

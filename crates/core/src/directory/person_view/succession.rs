@@ -1,5 +1,5 @@
 //! Two states of one person, verified at two tree heads: the later one has gone on from the earlier one.
-//! Spec: §15.7 "checkPersonSuccession", W4.22
+//! Spec: §15.7 "checkPersonSuccession"
 
 use super::{Evidence, PersonState, ViewFailure, inconsistent};
 

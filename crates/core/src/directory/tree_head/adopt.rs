@@ -1,5 +1,5 @@
 //! Adopting a tree head: when a client takes the directory's word in place of an older one.
-//! Spec: §15.6 "Adopting an STH", W4.21
+//! Spec: §15.6 "Adopting an STH"
 //!
 //! | step | what                                                              | refusal                  |
 //! |------|-------------------------------------------------------------------|--------------------------|

@@ -1,5 +1,5 @@
 //! A rotation: the only way in which the directory's epoch key changes.
-//! Spec: §15.6 "Rotation", W2.11, W3
+//! Spec: §15.6 "Rotation", §2
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

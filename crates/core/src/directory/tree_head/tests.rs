@@ -70,7 +70,7 @@ fn adopt(
 }
 
 #[test]
-fn the_first_head_of_a_realm_is_that_of_the_atlas() {
+fn the_first_head_of_a_realm_is_the_known_answer() {
     let sth = head(1, 3);
     let leaf = EpochLeaf { ts: AT, ..leaf(0) };
     assert_eq!(Hash::from_bytes(&MerkleLog::of([leaf.hash().unwrap()]).root()), sth.root);

@@ -1,5 +1,5 @@
 //! A witness line: what is kept of a tree head beside the database, so that a restored directory cannot forget it.
-//! Spec: §15.10 "Restores", W2.13 "Witness line", W6.4
+//! Spec: §15.10 "Restores", §7
 
 use alloc::string::String;
 use core::num::NonZeroU64;

@@ -1,5 +1,5 @@
 //! Who may do what.
-//! Spec: §4 "Authority rules", W8 4.4 to 4.14
+//! Spec: §4 "Authority rules", §2
 
 use super::team::{
     ALICE, Team, add, admin, changed, genesis, id, identity, member, rekey, remove, role,

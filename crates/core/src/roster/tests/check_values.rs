@@ -1,5 +1,5 @@
 //! The chain that the specification gives as check values.
-//! Spec: W9
+//! Spec: §2
 
 use crate::ids::{Secret32Text, Ulid};
 use crate::keys::{EncSecret, Identity, SigningKey};

@@ -1,5 +1,5 @@
 //! The shape and size of entries, and the keys they may admit.
-//! Spec: W2.7, W4.9 step 2, W8 3.10
+//! Spec: §4, §2
 
 use alloc::vec::Vec;
 

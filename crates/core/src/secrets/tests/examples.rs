@@ -1,5 +1,5 @@
 //! What is found of every kind, and what is not.
-//! Spec: D3.25, C8.7-05, C8.7-06, C8.7-07
+//! Spec: §8.7
 
 use alloc::format;
 use alloc::string::String;

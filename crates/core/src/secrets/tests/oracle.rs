@@ -1,5 +1,5 @@
 //! The detectors against the regular expressions that define them, on texts near the edge of each.
-//! Spec: D3.25
+//! Spec: §8.7
 
 use std::string::String;
 use std::sync::LazyLock;

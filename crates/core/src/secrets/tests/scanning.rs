@@ -1,5 +1,5 @@
 //! What of a call is read, and how its field is named.
-//! Spec: §8.7, D3.25, C8.7-01, C8.7-04
+//! Spec: §8.7
 
 use alloc::format;
 use alloc::string::String;

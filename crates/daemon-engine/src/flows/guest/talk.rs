@@ -1,5 +1,5 @@
 //! What a guest says on one connection, and what the relay's answers come to.
-//! Spec: §4 "Invites" 3 to 5, §7, W2.9, W4.9, W5.3
+//! Spec: §4 "Invites" 3 to 5, §7
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::PersonId;

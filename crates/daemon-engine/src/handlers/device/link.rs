@@ -1,5 +1,5 @@
 //! `device.link` and `device.approve*`: a device is let in by another one of its person.
-//! Spec: §8.2 "Devices", §15.3 "Approving a device by link"; D1.7 rows 41, 57 and 61, D4.7, R13, R14
+//! Spec: §8.2 "Devices", §15.3 "Approving a device by link", §15.9, §8.9
 
 use messaging_core::code::Code;
 use messaging_core::directory::LinkRequest;

@@ -1,5 +1,5 @@
 //! `device.login*`: this device, or another one of its person, by a sign-in through the browser.
-//! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"; D1.7 rows 58 to 60, D4.8
+//! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"
 
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::{Login, LoginRemove, Wait};

@@ -1,5 +1,5 @@
 //! `device.remove*`: a device of the person is removed, this one or another.
-//! Spec: §8.2 "Devices", §15.9; D1.7 rows 42 and 56, D4.10
+//! Spec: §8.2 "Devices", §15.9
 
 use messaging_core::directory::UnbindReason;
 use messaging_ipc::params::device::{Remove, RemoveReason};

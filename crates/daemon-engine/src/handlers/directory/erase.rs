@@ -1,5 +1,5 @@
 //! `directory.erase*`: a person leaves the directory for good.
-//! Spec: §8.2 `directory.erase`, §15.10 "Erasure"; D1.7 rows 44 and 64, D1.8, D4.10
+//! Spec: §8.2 `directory.erase`, §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
 use messaging_ipc::params::identity::Erase;
@@ -67,7 +67,7 @@ pub(in crate::handlers) fn erase(
 
 /// Erasures of one person that the directory takes a day. Spec: §15.10
 const PER_DAY: u64 = 10;
-/// Spec: D1.8
+/// Spec: §8.2
 const LOST: &str = "Your devices are removed, your profile, device log, keys and queued mail are deleted from the directory and relay, and this account can never be bound again.";
-/// Spec: D1.8
+/// Spec: §8.2
 const KEPT: &str = "What is already stored on your devices and on other people's devices stays there; the directory keeps only hashes.";

@@ -1,5 +1,5 @@
 //! `identity.replace*`: new keys take the place of this device's.
-//! Spec: §8.2 `identity.replace`, §8.9, §15.9 "Replacing this device"; D1.7 rows 43 and 63, D1.8, D4.9
+//! Spec: §8.2 `identity.replace`, §8.9, §15.9 "Replacing this device"
 
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;

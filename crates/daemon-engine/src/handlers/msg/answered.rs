@@ -1,5 +1,5 @@
 //! The message that a reply answers, and the device that the reply must reach.
-//! Spec: §3 "Resolution", R27
+//! Spec: §3 "Resolution"
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};

@@ -1,5 +1,5 @@
 //! A message as it will be sent: its ids, its context, and what is sealed.
-//! Spec: §6.1, D3.5 "Defaults"
+//! Spec: §6.1
 
 use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::Ulid;

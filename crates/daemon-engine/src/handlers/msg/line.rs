@@ -1,5 +1,5 @@
 //! A line that a session writes to a person or into a channel, and the wish that its person contact somebody.
-//! Spec: §8.2 "msg.send", D3.6, D3.11 "Suggestions"
+//! Spec: §8.2 "msg.send", §6.8, §6.9
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};

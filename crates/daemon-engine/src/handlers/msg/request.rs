@@ -1,5 +1,5 @@
 //! A request to do a task: its chain, the requester's record, and the message.
-//! Spec: §6.1, §6.7, §8.2 "onBehalfOf", D3.5 step 9, D3.16
+//! Spec: §6.1, §6.7, §8.2 "onBehalfOf"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::delegation::{DelegationSummary, GrantRequest, extend_chain};

@@ -1,5 +1,5 @@
 //! What the device logs of persons tell of their devices.
-//! Spec: §8.2 "Devices", "Device alerts"; §15.3, D1.6, D3.27
+//! Spec: §8.2 "Devices", "Device alerts", §15.3
 
 use std::collections::{BTreeMap, BTreeSet};
 

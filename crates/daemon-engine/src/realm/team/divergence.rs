@@ -1,5 +1,5 @@
 //! The divergence alarm: a member was shown another chain than this machine, and the signed envelope proves it.
-//! Spec: §5 "Roster head check", D3.28
+//! Spec: §5 "Roster head check", §4
 
 use messaging_core::envelope::{Checked, signed_head};
 use messaging_core::ids::{Hash, MachineId, PersonId, Ulid};

@@ -1,5 +1,5 @@
 //! Entries of the roster come in: each is verified, stored, and followed by what it means here.
-//! Spec: §4 "Sequencing and forks", D3.28
+//! Spec: §4 "Sequencing and forks"
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::MachineId;

@@ -1,5 +1,5 @@
 //! What the roster's history tells of devices.
-//! Spec: §8.2 "Devices", "Device alerts"; D3.27
+//! Spec: §8.2 "Devices", "Device alerts"
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

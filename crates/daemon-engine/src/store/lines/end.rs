@@ -1,5 +1,5 @@
 //! How lines are forgotten: with their room, step by step, with time, and when one person's are too many.
-//! Spec: §6.8 "Transcript", D3.21
+//! Spec: §6.8 "Transcript", §8.5
 //!
 //! What is deleted is taken out of the search first, which needs the text to find it. What the person was told about a line
 //! goes with it.

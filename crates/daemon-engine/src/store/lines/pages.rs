@@ -1,5 +1,5 @@
 //! Pages of a room or of a thread, and what changed after a number.
-//! Spec: §8.2 `conv.read`, "Resuming"; D3.20
+//! Spec: §8.2 `conv.read`, "Resuming", §6.8
 
 use messaging_core::ids::Ulid;
 use messaging_store::{StoreError, View, params};

@@ -1,5 +1,5 @@
 //! Lines found by what they say: every term must occur somewhere in the folded text.
-//! Spec: §8.2 `search`, D3.20
+//! Spec: §8.2 `search`, §6.8
 //!
 //! A term of three or more characters is looked up in the index of trigrams as a quoted phrase, so that nothing in it is
 //! query syntax. A shorter one is looked for in the newest lines themselves, and where it is rare, as the trigrams that

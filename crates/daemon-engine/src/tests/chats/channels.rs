@@ -1,5 +1,5 @@
 //! Channels: what goes to whom, and what a receiver takes.
-//! Spec: §6.8 "Receiver rules", W4.14, D3.19
+//! Spec: §6.8 "Receiver rules"
 
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};
 use messaging_core::roster::{Op, Role};

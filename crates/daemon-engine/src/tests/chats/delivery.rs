@@ -1,5 +1,5 @@
 //! How far a line came: each copy settles once, and the line follows.
-//! Spec: §6.8 "Delivery", D3.19
+//! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
 use messaging_core::limits::{CLOCK_SKEW_MS, TTL_MS};

@@ -1,5 +1,5 @@
 //! What a line is on the wire, and where it goes.
-//! Spec: §6.8 "Wire", D3.6
+//! Spec: §6.8 "Wire"
 
 use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
 //! How fast lines go out, and how many an agent may write to a person.
-//! Spec: §8.2 "Pacing", §6.9, D3.6, D3.9
+//! Spec: §8.2 "Pacing", §6.9, §6.8, §8.3
 
 use serde_json::{Value, json};
 

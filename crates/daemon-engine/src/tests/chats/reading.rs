@@ -1,5 +1,5 @@
 //! How conversations are listed, paged, marked read and followed.
-//! Spec: §8.2 "Chats", "Resuming"; D3.20
+//! Spec: §8.2 "Chats", "Resuming", §6.8
 
 use serde_json::{Value, json};
 

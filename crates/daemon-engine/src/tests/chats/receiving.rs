@@ -1,5 +1,5 @@
 //! What becomes of lines that arrive, honest and forged.
-//! Spec: §6.8 "Delivery", "Transcript"; D3.19, D3.20
+//! Spec: §6.8 "Delivery", "Transcript"
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! What is found, whatever it is written in, and that a query is never a command.
-//! Spec: §8.2 `search`, D3.20
+//! Spec: §8.2 `search`, §6.8
 
 use serde_json::{Value, json};
 

@@ -1,5 +1,5 @@
 //! The person's answers to what is held, and what each of them leaves behind.
-//! Spec: §6.9 "Holds", D3.11
+//! Spec: §6.9 "Holds"
 
 use messaging_core::envelope::SealedType;
 use messaging_core::limits::{LOOP_GUARD_MAX, TTL_MS};

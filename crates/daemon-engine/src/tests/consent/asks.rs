@@ -1,5 +1,5 @@
 //! What becomes of mail and task requests: held by default, delivered or refused as the person said, answers always in.
-//! Spec: §6.9 "Enforcement", D3.10, rulings R2 and R3
+//! Spec: §6.9 "Enforcement", §5
 
 use messaging_core::ids::Ulid;
 use serde_json::json;

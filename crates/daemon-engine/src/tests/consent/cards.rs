@@ -1,5 +1,5 @@
 //! Cards: what a person says they take is told to whom it is about, and believed from their own devices only.
-//! Spec: §6.9 "Contact cards", "Cards on the daemon", D3.12, ruling R4
+//! Spec: §6.9 "Contact cards", "Cards on the daemon"
 
 use messaging_core::consent::{AskLevel, CardCan, CardDraft, CardSeq};
 use messaging_core::envelope::SealedType;

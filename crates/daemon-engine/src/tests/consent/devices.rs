@@ -1,5 +1,5 @@
 //! Several devices of one person: they hold the same grants, and what a removed one let in waits for the person.
-//! Spec: §6.9 "Signers", "Sync", D3.13, rulings R4 and R6
+//! Spec: §6.9 "Signers", "Sync"
 
 use messaging_core::consent::{GrantDraft, Levels, Subject, sign_lapse};
 use messaging_core::envelope::SealedType;

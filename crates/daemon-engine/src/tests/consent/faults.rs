@@ -1,5 +1,5 @@
 //! An answer to a request happens wholly or not at all: whatever write of it fails, and wherever the daemon dies in it.
-//! Spec: §6.9 "Holds", D3.11, §8.8
+//! Spec: §6.9 "Holds", §8.8
 
 use messaging_store::{Fault, FaultPlan, How, StoreError};
 use serde_json::{Value, json};

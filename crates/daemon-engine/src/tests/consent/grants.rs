@@ -1,5 +1,5 @@
 //! What the person sets, and how it reads before and after.
-//! Spec: §6.9 "Grants", D1.8, D3.13
+//! Spec: §6.9 "Grants", §8.2
 
 use messaging_core::limits::{TRUST_DEFAULT_MS, TRUST_MAX_MS};
 use serde_json::{Value, json};

@@ -1,5 +1,5 @@
 //! Whom a search finds, and whom an address names when labels repeat.
-//! Spec: D1.7 rows 25 and 26, D3.4, §15.10 "Resolution"
+//! Spec: §8.2, §3, §15.10 "Resolution"
 
 use messaging_core::ids::PersonId;
 use messaging_ipc::error::BY_ID;

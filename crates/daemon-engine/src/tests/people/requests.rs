@@ -1,5 +1,5 @@
 //! Message requests, from both sides and from all devices of each.
-//! Spec: §6.9 "Message requests", D3.11, R19
+//! Spec: §6.9 "Message requests"
 
 use messaging_core::code::Code;
 use messaging_core::envelope::SealedType;

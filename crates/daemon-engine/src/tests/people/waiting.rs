@@ -1,5 +1,5 @@
 //! Mail that the relay paces, and calls while the relay is down or silent.
-//! Spec: R25, R28
+//! Spec: §15.10, §11
 
 use messaging_core::code::Code;
 use serde_json::{Value, json};

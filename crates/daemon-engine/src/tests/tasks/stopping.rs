@@ -1,5 +1,5 @@
 //! The person can stop any task of their device, and every task ends without them too.
-//! Spec: R21, R22
+//! Spec: §6.2, §6.3
 
 use serde_json::{Value, json};
 

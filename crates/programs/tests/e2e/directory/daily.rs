@@ -1,5 +1,5 @@
 //! A key directory in daily use: pacing, a relay that is down, strangers, and a lost database.
-//! Spec: §6.9, §15.10, R25, R28
+//! Spec: §6.9, §15.10, §11
 
 use std::fs;
 

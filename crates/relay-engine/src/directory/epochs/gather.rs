@@ -1,5 +1,5 @@
 //! What an epoch commits of a person: the head of their log, and their current devices' statements.
-//! Spec: §15.5, §15.10 "Epochs"; W6.2, A7-35
+//! Spec: §15.5, §15.10 "Epochs"
 
 use messaging_core::directory::{KeysSeq, MapKey, MapValue, NodeHash, tombstone};
 use messaging_core::ids::{HostedPerson, MachineId};

@@ -1,5 +1,5 @@
 //! The hashing of an epoch, which needs no state but the map before it: another thread does it.
-//! Spec: §15.5, §15.10 "Epochs", W6.2
+//! Spec: §15.5, §15.10 "Epochs"
 
 use std::sync::Arc;
 

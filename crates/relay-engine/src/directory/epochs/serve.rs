@@ -1,5 +1,5 @@
 //! The steps of an epoch as the brain takes them, and whom it tells.
-//! Spec: §7 "Watching", "Removal"; §15.10 "Epochs", "Removal"; W6.2, W6.8, R11
+//! Spec: §7 "Watching", "Removal", §15.10 "Epochs", "Removal"
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::store::{Party, devices, logs, persons, presence, statements, wakes};
 
 /// Persons gathered in one turn: a few ms.
 const PIECE: usize = 256;
-/// A clock that ran ahead of the other one by more is not believed, ms. Spec: R11
+/// A clock that ran ahead of the other one by more is not believed, ms. Spec: §15.10
 const LEAP_MS: u64 = 3_600_000;
 /// Until a clock or a read is tried again, ms.
 const PAUSE_MS: u64 = 60_000;

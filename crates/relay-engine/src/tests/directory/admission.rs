@@ -1,4 +1,5 @@
-//! Who is let in, with which code, and in which order. W8 7.61 to 7.69, 7.76, 7.80, 15.72 to 15.75, 15.83, 15.84.
+//! Who is let in, with which code, and in which order.
+//! Spec: §15.10
 
 use super::*;
 use messaging_core::directory::testing::host_claims;

@@ -1,4 +1,5 @@
-//! Epochs: when they are made, what they commit, and who is told. W8 15.76 to 15.78, 15.44, A7-35, R11.
+//! Epochs: when they are made, what they commit, and who is told.
+//! Spec: §15.10
 
 use super::*;
 use crate::events::Place;

@@ -1,4 +1,5 @@
-//! Writes and commits that fail, and crashes between any two steps: nothing is lost, and nothing committed twice. W8 15.78, bar 4.
+//! Writes and commits that fail, and crashes between any two steps: nothing is lost, and nothing committed twice.
+//! Spec: §15.10
 
 use super::*;
 

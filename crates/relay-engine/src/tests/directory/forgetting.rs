@@ -1,4 +1,5 @@
-//! Persons whose accounts are deleted, and the sweep after a long silence. W8 15.89, 15.91, 15.92, 15.94.
+//! Persons whose accounts are deleted, and the sweep after a long silence.
+//! Spec: §15.10
 
 use super::*;
 use crate::{ErasedBy, FeedAnswer};

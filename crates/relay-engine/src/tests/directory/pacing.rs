@@ -1,4 +1,5 @@
-//! Mail between persons is paced. W8 15.85 to 15.87.
+//! Mail between persons is paced.
+//! Spec: §15.10
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! Finding and watching persons. W8 7.77 to 7.79, 15.48, 15.81, 15.82, 15.88.
+//! Finding and watching persons.
+//! Spec: §15.10
 
 use super::*;
 use messaging_core::directory::testing::host_claims;

@@ -1,4 +1,5 @@
-//! Reads, before `hello` and after it. W8 7.64, 7.65, 7.67, 7.70 to 7.75, 15.42, 15.49.
+//! Reads, before `hello` and after it.
+//! Spec: §15.10
 
 use super::*;
 use messaging_core::directory::CommittedPerson;

@@ -1,4 +1,5 @@
-//! How a directory starts, and when it does not. W8 15.71, 15.75, 15.79, 15.80, 15.93, 15.95.
+//! How a directory starts, and when it does not.
+//! Spec: §15.10
 
 use super::*;
 

@@ -1,4 +1,5 @@
-//! What one party can ask of a directory in a short time, and who pays for it. W8 15.72, 15.82, 15.91.
+//! What one party can ask of a directory in a short time, and who pays for it.
+//! Spec: §15.10
 
 use super::*;
 use messaging_core::directory::testing::host_claims;

@@ -1,4 +1,5 @@
-//! Wake tickets end to end: armed over the wire, presented for mail, asked again. W8 7.81 to 7.88.
+//! Wake tickets end to end: armed over the wire, presented for mail, asked again.
+//! Spec: §7
 
 use super::*;
 use crate::Why;

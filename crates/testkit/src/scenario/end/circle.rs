@@ -1,6 +1,6 @@
 //! What must hold of persons in the end: their machines agree, nothing that was refused is anywhere, and a channel that is
 //! changed step by step is the same for everybody.
-//! Spec: §6.8 "Receiver rules", "Delivery", §6.9 "Merging", "Signers", W4.14, D3.19
+//! Spec: §6.8 "Receiver rules", "Delivery", §6.9 "Merging", "Signers"
 
 use super::super::Scenario;
 use super::super::circle::Fate;

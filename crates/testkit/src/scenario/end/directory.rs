@@ -1,5 +1,5 @@
 //! What must hold of a key directory in the end: every device sees its persons as they are, and accuses nobody.
-//! Spec: §15.9, D4.3, D4.11
+//! Spec: §15.9
 
 use super::{Chain, has, texts};
 use crate::world::World;

@@ -1,5 +1,5 @@
 //! What one agent wrote to another arrives in the order in which it was written.
-//! Spec: §7 "Delivery", D3.7
+//! Spec: §7 "Delivery"
 
 use super::super::Scenario;
 use super::super::ledger::{About, Fate};
@@ -14,7 +14,7 @@ impl Scenario {
     /// What waited for the person comes when they let it in, and whoever asked again after a lost answer may have been answered in
     /// another order. A relay that could not store one message, and took those behind it, has it after them.
     ///
-    /// Calls of one connection run side by side (D1.1): one that waits for a directory may be passed until it is answered.
+    /// Calls of one connection run side by side (§8.2): one that waits for a directory may be passed until it is answered.
     pub(super) fn verify_order(&self, found: &mut Vec<String>) {
         if self.profile.store_faults > 0 {
             return;

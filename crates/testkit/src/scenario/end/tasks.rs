@@ -1,5 +1,5 @@
 //! What must hold of tasks: what their agents are told is true, and in the end both sides say the same.
-//! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7, D3.15, D3.16, R21, R22
+//! Spec: §6.1 `followUps`, §6.2, §6.3, §6.7
 
 use super::super::jobs::Job;
 use super::super::ledger::{About, Fate, rank};

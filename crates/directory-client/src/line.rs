@@ -1,5 +1,5 @@
 //! The present connection as the directory sees it: a visitor's, of which it takes few frames and ten seconds, or this device's.
-//! Spec: §7 "Pre-auth frames", "Directory frames"; A7-5
+//! Spec: §7 "Pre-auth frames", "Directory frames"
 //!
 //! Requests are named `d` and a number: the names of whoever shares the connection are ULIDs, so the two never meet.
 

@@ -453,5 +453,5 @@ pub(crate) fn failure(status: i32, code: &str) -> (i32, String) {
 
 /// Reports a test that cannot run here. It writes past the runner's capture, so that `.ci/run` can list it.
 pub(crate) fn skip(why: &str) {
-    writeln!(std::io::stderr(), "skipped: {why}").unwrap();
+    let _ = writeln!(std::io::stderr(), "skipped: {why}");
 }

@@ -157,7 +157,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::Behind => (
             "relay_behind",
             "the relay lacks entries of the team, and mail waits until it has them back from its members",
-            "wait a minute; if it stays so, tell whoever runs the relay to update it or to give it the team back.",
+            "wait a minute; if this continues, ask the relay's operator to update it or to restore the team.",
         ),
     }
 }

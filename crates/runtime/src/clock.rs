@@ -19,8 +19,8 @@ impl SystemClock {
         Self::reading(waking)
     }
 
-    /// As [`start`](Self::start), but it counts while the machine sleeps, as the wall clock does: whoever compares the two
-    /// finds them together again.
+    /// As [`start`](Self::start), but it counts while the machine sleeps, as the wall clock does: the two still
+    /// agree after a sleep.
     #[must_use]
     pub fn start_sleepless() -> Self {
         Self::reading(steady)

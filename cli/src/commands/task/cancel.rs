@@ -19,7 +19,7 @@ use crate::render::Report;
 
 /// Cancel a task of yours, or of any agent on this device
 ///
-/// A task that one of your agents works on ends at once, whoever asked for it. A task on another device ends when that
+/// A task that one of your agents works on ends at once, even a teammate's. A task on another device ends when that
 /// device says so; `messaging task show --follow` waits for that. A task that has ended stays as it is.
 ///
 /// Examples:

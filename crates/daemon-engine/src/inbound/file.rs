@@ -43,7 +43,7 @@ pub(super) fn file(
 ) -> Result<Filed, StoreError> {
     let filed = file_kind(engine, work, verified, opened)?;
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
-    // A device answers by itself; whoever writes has answered.
+    // Automatic replies of a device do not count as an answer; a written message does.
     if is_receipt || engine.realm.directory().is_none() {
         return Ok(filed);
     }

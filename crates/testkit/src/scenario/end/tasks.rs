@@ -269,7 +269,7 @@ impl Record {
     /// What the two sides do not agree on.
     fn differs(&self, done: &Self) -> Vec<String> {
         let mut faults = Vec::new();
-        // Whoever let a request in says nothing of it before an agent takes it.
+        // An executor reports nothing about an approved request until an agent takes it.
         let is_untaken = self.state == SUBMITTED && done.state == SUBMITTED;
         if self.status != done.status && !is_untaken && !self.ended_here {
             faults.push(format!("one side says {}, the other {}", self.status, done.status));

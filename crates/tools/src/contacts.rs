@@ -304,7 +304,11 @@ fn rows<'a>(
         if asked.can.is_some() && ask_of(found.reach) == Ask::No {
             continue;
         }
-        let whole = holds(person.as_str())
+        // A hosted person's id is random, so a short query would find strangers in it by chance.
+        let skipped =
+            if person.is_hosted() && !wanted.starts_with("p_") { person.as_str() } else { "" };
+        let names = |text: &str| holds(text.strip_prefix(skipped).unwrap_or(text));
+        let whole = names(person.as_str())
             || found.colleague.is_some()
             || found
                 .agents
@@ -315,7 +319,7 @@ fn rows<'a>(
         }
         for entry in &found.agents {
             let doing = entry.doing.as_ref().is_some_and(|doing| holds(doing.as_untrusted()));
-            if (whole || doing || holds(entry.address.as_str()))
+            if (whole || doing || names(entry.address.as_str()))
                 && (asked.can.is_none() || takes_tasks(entry))
             {
                 let row = (person != own, person.to_string(), entry.address.to_string());

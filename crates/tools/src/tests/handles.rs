@@ -26,7 +26,11 @@ fn directory(is_up: bool) -> Under {
                 .unzip();
             Ok(json!({"persons": persons, "reach": reach, "more": false}))
         }
-        "contacts.list" => Ok(json!({"entries": [], "conversations": [], "reach": []})),
+        "contacts.list" => {
+            let can = json!({"chat": true, "agentMail": true, "ask": "request"});
+            let reach = json!({"person": id("z"), "can": can, "source": "default", "org": "same"});
+            Ok(json!({"entries": [], "conversations": [], "reach": [reach]}))
+        }
         "daemon.status" => {
             let mut status = lists::status();
             status["realm"]["kind"] = json!("directory");
@@ -86,4 +90,13 @@ fn a_query_finds_colleagues_and_in_a_guarded_turn_only_the_peer() {
     let bob = PersonId::parse(&id("b")).unwrap();
     let guarded = wait(tools.call_guarded(&bob, "messaging_contacts", query, &json!(1))).unwrap();
     assert_eq!(guarded.result.unwrap()["persons"].as_array().unwrap().len(), 1);
+}
+
+#[test]
+fn a_query_matches_a_random_id_only_from_its_start() {
+    let tools = directory(true);
+    for (query, found) in [("z", 0), ("zz", 0), ("aa", 0), ("p_zz", 1), (id("z").as_str(), 1)] {
+        let answer = tools.ok("contacts", json!({"query": query}));
+        assert_eq!(answer["persons"].as_array().unwrap().len(), found, "{query}");
+    }
 }

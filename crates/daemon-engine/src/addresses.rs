@@ -12,9 +12,8 @@ use messaging_store::{StoreError, View};
 
 use crate::consent::cards;
 use crate::engine::DaemonEngine;
-use crate::outbound::Target;
 use crate::presence;
-use crate::realm::{self, Device};
+use crate::realm::{self, Device, Target};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
 use crate::work::{Halt, Step, Work};

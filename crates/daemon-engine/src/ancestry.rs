@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::outbound::Target;
+use crate::realm::Target;
 use crate::store::ancestry::{self, NewTrace, Run, Trace};
 use crate::store::inbox::InboxRow;
 use crate::store::sent;

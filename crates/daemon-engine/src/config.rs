@@ -22,10 +22,10 @@ use serde_json::{Map, Value, json};
 
 use crate::events::{ConfigKey, Level};
 use crate::identity::KeychainChoice;
-use crate::wake::WakeCommand;
 use written::Written;
 
 pub use file::{FileError, parse};
+pub use wake_commands::WakeCommand;
 
 /// The largest `config.json`, bytes.
 pub const CONFIG_BYTES: usize = 65_536;

@@ -19,11 +19,12 @@ use crate::config::Config;
 use crate::consent::{self, Consent};
 use crate::events::{ConfigKey, LogEvent};
 use crate::flows::{self, Flows};
+use crate::handlers;
 use crate::home::Home;
 use crate::host::{Host, Supervisor};
 use crate::identity::IdentityFile;
 use crate::inbound::{self, Inbound};
-use crate::input::{ConnId, In, Out};
+use crate::input::{ConnId, In, Out, SaveTokens};
 use crate::ipc::{self, Ipc};
 use crate::key_directory::{self, KeyDirectory};
 use crate::lifecycle::{self, Lifecycle};
@@ -110,6 +111,7 @@ pub struct DaemonEngine {
     pub(crate) appends: Appends,
     pub(crate) ipc: Ipc,
     pub(crate) calls: Calls,
+    pub(crate) save_tokens: SaveTokens,
     pub(crate) flows: Flows,
     pub(crate) key_directory: KeyDirectory,
     pub(crate) rotation: Rotation,
@@ -188,6 +190,7 @@ impl DaemonEngine {
             appends: Appends::default(),
             ipc: Ipc::default(),
             calls: Calls::default(),
+            save_tokens: SaveTokens::default(),
             flows: Flows::default(),
             key_directory: KeyDirectory::default(),
             rotation,
@@ -242,7 +245,7 @@ impl DaemonEngine {
                 ipc::opened(self, work, conn, tier, lineage);
                 Ok(())
             }
-            In::IpcRequest { conn, request } => ipc::request(self, work, conn, request),
+            In::IpcRequest { conn, request } => handlers::request(self, work, conn, request),
             In::IpcClosed { conn } => ipc::closed(self, work, conn),
             In::LinkUp { link } => {
                 link::up(self, work, link);

@@ -42,14 +42,18 @@ mod wake;
 use messaging_core::code::Code;
 use messaging_core::secrets::Found;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::request::Request;
+use messaging_store::StoreError;
 
+use crate::engine::DaemonEngine;
 use crate::host::Access;
 use crate::input::ConnId;
 use crate::ipc::Reply;
 use crate::store::sessions::SessionRow;
-use crate::work::{Halt, Step};
+use crate::work::{Halt, Step, Work};
 
-pub(crate) use dispatch::{again, dispatch};
+pub(crate) use dispatch::again;
+use dispatch::dispatch;
 pub(crate) use team::one as one_member;
 
 /// What is known of a call when its handler runs.
@@ -99,4 +103,18 @@ fn not_found(words: &'static str) -> Halt {
 /// The refusal of a key that this connection does not hold.
 fn no_session() -> Halt {
     Halt::refused(Code::NotFound, "this connection registered no such session key")
+}
+
+/// A client asks.
+pub(crate) fn request(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    conn: ConnId,
+    request: Request,
+) -> Result<(), StoreError> {
+    match engine.ipc.tier(conn) {
+        Some(tier) => dispatch(engine, work, conn, tier, request),
+        // Its goodbye came first.
+        None => Ok(()),
+    }
 }

@@ -6,6 +6,7 @@ use messaging_core::directory::DeviceKind;
 use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl};
 use messaging_core::time::Ms;
 use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, REMOVED, UNBOUND};
+use messaging_ipc::shapes::DaemonAlarm;
 
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
@@ -158,3 +159,21 @@ impl DaemonEngine {
         (!keys.holds(&me.enc)).then_some((rekeyed.at, rekeyed.by))
     }
 }
+
+/// The alarm about this home's keys, the graver one first. Spec: §8.9
+pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
+    if engine.standing() == Standing::KeysMissing {
+        Some(DaemonAlarm::KeysMissing)
+    } else if engine.is_restored() {
+        Some(DaemonAlarm::Restored)
+    } else {
+        None
+    }
+}
+
+/// Spec: §8.2
+pub(crate) const RESTORED: &str =
+    "This device runs from an older copy. Replace it before you use it.";
+
+/// Spec: §8.2
+pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Check with people another way before you trust a new device.";

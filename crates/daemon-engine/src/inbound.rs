@@ -25,12 +25,11 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::key_directory;
 use crate::link;
+use crate::realm::Need;
 use crate::store::evidence;
 use crate::work::Work;
 
-pub(crate) use file::preview;
 use judge::{Outcome, Via};
-pub(crate) use needs::Need;
 use needs::Needs;
 pub(crate) use release::{Released, release};
 use waiting::{Waiting, WaitingRoom};

@@ -1,16 +1,16 @@
 //! Everything that can happen to the engine, and everything it can wish for.
 //! Spec: §7, §8.2, §8.1
 
-use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, Ulid};
+use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
 use messaging_ipc::request::Request;
+use messaging_ipc::results::daemon::SnapshotFile;
 
+use crate::config::WakeCommand;
 use crate::events::LogEvent;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
-use crate::snapshot::Copied;
-use crate::wake::{WakeEnd, WakeHost, WakeId};
 
 /// A connection to one of the two local sockets. Ids are unique across both and never used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -352,4 +352,114 @@ pub enum Out {
     Log(LogEvent),
     /// Everything is done: close the store and leave with status 0.
     Exit,
+}
+
+/// One attempt to wake a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WakeId(pub u64);
+
+/// Whom to call.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WakeHost {
+    /// An OpenCode service, by what the session said of it.
+    Opencode {
+        /// The service's process.
+        pid: u32,
+        /// The folder whose plugin is to be loaded.
+        location: String,
+        /// OpenCode's id of the session.
+        session_id: String,
+    },
+    /// A command that the machine's person named in `config.json`.
+    Command {
+        /// The session's name.
+        session: SessionName,
+        /// What is run.
+        command: WakeCommand,
+    },
+}
+
+/// How an attempt ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WakeEnd {
+    /// The host took it.
+    Done,
+    /// No connection, or one that broke before an answer. Tried again.
+    Unreachable,
+    /// No answer in time, or the command did not end in time. Tried again when it was a host.
+    TimedOut,
+    /// The host answered with a 5xx. Tried again.
+    ServerError,
+    /// The command asked for another try (status 75). Tried again.
+    AgainLater,
+    /// The host answered with anything else.
+    Refused,
+    /// The host's registration is not there.
+    NoRegistration,
+    /// Somebody else may write the registration, or it is not a plain file.
+    NotPrivate,
+    /// The registration is not what it should be.
+    Malformed,
+    /// The host's process is another one, or gone.
+    OtherProcess,
+    /// The registration names another place than this machine.
+    NotLoopback,
+    /// The command is not there or cannot be started.
+    NotStarted,
+    /// Somebody else may write the command, or it is not a plain file.
+    UnsafeCommand,
+    /// The command ended with another status.
+    Failed,
+    /// The command was still running when its time was over.
+    Killed,
+}
+
+impl WakeEnd {
+    /// The word of the log.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Done => "done",
+            Self::Unreachable => "unreachable",
+            Self::TimedOut => "timed_out",
+            Self::ServerError => "server_error",
+            Self::AgainLater => "again_later",
+            Self::Refused => "refused",
+            Self::NoRegistration => "no_registration",
+            Self::NotPrivate => "not_private",
+            Self::Malformed => "malformed",
+            Self::OtherProcess => "other_process",
+            Self::NotLoopback => "not_loopback",
+            Self::NotStarted => "not_started",
+            Self::UnsafeCommand => "unsafe_command",
+            Self::Failed => "failed",
+            Self::Killed => "killed",
+        }
+    }
+
+    /// Whether the same call may be made again.
+    pub(crate) const fn is_passing(self) -> bool {
+        matches!(self, Self::Unreachable | Self::TimedOut | Self::ServerError | Self::AgainLater)
+    }
+}
+
+/// A copy that is whole, as its manifest lists it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Copied {
+    /// The folder it lies in.
+    pub folder: String,
+    /// Its files.
+    pub files: Vec<SnapshotFile>,
+}
+
+/// Issues the tokens that match a file write to its result.
+#[derive(Debug, Default)]
+pub(crate) struct SaveTokens(u64);
+
+impl SaveTokens {
+    /// Returns a token that this process has not used.
+    pub(crate) fn next(&mut self) -> SaveToken {
+        self.0 += 1;
+        SaveToken(self.0)
+    }
 }

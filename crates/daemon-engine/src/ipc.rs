@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::time::Now;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::reply::{error_line, result_line};
-use messaging_ipc::request::{Request, RequestId};
+use messaging_ipc::request::RequestId;
 use messaging_ipc::scalars::SessionKey;
 use messaging_store::StoreError;
 use serde::Serialize;
@@ -18,7 +18,6 @@ use serde::Serialize;
 use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::handlers;
 use crate::input::{ConnId, Lineage, Out, ProcessId, Tier};
 use crate::sessions;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
@@ -276,20 +275,6 @@ pub(crate) fn opened(
     };
     engine.ipc.connections.insert(conn, connection);
     work.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
-}
-
-/// A client asks.
-pub(crate) fn request(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    conn: ConnId,
-    request: Request,
-) -> Result<(), StoreError> {
-    match engine.ipc.tier(conn) {
-        Some(tier) => handlers::dispatch(engine, work, conn, tier, request),
-        // Its goodbye came first.
-        None => Ok(()),
-    }
 }
 
 /// A client is gone: sessions that nobody else holds are kept.

@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::directory::LinkRequest;
-use messaging_core::ids::{Hash, HostedPerson, MachineId, PersonId};
+use messaging_core::ids::{Hash, HostedPerson};
 use messaging_core::time::{Mono, Ms};
 pub(crate) use messaging_directory_client::{Act, Freshness, LoginFor};
 use messaging_directory_client::{
@@ -32,19 +32,19 @@ use messaging_wire::{Challenge, ClientFrame, Nack};
 use serde_json::Value;
 
 use crate::calls::CallKey;
+use crate::changes::{on_device_added, on_device_removed, stop_if_removed};
 use crate::consent::signers;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::home::Standing;
-use crate::inbound::Need;
 use crate::input::{Out, SaveToken};
-use crate::realm::{came, fall_silent, gone};
+use crate::realm::Need;
 use crate::store::{key_directory as stored, references};
 use crate::work::{Step, Work};
 use crate::{chats, inbound, link, notices, outbox};
 
 pub(crate) use acts::{Purpose, begin, rotates};
-pub(crate) use finding::{Query, addressed, find, look_up, meet, park_to_find, say_discoverable};
+pub(crate) use finding::{addressed, find, look_up, meet, park_to_find, say_discoverable};
 pub(crate) use parked::{Aside, check, is_late, may_go_out, park};
 pub(crate) use waking::{arm, disarm};
 pub(crate) use words::NOT_VOUCHED;
@@ -257,7 +257,7 @@ fn changed(
             let label = engine.realm.label_of(&new);
             references::follow(work.tx, &device.machine, &new, label.as_ref())?;
         }
-        gone(engine, work, device)?;
+        on_device_removed(engine, work, device)?;
     }
     if !old.is_empty() {
         // It may be the one whose place this device took.
@@ -267,7 +267,7 @@ fn changed(
     // Whoever is erased may have had no device left by then.
     chats::drop_gone(engine, work, &person.into())?;
     for machine in &new {
-        came(engine, work, machine)?;
+        on_device_added(engine, work, machine)?;
     }
     notices::tell(engine, work)?;
     notices::watch(engine, work)
@@ -327,7 +327,7 @@ fn removed(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), Sto
     if engine.standing() == Standing::Removed {
         waking::forget(work.tx)?;
     }
-    fall_silent(engine, work)
+    stop_if_removed(engine, work)
 }
 
 /// The relay challenged this device.
@@ -389,24 +389,6 @@ pub(crate) fn saved(
 ) -> Result<(), StoreError> {
     joining::saved(engine, work, token, ok)?;
     keys::saved(engine, work, token, ok)
-}
-
-/// Something went to a person, or came from them: of very many persons, those of the latest dealings are watched and remembered.
-/// The client looks at whom it watches with its next step.
-pub(crate) fn deal(engine: &mut DaemonEngine, work: &Work<'_, '_>, person: &PersonId) {
-    if let Some(directory) = engine.realm.directory_mut()
-        && let Ok(person) = HostedPerson::parse(person.as_str())
-    {
-        directory.client.deal(&person, work.wall());
-    }
-}
-
-/// A presence of a device came: it is connected.
-pub(crate) fn present(engine: &mut DaemonEngine, work: &Work<'_, '_>, device: MachineId) {
-    let now = work.mono();
-    if let Some(directory) = engine.realm.directory_mut() {
-        directory.hear(device, now);
-    }
 }
 
 /// Does what is due.

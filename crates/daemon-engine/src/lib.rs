@@ -35,6 +35,7 @@ mod appends;
 mod archive;
 mod budgets;
 mod calls;
+mod changes;
 mod chats;
 mod clock;
 pub mod config;
@@ -80,7 +81,6 @@ mod work;
 
 pub use engine::{Boot, DaemonEngine, StartError, Ticket};
 pub use host::Host;
-pub use input::{ConnId, In, Lineage, LinkFault, LinkId, Out, ProcessId, SaveToken, Tier};
+pub use input::{ConnId, Copied, In, Lineage, LinkFault, LinkId, Out, ProcessId, SaveToken, Tier};
 pub use link::{Cause, TWIN, cause_of};
-pub use snapshot::Copied;
 pub use store::LAYOUT;

@@ -7,7 +7,7 @@ use messaging_store::StoreError;
 use crate::engine::DaemonEngine;
 use crate::events::{ConfigKey, LogEvent};
 use crate::home::Standing;
-use crate::input::{Out, SaveToken};
+use crate::input::Out;
 use crate::store::{LAYOUT, kv, roster};
 use crate::work::Work;
 use crate::{flows, key_directory, link, notices, presence, realm, sessions, snapshot};
@@ -17,7 +17,6 @@ use crate::{flows, key_directory, link, notices, presence, realm, sessions, snap
 pub(crate) struct Lifecycle {
     stage: Stage,
     unknown_keys: Vec<ConfigKey>,
-    last_save: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +32,7 @@ enum Stage {
 
 impl Lifecycle {
     pub(crate) fn new(unknown_keys: Vec<ConfigKey>) -> Self {
-        Self { stage: Stage::Starting, unknown_keys, last_save: 0 }
+        Self { stage: Stage::Starting, unknown_keys }
     }
 
     /// Whether a stop was asked for.
@@ -44,12 +43,6 @@ impl Lifecycle {
     /// Whether the first input is through.
     pub(crate) fn is_running(&self) -> bool {
         self.stage == Stage::Running
-    }
-
-    /// A name for a file write.
-    pub(crate) fn save_token(&mut self) -> SaveToken {
-        self.last_save += 1;
-        SaveToken(self.last_save)
     }
 
     /// Whether a stop has waited long enough.
@@ -116,7 +109,7 @@ fn restore_config(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<
         kv::identity_config(work.tx)?
     {
         engine.config.relay = Some(relay.clone());
-        let token = engine.lifecycle.save_token();
+        let token = engine.save_tokens.next();
         work.wish(Out::SaveConfig { token, relay, person, label });
     }
     Ok(())

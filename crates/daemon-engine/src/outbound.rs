@@ -6,7 +6,7 @@
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
-use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
+use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal};
@@ -18,37 +18,16 @@ use serde_json::Value;
 
 use crate::ancestry::Place;
 use crate::engine::DaemonEngine;
-use crate::inbound;
 use crate::key_directory::{self, Freshness};
-use crate::outbox;
-use crate::realm::Device;
+use crate::realm::Target;
+use crate::realm::{self};
 use crate::store::outbox::{NewOutbox, SealKeys};
 use crate::store::sent::{self, SentRow, Step as Stepped};
 use crate::store::sent_text;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::work::{Halt, Step, Work};
-
-/// The session, or the device, that an envelope is for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Target {
-    pub(crate) person: PersonId,
-    pub(crate) device: MachineId,
-    pub(crate) label: Label,
-    pub(crate) agent: Option<SessionName>,
-}
-
-impl Target {
-    /// A device, or a session on it.
-    pub(crate) fn of(device: &Device, agent: Option<SessionName>) -> Self {
-        Self {
-            person: device.person.clone(),
-            device: device.machine,
-            label: device.label.clone(),
-            agent,
-        }
-    }
-}
+use crate::{inbound, outbox};
 
 /// An envelope before it is sealed.
 pub(crate) struct Letter<'a> {
@@ -351,7 +330,7 @@ pub(crate) fn queue(
     )?;
     // A device answers by itself, to whoever writes.
     if kind != SealedType::Receipt {
-        key_directory::deal(engine, work, person);
+        realm::note_contact(engine, work, person);
     }
     engine.outbox.added();
     Ok(())

@@ -17,12 +17,11 @@ use messaging_wire::text;
 
 use crate::config::Config;
 use crate::engine::DaemonEngine;
-use crate::key_directory;
 use crate::news::waiters::Waiters;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
-use crate::wake;
 use crate::work::Work;
+use crate::{realm, wake};
 
 /// When the next presence is due.
 #[derive(Debug, Default)]
@@ -188,7 +187,7 @@ pub(crate) fn received(
         return Ok(Ok(()));
     }
     store(work, envelope.ts, &envelope.from, body)?;
-    key_directory::present(engine, work, envelope.from.device);
+    realm::note_presence(engine, work, envelope.from.device);
     Ok(Ok(()))
 }
 

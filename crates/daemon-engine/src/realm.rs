@@ -6,6 +6,7 @@
 
 mod directory;
 mod history;
+mod recipient;
 mod team;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,16 +24,13 @@ use messaging_ipc::error::BY_ID;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
 
-use crate::engine::DaemonEngine;
-use crate::home::Standing;
-use crate::store::presence;
-use crate::work::{Halt, Work};
-use crate::{chats, link, outbox};
+use crate::work::Halt;
 
 pub(crate) use history::{Change, Event, Stay, last_changes};
 pub(crate) use team::{CUT_OFF, Divergence, Entered, adopt, enter, raise_divergence};
 
-pub(crate) use directory::{Directory, ONLINE_MS};
+pub(crate) use directory::{Directory, Need, ONLINE_MS, note_contact, note_presence};
+pub(crate) use recipient::Target;
 use team::Team;
 
 /// A current device, as the realm has verified it.
@@ -431,47 +429,3 @@ pub(crate) fn nobody() -> Halt {
 
 /// The most of a name in a sentence, UTF-16 units.
 const WHO_UNITS: usize = 80;
-
-/// What follows when a device has come, in every kind of realm.
-pub(crate) fn came(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    machine: &MachineId,
-) -> Result<(), StoreError> {
-    match engine.realm.device(machine).cloned() {
-        Some(device) => {
-            crate::consent::names::came(engine, work, &device)?;
-            chats::introduce(engine, work, &device)
-        }
-        None => Ok(()),
-    }
-}
-
-/// What follows when a device is no longer current, in every kind of realm.
-pub(crate) fn gone(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    device: &Device,
-) -> Result<(), StoreError> {
-    if engine.own().is_some_and(|(_, own)| device.person == own) {
-        engine.consent.parted();
-    }
-    presence::delete(work.tx, &device.machine)?;
-    chats::gone(engine, work, &device.machine)?;
-    chats::drop_gone(engine, work, &device.person)?;
-    crate::tasks::endings::removed(engine, work, &device.machine)?;
-    crate::consent::names::left(engine, work, device)?;
-    fall_silent(engine, work)
-}
-
-/// A removed device says nothing any more: its outbox is given up, and its link closed.
-pub(crate) fn fall_silent(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    if engine.standing() == Standing::Removed {
-        outbox::abandon(engine, work)?;
-        link::close_for_good(engine, work);
-    }
-    Ok(())
-}

@@ -11,7 +11,8 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::news::offers;
-use crate::outbound::{self, Letter, Target};
+use crate::outbound::{self, Letter};
+use crate::realm::Target;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
 use crate::work::{Work, judged};

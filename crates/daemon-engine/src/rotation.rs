@@ -30,12 +30,11 @@ use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::flows::{self, Errand};
-use crate::home::Ready;
+use crate::home::{self, Ready};
 use crate::identity::IdentityFile;
 use crate::input::{Out, SaveToken};
 use crate::ipc::Reply;
 use crate::key_directory;
-use crate::status;
 use crate::work::{Halt, Step, Work};
 
 /// A rotation and how far it is; what is not here is in the keys.
@@ -157,7 +156,7 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> Step<()
 
 /// A home with an alarm publishes no key. Spec: §8.9
 pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> Step<()> {
-    let words = match status::alarm(engine) {
+    let words = match home::alarm(engine) {
         Some(DaemonAlarm::Restored) => RESTORED,
         Some(DaemonAlarm::KeysMissing) => "this machine's keys are missing; restore identity.json",
         None => return Ok(()),
@@ -171,7 +170,7 @@ pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let days = engine.config.rotate_enc_days.unwrap_or(0);
     // Nobody encrypts to a personal team's key, so it is not rotated until the team has a relay.
     let ready =
-        engine.ready().ok().filter(|_| status::alarm(engine).is_none() && !engine.is_personal());
+        engine.ready().ok().filter(|_| home::alarm(engine).is_none() && !engine.is_personal());
     Some(RotationView {
         days: u64::from(days),
         next_at: ready.and_then(|ready| due(&ready, days)),
@@ -269,7 +268,7 @@ fn next(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Option<Next> {
         }
     }
     if !connected
-        || status::alarm(engine).is_some()
+        || home::alarm(engine).is_some()
         || flows::rotates(engine)
         || key_directory::rotates(engine)
     {
@@ -309,7 +308,7 @@ fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
 }
 
 fn write(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, keys: Box<IdentityFile>, act: Act) {
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SaveIdentity { token, identity: keys.clone() });
     engine.rotation.writing = Some(Writing { token, keys, act });
 }

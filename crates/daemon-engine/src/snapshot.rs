@@ -7,11 +7,12 @@
 use messaging_core::code::Code;
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
+use messaging_ipc::results::daemon::Snapshotted;
 
 use crate::calls::CallKey;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::input::Copied;
 use crate::input::{Out, SaveToken};
 use crate::ipc::Reply;
 use crate::store::LAYOUT;
@@ -32,15 +33,6 @@ struct Held {
     until: Mono,
     /// Who waits for it, until it is whole.
     asked: Option<Reply>,
-}
-
-/// A copy that is whole, as its manifest lists it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Copied {
-    /// The folder it lies in.
-    pub folder: String,
-    /// Its files.
-    pub files: Vec<SnapshotFile>,
 }
 
 impl Snapshot {
@@ -72,7 +64,7 @@ pub(crate) fn take(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Re
         let words = "a snapshot is held already; let it go first";
         return Err(Halt::refused(Code::InvalidState, words));
     }
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     let at = work.wall();
     work.wish(Out::TakeSnapshot { token, at });
     let until = work.mono().plus(HOLD_MS);
@@ -165,7 +157,7 @@ pub(crate) fn release(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
 }
 
 fn drop_it(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> SaveToken {
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.log(LogEvent::SnapshotReleased {});
     work.wish(Out::DropSnapshot { token });
     token

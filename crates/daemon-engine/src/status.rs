@@ -19,6 +19,7 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::home::Standing;
+use crate::home::{RESTORED, TWO_HISTORIES, alarm};
 use crate::link::LinkState;
 use crate::realm::Directory;
 use crate::realm::{self, Device};
@@ -221,24 +222,6 @@ fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
         }
     }
     status
-}
-
-/// Spec: §8.2
-pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Check with people another way before you trust a new device.";
-
-/// Spec: §8.2
-pub(crate) const RESTORED: &str =
-    "This device runs from an older copy. Replace it before you use it.";
-
-/// The alarm about this home's keys, the graver one first. Spec: §8.9
-pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
-    if engine.standing() == Standing::KeysMissing {
-        Some(DaemonAlarm::KeysMissing)
-    } else if engine.is_restored() {
-        Some(DaemonAlarm::Restored)
-    } else {
-        None
-    }
 }
 
 fn state(engine: &DaemonEngine) -> DaemonState {

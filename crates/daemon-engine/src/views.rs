@@ -1,6 +1,7 @@
 //! Rows as clients see them.
 //! Spec: §8.2
 
+use messaging_core::a2a::Message;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
@@ -93,3 +94,9 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
 
 /// The length of a preview, UTF-16 units.
 pub(crate) const PREVIEW_UNITS: usize = 280;
+
+/// Returns the start of a typed message's text. Spec: §8.2
+pub(crate) fn message_preview(message: &Message) -> String {
+    let text = message.texts().collect::<Vec<_>>().join("\n");
+    utf16_cut(&text, PREVIEW_UNITS).to_owned()
+}

@@ -13,7 +13,7 @@ mod opencode;
 use std::collections::{BTreeMap, VecDeque};
 
 use messaging_core::consent::EffectiveChat;
-use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::presence::Tier;
 use messaging_core::time::{Mono, Now};
 use messaging_ipc::params::session::Host;
@@ -29,105 +29,9 @@ use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::work::Work;
 
+pub use crate::config::WakeCommand;
+pub use crate::input::{WakeEnd, WakeHost, WakeId};
 pub use opencode::{REGISTRATION_BYTES, Registration, wake_body, wake_path};
-
-/// One attempt to wake a client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct WakeId(pub u64);
-
-/// Whom to call.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum WakeHost {
-    /// An OpenCode service, by what the session said of it.
-    Opencode {
-        /// The service's process.
-        pid: u32,
-        /// The folder whose plugin is to be loaded.
-        location: String,
-        /// OpenCode's id of the session.
-        session_id: String,
-    },
-    /// A command that the machine's person named in `config.json`.
-    Command {
-        /// The session's name.
-        session: SessionName,
-        /// What is run.
-        command: WakeCommand,
-    },
-}
-
-/// A program that wakes the client of a session: named by the machine's person, never by a peer or a client.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WakeCommand {
-    /// The program, an absolute path, and its arguments. No shell reads them.
-    pub argv: Vec<String>,
-    /// The folder it runs in, an absolute path. Left out, the session's folder, else the user's home.
-    pub folder: Option<String>,
-}
-
-/// How an attempt ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WakeEnd {
-    /// The host took it.
-    Done,
-    /// No connection, or one that broke before an answer. Tried again.
-    Unreachable,
-    /// No answer in time, or the command did not end in time. Tried again when it was a host.
-    TimedOut,
-    /// The host answered with a 5xx. Tried again.
-    ServerError,
-    /// The command asked for another try (status 75). Tried again.
-    AgainLater,
-    /// The host answered with anything else.
-    Refused,
-    /// The host's registration is not there.
-    NoRegistration,
-    /// Somebody else may write the registration, or it is not a plain file.
-    NotPrivate,
-    /// The registration is not what it should be.
-    Malformed,
-    /// The host's process is another one, or gone.
-    OtherProcess,
-    /// The registration names another place than this machine.
-    NotLoopback,
-    /// The command is not there or cannot be started.
-    NotStarted,
-    /// Somebody else may write the command, or it is not a plain file.
-    UnsafeCommand,
-    /// The command ended with another status.
-    Failed,
-    /// The command was still running when its time was over.
-    Killed,
-}
-
-impl WakeEnd {
-    /// The word of the log.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Done => "done",
-            Self::Unreachable => "unreachable",
-            Self::TimedOut => "timed_out",
-            Self::ServerError => "server_error",
-            Self::AgainLater => "again_later",
-            Self::Refused => "refused",
-            Self::NoRegistration => "no_registration",
-            Self::NotPrivate => "not_private",
-            Self::Malformed => "malformed",
-            Self::OtherProcess => "other_process",
-            Self::NotLoopback => "not_loopback",
-            Self::NotStarted => "not_started",
-            Self::UnsafeCommand => "unsafe_command",
-            Self::Failed => "failed",
-            Self::Killed => "killed",
-        }
-    }
-
-    /// Whether the same call may be made again.
-    const fn is_passing(self) -> bool {
-        matches!(self, Self::Unreachable | Self::TimedOut | Self::ServerError | Self::AgainLater)
-    }
-}
 
 /// What waits to be told to clients that are away.
 #[derive(Debug, Default)]

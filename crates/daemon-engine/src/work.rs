@@ -1,17 +1,17 @@
 //! What every function of the engine is lent: the turn, and a place for its wishes.
 
 use messaging_core::code::{Code, Failure};
-use messaging_core::ids::{HostedPerson, Ulid};
+use messaging_core::ids::{Email, HostedPerson, Ulid};
 use messaging_core::random::{self, Random};
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::Freshness;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::scalars::Str;
 use messaging_store::{Effects, StoreError, Turn, Tx};
 
 use crate::calls::CallKey;
 use crate::events::LogEvent;
 use crate::input::Out;
-use crate::key_directory::Query;
 use crate::store::sessions::SessionId;
 
 /// One input's turn.
@@ -134,5 +134,24 @@ pub(crate) fn judged<T>(step: Step<T>) -> Result<Result<T, Refusal>, StoreError>
         Err(Halt::Keys) => Ok(Err(Refusal::code(Code::NoIdentity))),
         Err(Halt::Read(..) | Halt::Find(_)) => Ok(Err(Refusal::code(Code::DirectoryUnavailable))),
         Err(Halt::Store(error)) => Err(error),
+    }
+}
+
+/// What the directory is asked to find persons by.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) enum Query {
+    /// Their whole address.
+    Email(Email),
+    /// The start of a name, a handle or an address, within one's own organisation; and how many at most.
+    Start(Str<1, 64>, u64),
+}
+
+impl std::fmt::Debug for Query {
+    // Somebody's name or address.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Email(_) => "Email",
+            Self::Start(..) => "Start",
+        })
     }
 }

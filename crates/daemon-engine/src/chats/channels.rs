@@ -23,14 +23,12 @@ use serde_json::Value;
 use super::post::{self, Copy};
 use super::{NewLine, file};
 use crate::engine::DaemonEngine;
-use crate::key_directory;
-use crate::outbound::Target;
-use crate::realm::{Device, nobody};
+use crate::realm::{Device, Target, nobody};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
-use crate::subscriptions;
 use crate::work::{Halt, Step, Work, judged};
+use crate::{key_directory, subscriptions};
 
 /// Founds a channel with these persons beside one's own.
 ///

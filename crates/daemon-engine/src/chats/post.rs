@@ -18,8 +18,9 @@ use serde_json::{Map, Value, json};
 
 use super::{NewLine, delivery, file};
 use crate::engine::DaemonEngine;
-use crate::outbound::{self, Letter, Sealed, Target};
+use crate::outbound::{self, Letter, Sealed};
 use crate::outbox;
+use crate::realm::Target;
 use crate::store::channels;
 use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::LineRow;

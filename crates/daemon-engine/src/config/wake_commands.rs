@@ -9,8 +9,6 @@ use messaging_core::json;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-use crate::wake::WakeCommand;
-
 /// The commands that wake clients, by session.
 pub(super) fn read(
     hosts: Option<&Map<String, Value>>,
@@ -60,6 +58,15 @@ const HOSTS: usize = 64;
 const WORDS: usize = 64;
 /// Bytes of one word.
 const WORD_BYTES: usize = 4_096;
+
+/// A program that wakes the client of a session: named by the machine's person, never by a peer or a client.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WakeCommand {
+    /// The program, an absolute path, and its arguments. No shell reads them.
+    pub argv: Vec<String>,
+    /// The folder it runs in, an absolute path. Left out, the session's folder, else the user's home.
+    pub folder: Option<String>,
+}
 
 #[cfg(test)]
 mod tests {

@@ -21,7 +21,7 @@ use crate::store::inbox::ItemKind;
 use crate::store::sessions::SessionId;
 use crate::tasks::executor;
 use crate::work::Work;
-use crate::{inbound, notices, receipts};
+use crate::{notices, receipts};
 
 /// An ask that the person is to answer.
 pub(crate) struct Asked<'a> {
@@ -80,7 +80,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
         from: asked.from.clone(),
         to: asked.to.clone(),
         context: message.context().as_str().to_owned(),
-        preview: inbound::preview(message),
+        preview: crate::views::message_preview(message),
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())
             .and_then(|chain| ChainView::deserialize(chain).ok()),

@@ -17,7 +17,8 @@ use super::{counts, is_own, requests};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::key_directory;
-use crate::outbound::{self, Letter, Target};
+use crate::outbound::{self, Letter};
+use crate::realm::Target;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
 use crate::work::{Work, judged};
 

@@ -185,7 +185,7 @@ pub(super) fn begin(
 ) -> Result<(), StoreError> {
     make_room(engine, work);
     guest.intent.store(work)?;
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
     guest.step = Step::Saving(token);
     engine.flows.guest = Some(guest);
@@ -447,7 +447,7 @@ fn adopt(
         recovery::announce(engine, work)?;
     }
     Intent::forget(work)?;
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     let Intent { relay, person, label, .. } = guest.intent.clone();
     work.wish(Out::SaveConfig { token, relay, person, label });
     guest.unsettled = false;

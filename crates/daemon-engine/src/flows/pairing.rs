@@ -86,7 +86,7 @@ pub(crate) fn cancel(
     if engine.home.pairing.is_none() {
         return Ok(Some(PairCancelled { cancelled: false }));
     }
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::ErasePairing { token });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Erase });
     Ok(None)
@@ -94,7 +94,7 @@ pub(crate) fn cancel(
 
 fn keep(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Reply, purpose: Purpose) {
     let pairing = Box::new(PairingFile { purpose, keys: own_keys(engine, work).identity });
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SavePairing { token, pairing: pairing.clone() });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });
 }
@@ -137,7 +137,7 @@ pub(super) fn saved(
 pub(crate) fn outgrown(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
     let settled = engine.standing() == Standing::Member;
     if settled && engine.home.pairing.take().is_some() {
-        let token = engine.lifecycle.save_token();
+        let token = engine.save_tokens.next();
         work.wish(Out::ErasePairing { token });
     }
 }

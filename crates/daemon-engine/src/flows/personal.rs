@@ -61,7 +61,7 @@ pub(crate) fn create_personal(
     };
     guest::make_room(engine, work);
     Intent::forget(work)?;
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SaveIdentity { token, identity: Box::new(keys.clone()) });
     let unsaved = Some(Box::new((keys, roster)));
     engine.flows.creation = Some(Creation { token, reply, created, unsaved });
@@ -93,7 +93,7 @@ pub(super) fn saved(
             let config = kv::IdentityConfig { relay: None, person, label };
             realm::adopt(engine, work, roster, &config)?;
             pairing::outgrown(engine, work);
-            let token = engine.lifecycle.save_token();
+            let token = engine.save_tokens.next();
             work.wish(Out::SaveNames { token, person: config.person, label: config.label });
             engine.flows.creation = Some(Creation { token, reply, created, unsaved: None });
         }

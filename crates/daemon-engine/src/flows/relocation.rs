@@ -148,7 +148,7 @@ impl Relocation {
         };
         let (relay, person, label) =
             (self.result.relay.clone(), me.person.clone(), me.label.clone());
-        let token = engine.lifecycle.save_token();
+        let token = engine.save_tokens.next();
         work.wish(Out::SaveConfig { token, relay, person, label });
         self.stage = Stage::Saving(token);
         engine.flows.relocation = Some(self);

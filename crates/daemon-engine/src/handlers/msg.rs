@@ -22,13 +22,13 @@ use super::{Answer, Call, Handled, field};
 use crate::addresses::{self, Found, Known};
 use crate::ancestry::{self, Ties};
 use crate::engine::DaemonEngine;
-use crate::key_directory;
-use crate::outbound::{self, Target as Destination};
+use crate::realm::Target as Destination;
 use crate::store::news;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::tasks::{executor, follow_ups, requester};
 use crate::work::{Halt, Step, Work};
+use crate::{key_directory, outbound};
 
 use answered::Answered;
 use draft::Draft;

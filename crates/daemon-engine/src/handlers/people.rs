@@ -22,7 +22,7 @@ use crate::engine::DaemonEngine;
 use crate::key_directory;
 use crate::realm::{Profile, Stay, last_changes, nobody};
 use crate::store::{grants, presence};
-use crate::work::{Step, Work};
+use crate::work::{Query, Step, Work};
 
 /// Persons whose name begins so. In a directory also by their handle and their address, beyond one's organisation by the whole
 /// address alone.
@@ -116,7 +116,7 @@ fn found(
         }
         (PeopleQuery::Name(start), Some(limit)) => {
             let most = limit.saturating_add(1).min(DIR_SEARCH_RESULTS);
-            let asked = key_directory::Query::Start(start.clone(), most as u64);
+            let asked = Query::Start(start.clone(), most as u64);
             (key_directory::find(engine, asked)?, start.as_str())
         }
     };

@@ -7,7 +7,6 @@ use messaging_core::consent::{self, ConsentClass, Decision};
 use messaging_core::delegation::Provenance;
 use messaging_core::envelope::Envelope;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
-use messaging_core::json::utf16_cut;
 use messaging_core::meaning::Meaning;
 use messaging_core::payload::{MessageKind, MessagePayload, Payload};
 use messaging_core::presence::Tier;
@@ -23,13 +22,12 @@ use crate::consent::holds::{self, Asked};
 use crate::consent::requests::{self, Taken};
 use crate::consent::{cards, chain_persons, judge, sync};
 use crate::engine::DaemonEngine;
-use crate::outbound::Target;
-use crate::realm::Device;
+use crate::realm::{self, Device, Target};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions};
 use crate::work::Work;
-use crate::{addresses, ancestry, key_directory, receipts, stages, subscriptions, views, wake};
+use crate::{addresses, ancestry, receipts, stages, subscriptions, views, wake};
 
 /// A refusal's code, or done.
 pub(super) type Filed = Result<(), Code>;
@@ -52,7 +50,7 @@ pub(super) fn file(
     crate::outbox::answered(engine, work, person)?;
     if filed.is_ok() {
         contacts::wrote(work.tx, person, work.now.wall)?;
-        key_directory::deal(engine, work, person);
+        realm::note_contact(engine, work, person);
     }
     Ok(filed)
 }
@@ -359,7 +357,7 @@ pub(super) fn keep(
         context_id: message.context().as_str().to_owned(),
         task_id: message.task_id,
         reply_to,
-        preview: preview(message),
+        preview: views::message_preview(message),
         attachments: attachments(message),
         consent: Some(class.as_str().to_owned()),
         wake: payload.wake && session.tier == Tier::Push,
@@ -405,12 +403,6 @@ fn kind(payload: &MessagePayload) -> ItemKind {
         MessageKind::Message => ItemKind::Message,
         MessageKind::Task => ItemKind::Task,
     }
-}
-
-/// The start of the text. Spec: §8.2
-pub(crate) fn preview(message: &Message) -> String {
-    let text = message.texts().collect::<Vec<_>>().join("\n");
-    utf16_cut(&text, views::PREVIEW_UNITS).to_owned()
 }
 
 fn attachments(message: &Message) -> u64 {

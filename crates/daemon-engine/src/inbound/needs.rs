@@ -8,18 +8,11 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::Checked;
-use messaging_core::ids::{Hash, HostedPerson};
+use messaging_core::ids::HostedPerson;
 use messaging_core::realm::{Anchor, RealmView, Relation};
 use messaging_core::time::Mono;
 
-/// Something to learn.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Need {
-    /// Who the devices of a person are: the sender is none that is known here, or may have taken another's place.
-    Person(HostedPerson),
-    /// How a tree head that the sender adopted stands to the one adopted here.
-    Anchor(u64, Hash),
-}
+use crate::realm::Need;
 
 /// What was asked for lately, and how that ended.
 #[derive(Debug, Default)]

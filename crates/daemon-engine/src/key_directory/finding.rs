@@ -5,7 +5,6 @@
 //! Whom the directory finds is its own word. Who they are is what their log says, so nobody is shown or written to before that
 //! was verified.
 
-use messaging_core::bounded::Str;
 use messaging_core::consent::Subject;
 use messaging_core::ids::{Email, HostedPerson, PersonId};
 use messaging_directory_client::{Act, Freshness};
@@ -19,26 +18,8 @@ use super::words;
 use crate::engine::DaemonEngine;
 use crate::realm::Directory;
 use crate::store::{channels, grants};
+use crate::work::Query;
 use crate::work::{Halt, Step, Work};
-
-/// What the directory is asked to find persons by.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Query {
-    /// Their whole address.
-    Email(Email),
-    /// The start of a name, a handle or an address, within one's own organisation; and how many at most.
-    Start(Str<1, 64>, u64),
-}
-
-impl std::fmt::Debug for Query {
-    // Somebody's name or address.
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(match self {
-            Self::Email(_) => "Email",
-            Self::Start(..) => "Start",
-        })
-    }
-}
 
 /// Finds out who a person is. In a team that is known.
 ///

@@ -118,7 +118,7 @@ pub(super) fn answered(
         reply.refuse(work, refusal);
         return true;
     }
-    let (token, pins) = (engine.lifecycle.save_token(), Box::new(pins));
+    let (token, pins) = (engine.save_tokens.next(), Box::new(pins));
     work.wish(Out::SaveRealm { token, realm: pins.clone() });
     engine.key_directory.joining.saving = Some(Saving { token, reply, pins });
     true

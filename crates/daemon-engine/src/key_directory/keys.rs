@@ -80,7 +80,7 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         return Ok(());
     }
     let keys = Box::new(IdentityFile::generate(work.rng));
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SaveIdentity { token, identity: keys.clone() });
     engine.key_directory.making.written = Some((token, keys));
     Ok(())

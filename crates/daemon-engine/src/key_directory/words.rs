@@ -7,8 +7,8 @@ use messaging_core::code::{Code, Failure};
 use messaging_directory_client::Refused;
 use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, RELAY_DOWN, Refusal, UNBOUND};
 
+use crate::home::TWO_HISTORIES;
 use crate::rotation::RESTORED;
-use crate::status::TWO_HISTORIES;
 
 /// The refusal as a caller is told it.
 pub(super) fn refusal(refused: Refused) -> Refusal {

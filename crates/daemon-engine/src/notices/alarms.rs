@@ -5,9 +5,8 @@ use messaging_store::StoreError;
 
 use super::Alert;
 use crate::engine::DaemonEngine;
-use crate::home::Standing;
+use crate::home::{RESTORED, Standing, TWO_HISTORIES};
 use crate::realm;
-use crate::status::{RESTORED, TWO_HISTORIES};
 use crate::store::kv;
 use crate::work::Work;
 

@@ -15,7 +15,8 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use crate::engine::DaemonEngine;
-use crate::outbound::{self, Letter, Sealed, Target};
+use crate::outbound::{self, Letter, Sealed};
+use crate::realm::Target;
 use crate::store::outbox::{self, SealKeys};
 use crate::store::tasks;
 use crate::work::Work;

@@ -9,7 +9,7 @@ mod history;
 use std::collections::BTreeMap;
 
 use messaging_core::directory::{VerifiedPerson, Vouch, email_org, hosted_handle};
-use messaging_core::ids::{HostedPerson, MachineId, PersonId};
+use messaging_core::ids::{Hash, HostedPerson, MachineId, PersonId};
 use messaging_core::peer_text::PeerText;
 use messaging_core::realm::RealmView as _;
 use messaging_core::roster::Role;
@@ -18,7 +18,9 @@ use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, Pins}
 use messaging_store::{StoreError, View};
 
 use super::{Authority, Device, Profile, Realm};
+use crate::engine::DaemonEngine;
 use crate::store::key_directory as stored;
+use crate::work::Work;
 
 /// A key directory.
 #[derive(Debug)]
@@ -240,3 +242,30 @@ fn devices<'a>(
 
 /// How long a presence says that a device is connected, ms. Spec: §15.9 "Online"
 pub(crate) const ONLINE_MS: u64 = 150_000;
+
+/// Something to learn.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Need {
+    /// Who the devices of a person are: the sender is none that is known here, or may have taken another's place.
+    Person(HostedPerson),
+    /// How a tree head that the sender adopted stands to the one adopted here.
+    Anchor(u64, Hash),
+}
+
+/// Something went to a person, or came from them: of very many persons, those of the latest dealings are watched and remembered.
+/// The client looks at whom it watches with its next step.
+pub(crate) fn note_contact(engine: &mut DaemonEngine, work: &Work<'_, '_>, person: &PersonId) {
+    if let Some(directory) = engine.realm.directory_mut()
+        && let Ok(person) = HostedPerson::parse(person.as_str())
+    {
+        directory.client.deal(&person, work.wall());
+    }
+}
+
+/// A presence of a device came: it is connected.
+pub(crate) fn note_presence(engine: &mut DaemonEngine, work: &Work<'_, '_>, device: MachineId) {
+    let now = work.mono();
+    if let Some(directory) = engine.realm.directory_mut() {
+        directory.hear(device, now);
+    }
+}

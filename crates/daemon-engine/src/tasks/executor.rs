@@ -16,15 +16,15 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{EXECUTOR_BYTES, MOST_ARTIFACTS, artifacts, view};
-use crate::consent;
 use crate::engine::DaemonEngine;
-use crate::outbound::{self, Letter, Sealed, Target};
+use crate::outbound::{self, Letter, Sealed};
+use crate::realm::Target;
 use crate::store::sent;
 use crate::store::sessions::SessionId;
 use crate::store::tasks::{self, Contents, Piece, TaskRow};
-use crate::subscriptions;
 use crate::tasks::requester;
 use crate::work::{Step, Work, judged};
+use crate::{consent, subscriptions};
 
 /// What an executor reports: a state, a result or a piece of one, or both.
 #[derive(Clone, Debug, Default)]

@@ -15,7 +15,8 @@ use serde_json::{Map, Value, json};
 
 use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
 use crate::engine::DaemonEngine;
-use crate::outbound::{self, Letter, Target};
+use crate::outbound::{self, Letter};
+use crate::realm::Target;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
 use crate::identity::RetainedKey;
-use crate::status;
+use crate::{home, status};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 const DAY: u64 = 86_400_000;
@@ -72,7 +72,7 @@ fn named(bench: &Bench) -> EncKey {
 fn is_settled(bench: &Bench, about: &str) {
     assert_eq!(current(bench), named(bench), "{about}");
     assert!(bench.daemons[1].keys.pending.is_none(), "{about}");
-    assert_eq!(status::alarm(bench.engine(1)), None, "{about}");
+    assert_eq!(home::alarm(bench.engine(1)), None, "{about}");
     let held = bench.engine(1).home.keys.as_ref().unwrap();
     assert_eq!(held.to_value(), bench.daemons[1].keys.to_value(), "{about}: memory is the file");
 }
@@ -241,7 +241,7 @@ fn no_key_is_published_while_an_alarm_stands() {
     bench.configure(1, |_| {});
     bench.admin(1);
     pass(&mut bench, 20 * DAY);
-    assert_eq!(status::alarm(bench.engine(1)), Some(messaging_ipc::shapes::DaemonAlarm::Restored));
+    assert_eq!(home::alarm(bench.engine(1)), Some(messaging_ipc::shapes::DaemonAlarm::Restored));
     assert_eq!(rekeys(&bench), 1, "neither the pending key nor a scheduled one");
     assert!(bench.daemons[1].keys.pending.is_some(), "and nothing was dropped");
     for (method, params) in [
@@ -324,7 +324,7 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
     bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
     let old = current(&bench);
     pass(&mut bench, 20 * DAY);
-    assert_eq!((rekeys(&bench), status::alarm(bench.engine(1))), (1, None));
+    assert_eq!((rekeys(&bench), home::alarm(bench.engine(1))), (1, None));
     assert_eq!(bench.last_error(1), Some("an admin replaced this machine's encryption key"));
     bench.configure(1, |_| {});
     bench.admin(1);
@@ -381,7 +381,7 @@ fn a_file_that_cannot_be_written_stops_a_rotation_and_nothing_is_published_that_
     bench.advance(60_000);
     assert_eq!(bench.answer(1, &id), Some(Err("internal".into())));
     assert_eq!(rekeys(&bench), 1);
-    assert_eq!(status::alarm(bench.engine(1)), None, "the key is here");
+    assert_eq!(home::alarm(bench.engine(1)), None, "the key is here");
     let alice = bench.session(0, "api", json!({}));
     let bob = bench.session(1, "web", json!({}));
     bench.advance(3_000);

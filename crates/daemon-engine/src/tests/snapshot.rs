@@ -6,8 +6,7 @@ use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN};
-use crate::input::In;
-use crate::snapshot::Copied;
+use crate::input::{Copied, In};
 
 const HOUR_MS: u64 = 3_600_000;
 

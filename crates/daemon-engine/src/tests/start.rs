@@ -12,7 +12,7 @@ use super::bench::{Bench, START, home, team, write};
 use crate::config::Config;
 use crate::engine::{Boot, DaemonEngine, StartError};
 use crate::events::{ConfigKey, LogEvent};
-use crate::home::Standing;
+use crate::home::{self, Standing};
 use crate::identity::IdentityFile;
 use crate::input::{In, Out};
 use crate::status;
@@ -71,7 +71,7 @@ fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
     let (running, first) = start(home(&roster, &keys[0]), None, Config::default()).unwrap();
     let engine = running.machine();
     assert_eq!(standing(engine), Standing::KeysMissing);
-    assert_eq!(status::alarm(engine), Some(DaemonAlarm::KeysMissing));
+    assert_eq!(home::alarm(engine), Some(DaemonAlarm::KeysMissing));
     assert_eq!(engine.ready().err().unwrap().code.as_str(), "no_identity");
     assert!(
         !first.iter().any(|wish| matches!(wish, Out::Dial { .. })),

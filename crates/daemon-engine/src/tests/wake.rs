@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
 use super::forge::mail;
+use crate::config::WakeCommand;
 use crate::events::LogEvent;
-use crate::input::In;
-use crate::wake::{WakeCommand, WakeEnd, WakeHost, WakeId};
+use crate::input::{In, WakeEnd, WakeHost, WakeId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 

@@ -84,7 +84,7 @@ pub(super) fn keep(
     mut guest: Guest,
 ) -> Result<(), StoreError> {
     guest.intent.store(work)?;
-    let token = engine.lifecycle.save_token();
+    let token = engine.save_tokens.next();
     work.wish(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
     guest.step = Step::Keeping(token);
     engine.flows.guest = Some(guest);

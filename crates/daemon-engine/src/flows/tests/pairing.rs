@@ -398,5 +398,5 @@ fn an_admin_cuts_a_key_off() {
     assert_eq!(json!(bench.relay.roster.member(&machine).unwrap().enc), cut["enc"]);
     bench.settle();
     assert_eq!(bench.last_error(at), Some("an admin replaced this machine's encryption key"));
-    assert_eq!(crate::status::alarm(bench.engine(at)), None, "which is no alarm");
+    assert_eq!(crate::home::alarm(bench.engine(at)), None, "which is no alarm");
 }

@@ -11,9 +11,8 @@ use messaging_ipc::scalars::OrNull;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, not_found};
-use crate::home::Standing;
+use crate::home::{self, Standing};
 use crate::key_directory::replacing::{self, Replacer};
-use crate::status;
 use crate::work::{Halt, Step, Work};
 
 /// Says which device goes, why, and what it takes. Token and label of the call are not looked at.
@@ -43,7 +42,7 @@ pub(in crate::handlers) fn replace_preview(
             since: Some(stay.since),
             current: stay.removed.is_none(),
         },
-        alarm: OrNull(status::alarm(engine)),
+        alarm: OrNull(home::alarm(engine)),
         device,
         sign_ins: if engine.has_host() { 0 } else { sign_ins },
     }))

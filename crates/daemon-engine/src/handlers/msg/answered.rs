@@ -6,7 +6,7 @@ use messaging_core::ids::{Address, Ulid};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::field;
-use crate::outbound::Target;
+use crate::realm::Target;
 use crate::store::sessions::SessionRow;
 use crate::store::{inbox, sent};
 use crate::work::{Halt, Step, Work};

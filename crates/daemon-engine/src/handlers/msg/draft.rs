@@ -8,7 +8,8 @@ use serde_json::{Map, Value, json};
 
 use super::About;
 use crate::ancestry::Place;
-use crate::outbound::{Mail, Target};
+use crate::outbound::Mail;
+use crate::realm::Target;
 use crate::store::sessions::SessionRow;
 use crate::work::Work;
 

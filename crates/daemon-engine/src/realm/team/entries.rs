@@ -8,9 +8,9 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{Device, Realm, Team};
+use crate::changes::{on_device_added, on_device_removed};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::realm::{came, gone};
 use crate::store::{evidence, kv, roster};
 use crate::work::Work;
 use crate::{appends, flows, notices};
@@ -149,10 +149,10 @@ fn changed(
     engine.consent.look();
     engine.rotation.changed();
     if let Some(removed) = &applied.removed {
-        gone(engine, work, &removed.into())?;
+        on_device_removed(engine, work, &removed.into())?;
     }
     if let Op::MemberAdd { member } | Op::InviteRedeem { member, .. } = applied.entry.op() {
-        came(engine, work, &member.machine)?;
+        on_device_added(engine, work, &member.machine)?;
     }
     if matches!(applied.entry.op(), Op::MemberRekey { .. }) && engine.is_cut_off() {
         engine.link.report(work, CUT_OFF);

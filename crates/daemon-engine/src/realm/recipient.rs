@@ -1,0 +1,26 @@
+//! The addressee of an envelope.
+
+use messaging_core::ids::{Label, MachineId, PersonId, SessionName};
+
+use super::Device;
+
+/// The session, or the device, that an envelope is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Target {
+    pub(crate) person: PersonId,
+    pub(crate) device: MachineId,
+    pub(crate) label: Label,
+    pub(crate) agent: Option<SessionName>,
+}
+
+impl Target {
+    /// A device, or a session on it.
+    pub(crate) fn of(device: &Device, agent: Option<SessionName>) -> Self {
+        Self {
+            person: device.person.clone(),
+            device: device.machine,
+            label: device.label.clone(),
+            agent,
+        }
+    }
+}

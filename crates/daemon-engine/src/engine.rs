@@ -10,38 +10,38 @@ use messaging_store::{
     Batch, Effects, Loop, Machine, Outcome, Released, Settled, Store, StoreError, Turn, View,
 };
 
-use crate::appends::{self, Appends};
-use crate::budgets::Budgets;
-use crate::calls::Calls;
-use crate::chats::Pace;
-use crate::clock::Clock;
+use crate::agents::news::waiters::{self, Waiters};
+use crate::agents::presence::{self, Presence};
+use crate::agents::wake::{self, Wakes};
+use crate::clients::ipc::{self, Ipc};
 use crate::config::Config;
-use crate::consent::{self, Consent};
 use crate::events::{ConfigKey, LogEvent};
-use crate::flows::{self, Flows};
 use crate::handlers;
-use crate::home::Home;
-use crate::host::{Host, Supervisor};
 use crate::identity::IdentityFile;
 use crate::inbound::{self, Inbound};
-use crate::input::{ConnId, In, Out, SaveTokens};
-use crate::ipc::{self, Ipc};
-use crate::key_directory::{self, KeyDirectory};
-use crate::lifecycle::{self, Lifecycle};
-use crate::link::{self, Link};
-use crate::news::waiters::{self, Waiters};
-use crate::outbox::{self, Outbox};
+use crate::membership::appends::{self, Appends};
+use crate::membership::flows::{self, Flows};
+use crate::membership::key_directory::{self, KeyDirectory};
+use crate::membership::rotation::{self, Rotation};
 use crate::pairing::PairingFile;
-use crate::presence::{self, Presence};
+use crate::people::chats::Pace;
+use crate::people::consent::{self, Consent};
+use crate::process::lifecycle::{self, Lifecycle};
+use crate::process::snapshot::{self, Snapshot};
+use crate::process::status::{self, Busy};
+use crate::process::timers::{self, Timers};
 use crate::realm::Realm;
-use crate::rotation::{self, Rotation};
-use crate::snapshot::{self, Snapshot};
-use crate::status::{self, Busy};
+use crate::realm::home::Home;
+use crate::realm::host::{Host, Supervisor};
 use crate::store::kv;
-use crate::timers::{self, Timers};
-use crate::trouble::Trouble;
-use crate::wake::{self, Wakes};
-use crate::work::Work;
+use crate::transport::budgets::Budgets;
+use crate::transport::link::{self, Link};
+use crate::transport::outbox::{self, Outbox};
+use crate::turn::calls::Calls;
+use crate::turn::clock::Clock;
+use crate::turn::input::{ConnId, In, Out, SaveTokens};
+use crate::turn::trouble::Trouble;
+use crate::turn::work::Work;
 
 /// What the shell knows when it starts the engine.
 pub struct Boot {

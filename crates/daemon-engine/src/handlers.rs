@@ -3,7 +3,7 @@
 //!
 //! A handler checks everything before its first write: a refusal does not undo anything. A store failure does, and then the
 //! caller is told `internal`. A call that must wait answers [`Answer::Later`] and leaves its [`Reply`] with
-//! [`flows`](crate::flows).
+//! [`flows`](crate::membership::flows).
 
 mod admit;
 mod agents;
@@ -45,12 +45,12 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::request::Request;
 use messaging_store::StoreError;
 
+use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
-use crate::host::Access;
-use crate::input::ConnId;
-use crate::ipc::Reply;
+use crate::realm::host::Access;
 use crate::store::sessions::SessionRow;
-use crate::work::{Halt, Step, Work};
+use crate::turn::input::ConnId;
+use crate::turn::work::{Halt, Step, Work};
 
 pub(crate) use dispatch::again;
 use dispatch::dispatch;

@@ -20,14 +20,14 @@ use messaging_store::StoreError;
 use messaging_wire::{Deliver, text};
 use serde_json::Value;
 
-use crate::consent;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::key_directory;
-use crate::link;
+use crate::membership::key_directory;
+use crate::people::consent;
 use crate::realm::Need;
 use crate::store::evidence;
-use crate::work::Work;
+use crate::transport::link;
+use crate::turn::work::Work;
 
 use judge::{Outcome, Via};
 use needs::Needs;

@@ -29,58 +29,31 @@
 //! `store` is the only SQL, [`events`] every line of the log.
 #![forbid(unsafe_code)]
 
-mod addresses;
-mod ancestry;
-mod appends;
-mod archive;
-mod budgets;
-mod calls;
-mod changes;
-mod chats;
-mod clock;
+mod agents;
+mod clients;
 pub mod config;
-mod consent;
-mod dealings;
 mod engine;
 pub mod events;
-mod flows;
 mod handlers;
-mod home;
-mod host;
 pub mod identity;
 mod inbound;
-mod input;
-mod ipc;
-mod key_directory;
-mod lifecycle;
-mod link;
-mod news;
-mod notices;
-mod outbound;
-mod outbox;
+mod membership;
 pub mod pairing;
-mod presence;
+mod people;
+mod process;
 mod realm;
-mod receipts;
-pub mod repair;
-mod rotation;
-mod sessions;
-mod snapshot;
-mod stages;
-mod status;
 mod store;
-mod subscriptions;
-mod tasks;
 #[cfg(test)]
 mod tests;
-mod timers;
-mod trouble;
-mod views;
-pub mod wake;
-mod work;
+mod transport;
+mod turn;
 
+pub use agents::wake;
 pub use engine::{Boot, DaemonEngine, StartError, Ticket};
-pub use host::Host;
-pub use input::{ConnId, Copied, In, Lineage, LinkFault, LinkId, Out, ProcessId, SaveToken, Tier};
-pub use link::{Cause, TWIN, cause_of};
+pub use realm::host::Host;
+pub use realm::repair;
 pub use store::LAYOUT;
+pub use transport::link::{Cause, TWIN, cause_of};
+pub use turn::input::{
+    ConnId, Copied, In, Lineage, LinkFault, LinkId, Out, ProcessId, SaveToken, Tier,
+};

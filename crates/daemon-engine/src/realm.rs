@@ -6,7 +6,10 @@
 
 mod directory;
 mod history;
+pub(crate) mod home;
+pub(crate) mod host;
 mod recipient;
+pub mod repair;
 mod team;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +27,7 @@ use messaging_ipc::error::BY_ID;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
 
-use crate::work::Halt;
+use crate::turn::work::Halt;
 
 pub(crate) use history::{Change, Event, Stay, last_changes};
 pub(crate) use team::{CUT_OFF, Divergence, Entered, adopt, enter, raise_divergence};

@@ -13,9 +13,9 @@ use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Pr
 use super::team::{admin, admit_nobody_while_restored, member, roster};
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
-use crate::flows::{self, Errand};
+use crate::membership::flows::{self, Errand};
 use crate::pairing::Place;
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Makes the keys that a team will be founded with, or gives those that wait.
 pub(super) fn prepare(

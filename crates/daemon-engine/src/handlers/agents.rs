@@ -15,12 +15,12 @@ use messaging_ipc::scalars::Conversation;
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, field};
+use crate::agents::{archive, dealings};
 use crate::engine::DaemonEngine;
 use crate::store::dealings::{self as rows, Part};
 use crate::store::inbox;
 use crate::store::sessions::{self, SessionRow};
-use crate::work::{Halt, Work};
-use crate::{archive, dealings};
+use crate::turn::work::{Halt, Work};
 
 /// Every session of this machine, the most recently busy first.
 pub(super) fn list(

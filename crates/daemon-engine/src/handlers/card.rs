@@ -5,11 +5,11 @@ use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::results::people::CardAsked;
 
 use super::{Answer, Call, Handled, field};
-use crate::consent::cards;
 use crate::engine::DaemonEngine;
-use crate::key_directory;
+use crate::membership::key_directory;
+use crate::people::consent::cards;
 use crate::realm::nobody;
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// Asks a person's devices for their card, at most once a day.
 pub(super) fn get(

@@ -9,11 +9,11 @@ use messaging_ipc::scalars::Room;
 use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled};
-use crate::chats;
 use crate::engine::DaemonEngine;
-use crate::key_directory;
+use crate::membership::key_directory;
+use crate::people::chats;
 use crate::store::rooms::RoomKey;
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Founds a channel.
 pub(super) fn create(

@@ -8,11 +8,12 @@ use messaging_ipc::results::people::{ContactFound, ContactRequested};
 use messaging_ipc::scalars::{Email, Room};
 
 use super::{Answer, Call, Handled, field, not_found};
-use crate::consent::requests;
 use crate::engine::DaemonEngine;
+use crate::membership::key_directory;
+use crate::people::consent::requests;
+use crate::people::notices;
 use crate::store::suggestions;
-use crate::work::{Halt, Step, Work};
-use crate::{key_directory, notices};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Asks whoever has this very address. What an agent suggested is followed with it.
 pub(super) fn request(

@@ -16,14 +16,14 @@ use messaging_ipc::shapes::{DirectoryEntry, Reach, ReachSource, SessionState, Se
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled};
-use crate::addresses::{self, Known};
-use crate::chats;
-use crate::consent::cards;
+use crate::agents::addresses::{self, Known};
 use crate::engine::DaemonEngine;
-use crate::input::Tier as Socket;
+use crate::people::chats;
+use crate::people::consent::cards;
 use crate::realm::{Profile, last_changes};
 use crate::store::sessions;
-use crate::work::{Step, Work};
+use crate::turn::input::Tier as Socket;
+use crate::turn::work::{Step, Work};
 
 /// Everyone this machine knows: agents' sessions, and what the other persons among them accept.
 pub(super) fn list(

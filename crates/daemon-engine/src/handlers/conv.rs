@@ -11,16 +11,16 @@ use messaging_ipc::shapes::{ChatLine, ConversationView};
 use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled, field};
-use crate::chats::{self, Names};
-use crate::dealings;
+use crate::agents::dealings;
 use crate::engine::DaemonEngine;
-use crate::host::Access;
-use crate::input::Out;
+use crate::people::chats::{self, Names};
+use crate::realm::host::Access;
 use crate::store::dealings::Part;
 use crate::store::kv;
 use crate::store::lines::{self, Paging};
 use crate::store::rooms::{self, RoomKey};
-use crate::work::{Halt, Step, Work};
+use crate::turn::input::Out;
+use crate::turn::work::{Halt, Step, Work};
 
 /// One page of a conversation, oldest first. Nothing is marked, and nobody hears of it.
 pub(super) fn read(

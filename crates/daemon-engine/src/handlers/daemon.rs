@@ -10,8 +10,9 @@ use messaging_ipc::shapes::{DaemonHealth, DaemonStatus};
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::work::Work;
-use crate::{key_directory, lifecycle, snapshot as copies, status};
+use crate::membership::key_directory;
+use crate::process::{lifecycle, snapshot as copies, status};
+use crate::turn::work::Work;
 
 /// What the daemon is and how it stands.
 pub(super) fn status(

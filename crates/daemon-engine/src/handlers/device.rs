@@ -14,11 +14,11 @@ use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView};
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::key_directory::{self, Act, Purpose};
+use crate::membership::key_directory::{self, Act, Purpose};
+use crate::process::status;
 use crate::realm::{ONLINE_MS, Stay};
-use crate::status;
 use crate::store::presence;
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 pub(super) use link::{approve, approve_preview, link};
 pub(super) use login::{login, login_cancel, login_status};

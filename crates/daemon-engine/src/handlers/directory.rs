@@ -8,8 +8,8 @@ use messaging_ipc::results::directory::Directory;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::key_directory;
-use crate::work::Work;
+use crate::membership::key_directory;
+use crate::turn::work::Work;
 
 pub(super) use erase::{erase, erase_preview};
 

@@ -17,16 +17,16 @@ use super::{
     directory, events, grant, identity, inbox, item, mail, msg, news, no_session, notice, people,
     person, request, screen, search, sent, session, task, team, wake,
 };
+use crate::clients::ipc::Reply;
+use crate::clients::sessions;
 use crate::engine::DaemonEngine;
-use crate::home::Standing;
-use crate::host::{Access, LAPSED};
-use crate::input::{ConnId, Tier};
-use crate::ipc::Reply;
-use crate::key_directory::{self, Aside};
-use crate::rotation;
-use crate::sessions;
+use crate::membership::key_directory::{self, Aside};
+use crate::membership::rotation;
+use crate::realm::home::Standing;
+use crate::realm::host::{Access, LAPSED};
 use crate::store::sessions::{self as rows, SessionRow};
-use crate::work::{Halt, Step, Work, judged};
+use crate::turn::input::{ConnId, Tier};
+use crate::turn::work::{Halt, Step, Work, judged};
 
 /// Answers one request, now or later. Step 5, the host's grant, is asked between the tier and the parameters.
 ///

@@ -6,7 +6,7 @@ use messaging_ipc::results::Done;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// Sends the session's events to this connection from now on. Nothing is replayed.
 pub(super) fn subscribe(

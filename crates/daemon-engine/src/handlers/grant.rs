@@ -10,11 +10,11 @@ use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
 use messaging_store::View;
 
 use super::{Answer, Call, Handled, field};
-use crate::consent::{grants, views};
 use crate::engine::DaemonEngine;
-use crate::key_directory;
+use crate::membership::key_directory;
+use crate::people::consent::{grants, views};
 use crate::store::{channels, grants as rows};
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// The grants, newest first, and what lapsed.
 pub(super) fn list(

@@ -8,8 +8,8 @@ use messaging_ipc::results::identity::Rotated;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::rotation;
-use crate::work::Work;
+use crate::membership::rotation;
+use crate::turn::work::Work;
 
 pub(super) use replace::{replace, replace_preview};
 

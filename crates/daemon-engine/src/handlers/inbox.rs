@@ -11,12 +11,12 @@ use messaging_store::{StoreError, View};
 use serde_json::Value;
 
 use super::{Answer, Call, Handled};
+use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::receipts;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
-use crate::views;
-use crate::work::{Halt, Step, Work};
+use crate::transport::receipts;
+use crate::turn::work::{Halt, Step, Work};
 
 /// One page, newest first.
 pub(super) fn list(

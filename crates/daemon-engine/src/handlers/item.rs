@@ -8,12 +8,12 @@ use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 
 use super::{Answer, Call, Handled, inbox};
+use crate::agents::tasks::view;
+use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::{sent, sent_text};
-use crate::tasks::view;
-use crate::views;
-use crate::work::{Halt, Work};
-use crate::{outbox, receipts};
+use crate::transport::{outbox, receipts};
+use crate::turn::work::{Halt, Work};
 
 /// Reads one item: a received one is read from now on, a sent one tells how far it got.
 pub(super) fn read(

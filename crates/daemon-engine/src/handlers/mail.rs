@@ -5,10 +5,10 @@ use messaging_ipc::params::archive::{ExportMail, SearchMail};
 use messaging_ipc::results::archive::{HeldPage, MailHits};
 
 use super::{Answer, Call, Handled, field};
-use crate::archive;
+use crate::agents::archive;
 use crate::engine::DaemonEngine;
 use crate::store::archive::Place;
-use crate::work::{Step, Work};
+use crate::turn::work::{Step, Work};
 
 /// Finds mail that agents of this machine got or sent.
 pub(super) fn search(

@@ -19,16 +19,17 @@ use serde_json::{Map, Value, json};
 
 use super::repeat::Repeat;
 use super::{Answer, Call, Handled, field};
-use crate::addresses::{self, Found, Known};
-use crate::ancestry::{self, Ties};
+use crate::agents::addresses::{self, Found, Known};
+use crate::agents::tasks::{executor, follow_ups, requester};
+use crate::clients::ancestry::{self, Ties};
 use crate::engine::DaemonEngine;
+use crate::membership::key_directory;
 use crate::realm::Target as Destination;
 use crate::store::news;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
-use crate::tasks::{executor, follow_ups, requester};
-use crate::work::{Halt, Step, Work};
-use crate::{key_directory, outbound};
+use crate::transport::outbound;
+use crate::turn::work::{Halt, Step, Work};
 
 use answered::Answered;
 use draft::Draft;
@@ -100,7 +101,7 @@ pub(super) fn send(
         news::forget(work.tx, session.id, &row.id)?;
         news::forget(work.tx, session.id, row.task_id.as_ref().unwrap_or(&row.id))?;
     }
-    crate::subscriptions::agent(engine, work, &session.name);
+    crate::clients::subscriptions::agent(engine, work, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
     let result = Sent {

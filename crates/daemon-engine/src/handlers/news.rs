@@ -10,12 +10,13 @@ use messaging_ipc::scalars::List;
 
 use super::inbox::own;
 use super::{Answer, Call, Handled};
+use crate::agents::news::{self, offers};
+use crate::clients::sessions;
 use crate::engine::DaemonEngine;
-use crate::news::{self, offers};
 use crate::store::inbox::{self, Audience};
 use crate::store::{news as rows, sessions as session_rows};
-use crate::work::Work;
-use crate::{receipts, sessions};
+use crate::transport::receipts;
+use crate::turn::work::Work;
 
 /// Lists the session's news, and changes nothing.
 pub(super) fn list(

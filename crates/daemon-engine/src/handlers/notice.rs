@@ -7,11 +7,11 @@ use messaging_ipc::results::notice::{NoticeSubscribed, Notices, NoticesAcked};
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::host::Access;
-use crate::input::Out;
-use crate::notices;
+use crate::people::notices;
+use crate::realm::host::Access;
 use crate::store::notices as rows;
-use crate::work::Work;
+use crate::turn::input::Out;
+use crate::turn::work::Work;
 
 /// Sends this connection the notices that were not seen, then each new one.
 pub(super) fn subscribe(

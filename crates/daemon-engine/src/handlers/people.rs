@@ -17,12 +17,12 @@ use messaging_ipc::shapes::{
 use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled, contacts, device};
-use crate::consent::{counts, policy, views};
 use crate::engine::DaemonEngine;
-use crate::key_directory;
+use crate::membership::key_directory;
+use crate::people::consent::{counts, policy, views};
 use crate::realm::{Profile, Stay, last_changes, nobody};
 use crate::store::{grants, presence};
-use crate::work::{Query, Step, Work};
+use crate::turn::work::{Query, Step, Work};
 
 /// Persons whose name begins so. In a directory also by their handle and their address, beyond one's organisation by the whole
 /// address alone.
@@ -166,7 +166,7 @@ pub(super) fn get(
     for stay in stays.iter().filter(|stay| stay.removed.is_none()) {
         let mut view = device::view(engine, stay);
         let is_away = if engine.is_me(&stay.machine) {
-            crate::presence::is_away(engine)
+            crate::agents::presence::is_away(engine)
         } else {
             presence::is_away(work.tx, &stay.machine, now.minus(ONLINE_MS))?
         };

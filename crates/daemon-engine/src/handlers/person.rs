@@ -11,11 +11,11 @@ use serde_json::json;
 use super::msg::check_size;
 use super::repeat::Repeat;
 use super::{Answer, Call, Handled, conv};
-use crate::ancestry;
-use crate::chats::{self, Draft};
+use crate::clients::ancestry;
 use crate::engine::DaemonEngine;
-use crate::key_directory;
-use crate::work::Work;
+use crate::membership::key_directory;
+use crate::people::chats::{self, Draft};
+use crate::turn::work::Work;
 
 /// Writes the person's own line.
 pub(super) fn send(

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::field;
 use crate::store::idempotency::{self, Used};
-use crate::work::{Step, Work};
+use crate::turn::work::{Step, Work};
 
 /// A call with its key, when it has one.
 pub(super) struct Repeat<'a> {

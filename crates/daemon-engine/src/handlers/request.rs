@@ -6,11 +6,11 @@ use messaging_ipc::params::consent::AnswerRequest;
 use messaging_ipc::results::request::{AnswerPreview, Answered, Requests};
 
 use super::{Answer, Call, Handled};
-use crate::consent::{answers, views};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::people::consent::{answers, views};
 use crate::store::{contacts, held, suggestions};
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// What waits for the person: asks oldest first, then who wants to write to them, then suggestions.
 pub(super) fn list(

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::Call;
 use crate::events::LogEvent;
-use crate::work::{Step, Work};
+use crate::turn::work::{Step, Work};
 
 /// The methods that send what their caller wrote.
 const SENDING: [Method; 6] = [

@@ -6,10 +6,10 @@ use messaging_ipc::results::conv::Hits;
 
 use super::conv::fitting;
 use super::{Answer, Call, Handled};
-use crate::chats::{self, Names};
 use crate::engine::DaemonEngine;
+use crate::people::chats::{self, Names};
 use crate::store::lines::{self, Looks, Terms};
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// Finds lines, newest first.
 pub(super) fn search(

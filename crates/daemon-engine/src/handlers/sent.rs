@@ -8,11 +8,12 @@ use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
 use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled};
+use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::sent::{self, SentRow};
 use crate::store::sent_text;
-use crate::work::Work;
-use crate::{outbox, views};
+use crate::transport::outbox;
+use crate::turn::work::Work;
 
 /// One page, newest first.
 pub(super) fn list(

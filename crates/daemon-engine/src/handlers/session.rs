@@ -14,12 +14,11 @@ use messaging_ipc::shapes::{SessionState, SessionTier};
 use serde_json::Value;
 
 use super::{Answer, Call, Handled, field};
-use crate::ancestry;
+use crate::clients::ancestry;
+use crate::clients::sessions::{self, Wish};
 use crate::engine::DaemonEngine;
-use crate::sessions::{self, Wish};
-use crate::store::inbox;
-use crate::store::sessions as rows;
-use crate::work::{Halt, Step, Work};
+use crate::store::{inbox, sessions as rows};
+use crate::turn::work::{Halt, Step, Work};
 
 /// What a terminal's mailbox registers as.
 const CLI: &str = "cli";

@@ -14,12 +14,12 @@ use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
 use super::{Answer, Call, Handled, field};
+use crate::agents::tasks::executor::{self, Artifact, By, Report};
+use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, Filter, Place, TaskRow};
-use crate::tasks::executor::{Artifact, By, Report};
-use crate::tasks::{endings, executor, requester, view};
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// One task of a session; of two roles, the executor's unless the other is asked for.
 pub(super) fn get(

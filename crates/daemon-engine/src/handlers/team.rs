@@ -22,8 +22,8 @@ use messaging_ipc::shapes::{InviteView, Member};
 
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
-use crate::flows::{self, Errand};
-use crate::work::{Halt, Step, Work};
+use crate::membership::flows::{self, Errand};
+use crate::turn::work::{Halt, Step, Work};
 
 pub(super) use super::admit::{add, claim, pair, pair_cancel, prepare, rekey};
 

@@ -12,8 +12,8 @@ mod team;
 
 use serde_json::{Value, json};
 
-use crate::input::{ConnId, In, Tier};
 use crate::tests::bench::Bench;
+use crate::turn::input::{ConnId, In, Tier};
 
 /// Opens a connection and names it.
 fn connect(bench: &mut Bench, at: usize, tier: Tier) -> u64 {

@@ -13,10 +13,10 @@ use messaging_wire::directory::Arm;
 
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
-use crate::home::Standing;
-use crate::key_directory;
+use crate::membership::key_directory;
+use crate::realm::home::Standing;
 use crate::store::tasks;
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Leaves a ticket at the relay, with the requests whose answers may wake the host.
 pub(super) fn arm(

@@ -18,16 +18,18 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{line, task};
-use crate::consent::holds::{self, Asked};
-use crate::consent::requests::{self, Taken};
-use crate::consent::{cards, chain_persons, judge, sync};
+use crate::agents::{addresses, stages, wake};
+use crate::clients::{ancestry, subscriptions, views};
 use crate::engine::DaemonEngine;
+use crate::people::consent::holds::{self, Asked};
+use crate::people::consent::requests::{self, Taken};
+use crate::people::consent::{cards, chain_persons, judge, sync};
 use crate::realm::{self, Device, Target};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions};
-use crate::work::Work;
-use crate::{addresses, ancestry, receipts, stages, subscriptions, views, wake};
+use crate::transport::receipts;
+use crate::turn::work::Work;
 
 /// A refusal's code, or done.
 pub(super) type Filed = Result<(), Code>;
@@ -47,7 +49,7 @@ pub(super) fn file(
     }
     let person = &verified.envelope().from.person;
     // The relay counts it as an answer even when it is refused here.
-    crate::outbox::answered(engine, work, person)?;
+    crate::transport::outbox::answered(engine, work, person)?;
     if filed.is_ok() {
         contacts::wrote(work.tx, person, work.now.wall)?;
         realm::note_contact(engine, work, person);
@@ -382,7 +384,7 @@ pub(super) fn keep(
     }
     subscriptions::inbox(engine, work, &row)?;
     if session.is_cli() {
-        crate::notices::mail(engine, work, &row)?;
+        crate::people::notices::mail(engine, work, &row)?;
     }
     work.stir(session.id);
     wake::arrived(engine, work, &row, &session)

@@ -18,13 +18,15 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{Need, file, needs, type_word, word_of};
-use crate::budgets::Budget;
+use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::key_directory::{self, Freshness};
+use crate::membership::key_directory::{self, Freshness};
+use crate::realm;
 use crate::store::{seen, sent};
-use crate::work::Work;
-use crate::{presence, realm, receipts};
+use crate::transport::budgets::Budget;
+use crate::transport::receipts;
+use crate::turn::work::Work;
 
 /// What became of an envelope.
 #[derive(Debug)]

@@ -14,13 +14,14 @@ use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
 use super::file::Filed;
-use crate::chats::{self, Applied, NewLine};
 use crate::engine::DaemonEngine;
+use crate::people::chats::{self, Applied, NewLine};
+use crate::people::consent;
 use crate::realm::Device;
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
-use crate::work::Work;
-use crate::{consent, receipts};
+use crate::transport::receipts;
+use crate::turn::work::Work;
 
 /// Files a direct line (`conv` is none), or does what a channel operation asks.
 pub(super) fn take(

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::file::{Arrived, Filed, enter, keep};
 use super::task;
+use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
-use crate::tasks::executor;
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// An ask as it was held, and how far it may be acted on.
 pub(crate) struct Released {

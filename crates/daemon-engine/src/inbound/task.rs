@@ -14,13 +14,13 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::file::{Admitted, Arrived, Filed, Tie, Verdict, admit, keep};
-use crate::consent::holds;
+use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
+use crate::people::consent::holds;
 use crate::realm::Device;
-use crate::receipts;
 use crate::store::tasks::{Contents, TaskRow};
-use crate::tasks::{self, executor, follow_ups, requester};
-use crate::work::{Work, judged};
+use crate::transport::receipts;
+use crate::turn::work::{Work, judged};
 
 /// A request to do a task.
 pub(super) fn request(

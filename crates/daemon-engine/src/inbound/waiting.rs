@@ -9,7 +9,7 @@ use messaging_core::json;
 use messaging_core::time::Mono;
 use serde_json::Value;
 
-use crate::budgets::Budget;
+use crate::transport::budgets::Budget;
 
 /// One delivery.
 #[derive(Debug)]

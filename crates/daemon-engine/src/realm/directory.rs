@@ -2,7 +2,7 @@
 //! Spec: §15.8, §15.9
 //!
 //! What is believed, and what this device does at the directory, is [`DirectoryClient`]'s. It is driven by
-//! [`key_directory`](crate::key_directory).
+//! [`key_directory`](crate::membership::key_directory).
 
 mod history;
 
@@ -20,7 +20,7 @@ use messaging_store::{StoreError, View};
 use super::{Authority, Device, Profile, Realm};
 use crate::engine::DaemonEngine;
 use crate::store::key_directory as stored;
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// A key directory.
 #[derive(Debug)]

@@ -23,11 +23,11 @@ use super::relay::Relay;
 use crate::config::Config;
 use crate::engine::{Boot, DaemonEngine};
 use crate::events::LogEvent;
-use crate::host::Host;
 use crate::identity::IdentityFile;
-use crate::input::{ConnId, In, LinkFault, LinkId, Out, SaveToken, Tier, WakeHost, WakeId};
 use crate::pairing::PairingFile;
+use crate::realm::host::Host;
 use crate::store::{LAYOUT, grants, kv, roster};
+use crate::turn::input::{ConnId, In, LinkFault, LinkId, Out, SaveToken, Tier, WakeHost, WakeId};
 
 /// When every test begins.
 pub(crate) const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000_000) };

@@ -156,7 +156,7 @@ fn while_the_store_fails_the_engine_rests_instead_of_spinning() {
     let tried = scene.bench.daemons[0].running.as_ref().unwrap().steps() - before;
     assert!(tried < 100, "{tried} writes in ten minutes");
     assert!(tried > 5, "it keeps trying: {tried}");
-    let health = crate::status::health(scene.bench.engine(0));
+    let health = crate::process::status::health(scene.bench.engine(0));
     assert_eq!(health.state, messaging_ipc::shapes::DaemonState::Running);
 }
 

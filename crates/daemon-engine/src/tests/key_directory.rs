@@ -22,7 +22,7 @@ use messaging_wire::{ClientFrame, text};
 use serde_json::json;
 
 use super::bench::URL;
-use crate::input::LinkId;
+use crate::turn::input::LinkId;
 
 /// The organisation of whoever has an address there.
 pub(crate) const ORG: &str = "example.org";

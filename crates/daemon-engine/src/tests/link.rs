@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::bench::{Bench, CONN};
 use crate::events::LogEvent;
-use crate::input::{In, LinkFault};
+use crate::turn::input::{In, LinkFault};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 
@@ -399,7 +399,7 @@ fn a_member_that_went_is_told_nothing_and_costs_nothing() {
 
 #[test]
 fn requests_have_names_of_their_own() {
-    let mut link = crate::link::Link::default();
+    let mut link = crate::transport::link::Link::default();
     let names: BTreeSet<String> = (0..1_000).map(|_| link.req().to_string()).collect();
     assert_eq!(names.len(), 1_000);
 }

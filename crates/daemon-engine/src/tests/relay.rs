@@ -12,7 +12,7 @@ use messaging_wire::{ClientFrame, Join, RecvAck, RosterAppend, RosterSync, text}
 use serde_json::Value;
 
 use super::bench::URL;
-use crate::input::LinkId;
+use crate::turn::input::LinkId;
 
 /// The relay.
 pub(crate) struct Relay {

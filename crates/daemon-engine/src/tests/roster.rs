@@ -14,7 +14,7 @@ use super::bench::{Bench, CONN, Session};
 use super::forge::mail;
 use super::heads::other_history;
 use super::relay::PageTwist;
-use crate::home::Standing;
+use crate::realm::home::Standing;
 use crate::store::evidence;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
@@ -333,21 +333,21 @@ fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
     bench.relay.append(&rekey);
     bench.settle();
     assert_eq!(bench.last_error(1), Some("an admin replaced this machine's encryption key"));
-    assert_eq!(crate::home::alarm(bench.engine(1)), None);
+    assert_eq!(crate::realm::home::alarm(bench.engine(1)), None);
 
     let op = Op::MemberRekey { machine: bench.machine(2), enc };
     let signing = bench.daemons[2].keys.identity.signing.clone();
     let own = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
     bench.relay.append(&own);
     bench.settle();
-    let alarm = crate::home::alarm(bench.engine(2));
+    let alarm = crate::realm::home::alarm(bench.engine(2));
     assert_eq!(alarm, Some(messaging_ipc::shapes::DaemonAlarm::Restored));
-    let told = crate::status::device(bench.engine(2), Ms(0)).alarm.unwrap();
+    let told = crate::process::status::device(bench.engine(2), Ms(0)).alarm.unwrap();
     assert_eq!(told.at.0, own["ts"].as_u64().unwrap(), "dated by the entry that proves it");
-    assert_eq!(crate::status::device(bench.engine(1), Ms(0)).alarm, None);
+    assert_eq!(crate::process::status::device(bench.engine(1), Ms(0)).alarm, None);
     assert!(bench.engine(2).link.is_ready(), "it still receives and sends");
     bench.configure(2, |_| {});
-    assert_eq!(crate::home::alarm(bench.engine(2)), alarm, "at the start too");
+    assert_eq!(crate::realm::home::alarm(bench.engine(2)), alarm, "at the start too");
 }
 
 #[test]

@@ -14,7 +14,7 @@ use super::bench::{Bench, CONN, team};
 use super::forge::{Forged, mail};
 use crate::config::Config;
 use crate::engine::{Boot, DaemonEngine};
-use crate::input::{ConnId, In, Out, Tier};
+use crate::turn::input::{ConnId, In, Out, Tier};
 use messaging_ipc::request::{Request, RequestId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

@@ -6,7 +6,7 @@ use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN};
-use crate::input::{Copied, In};
+use crate::turn::input::{Copied, In};
 
 const HOUR_MS: u64 = 3_600_000;
 

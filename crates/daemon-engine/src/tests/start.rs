@@ -12,11 +12,11 @@ use super::bench::{Bench, START, home, team, write};
 use crate::config::Config;
 use crate::engine::{Boot, DaemonEngine, StartError};
 use crate::events::{ConfigKey, LogEvent};
-use crate::home::{self, Standing};
 use crate::identity::IdentityFile;
-use crate::input::{In, Out};
-use crate::status;
+use crate::process::status;
+use crate::realm::home::{self, Standing};
 use crate::store::{LAYOUT, kv};
+use crate::turn::input::{In, Out};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 

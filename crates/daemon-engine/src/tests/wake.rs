@@ -9,7 +9,7 @@ use super::bench::{Bench, CONN, Session};
 use super::forge::mail;
 use crate::config::WakeCommand;
 use crate::events::LogEvent;
-use crate::input::{In, WakeEnd, WakeHost, WakeId};
+use crate::turn::input::{In, WakeEnd, WakeHost, WakeId};
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];
 

@@ -13,8 +13,8 @@ use messaging_ipc::scalars::{Sas, Secret};
 use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, field};
-use crate::key_directory::{self, Act, Purpose};
-use crate::work::{Halt, Step, Work};
+use crate::membership::key_directory::{self, Act, Purpose};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Asks another device of the person to let this one in: the link, and what is compared, are the answer.
 pub(in crate::handlers) fn link(

@@ -10,9 +10,9 @@ use super::remove::reason;
 use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled};
-use crate::key_directory::login::Asker;
-use crate::key_directory::{self, LoginFor};
-use crate::work::Work;
+use crate::membership::key_directory::login::Asker;
+use crate::membership::key_directory::{self, LoginFor};
+use crate::turn::work::Work;
 
 /// Has the person sign in. The answer is the page and the code; what comes of it, [`login_status`] and events tell.
 pub(in crate::handlers) fn login(

@@ -7,8 +7,8 @@ use messaging_ipc::results::device::{RemovePreview, Removed};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, field, not_found};
-use crate::key_directory::{self, Act, Purpose};
-use crate::work::Work;
+use crate::membership::key_directory::{self, Act, Purpose};
+use crate::turn::work::Work;
 
 /// Says which device would go. Reason and token of the call are not looked at.
 pub(in crate::handlers) fn remove_preview(

@@ -9,9 +9,9 @@ use messaging_ipc::shapes::Vouch;
 use crate::engine::DaemonEngine;
 use crate::handlers::device::view;
 use crate::handlers::{Answer, Call, Handled, field};
-use crate::key_directory::login::Asker;
-use crate::key_directory::{self, Act, LoginFor, Purpose};
-use crate::work::{Halt, Work};
+use crate::membership::key_directory::login::Asker;
+use crate::membership::key_directory::{self, Act, LoginFor, Purpose};
+use crate::turn::work::{Halt, Work};
 
 /// Says what goes, what stays, and what it takes. The call's token is not looked at.
 pub(in crate::handlers) fn erase_preview(

@@ -11,9 +11,9 @@ use messaging_ipc::scalars::OrNull;
 
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, not_found};
-use crate::home::{self, Standing};
-use crate::key_directory::replacing::{self, Replacer};
-use crate::work::{Halt, Step, Work};
+use crate::membership::key_directory::replacing::{self, Replacer};
+use crate::realm::home::{self, Standing};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Says which device goes, why, and what it takes. Token and label of the call are not looked at.
 pub(in crate::handlers) fn replace_preview(

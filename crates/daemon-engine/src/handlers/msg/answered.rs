@@ -9,7 +9,7 @@ use crate::handlers::field;
 use crate::realm::Target;
 use crate::store::sessions::SessionRow;
 use crate::store::{inbox, sent};
-use crate::work::{Halt, Step, Work};
+use crate::turn::work::{Halt, Step, Work};
 
 /// An item of a session's inbox, or an envelope that the session sent.
 pub(super) struct Answered {

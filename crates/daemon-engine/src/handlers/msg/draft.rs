@@ -7,11 +7,11 @@ use messaging_ipc::params::msg::Send;
 use serde_json::{Map, Value, json};
 
 use super::About;
-use crate::ancestry::Place;
-use crate::outbound::Mail;
+use crate::clients::ancestry::Place;
 use crate::realm::Target;
 use crate::store::sessions::SessionRow;
-use crate::work::Work;
+use crate::transport::outbound::Mail;
+use crate::turn::work::Work;
 
 /// A message with everything that its call left out.
 pub(super) struct Draft<'a> {

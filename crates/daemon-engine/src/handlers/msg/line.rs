@@ -15,11 +15,12 @@ use serde_json::json;
 
 use super::super::repeat::Repeat;
 use super::super::{Answer, Call, Handled, conv, field};
-use crate::chats::{self, Draft};
 use crate::engine::DaemonEngine;
+use crate::membership::key_directory;
+use crate::people::chats::{self, Draft};
+use crate::people::notices;
 use crate::store::suggestions;
-use crate::work::{Halt, Step, Work};
-use crate::{key_directory, notices};
+use crate::turn::work::{Halt, Step, Work};
 
 /// Writes one line.
 pub(super) fn send(

@@ -13,12 +13,12 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::draft::Draft;
+use crate::agents::tasks::{self, requester};
 use crate::engine::DaemonEngine;
-use crate::outbound;
 use crate::store::sent::SentRow;
 use crate::store::tasks::{self as rows, Contents, Delivery, TaskRow};
-use crate::tasks::{self, requester};
-use crate::work::{Halt, Step, Work};
+use crate::transport::outbound;
+use crate::turn::work::{Halt, Step, Work};
 
 /// Asks for a task. A chain that the recipient would refuse is not sent: the task is rejected here.
 ///

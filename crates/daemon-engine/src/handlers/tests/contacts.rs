@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::connect;
-use crate::input::Tier;
 use crate::tests::bench::Bench;
+use crate::turn::input::Tier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 

@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::input::{In, Tier};
 use crate::tests::bench::Bench;
+use crate::turn::input::{In, Tier};
 
 const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 

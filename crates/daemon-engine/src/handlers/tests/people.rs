@@ -4,8 +4,8 @@ use messaging_core::presence::{Draft, PresenceSeq};
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::input::Tier;
 use crate::tests::bench::Bench;
+use crate::turn::input::Tier;
 
 const WEEK_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 

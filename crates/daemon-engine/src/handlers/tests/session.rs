@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{connect, padded, register};
-use crate::input::{ConnId, In, Tier};
 use crate::tests::bench::Bench;
+use crate::turn::input::{ConnId, In, Tier};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{padded, register};
-use crate::input::{ConnId, In, Lineage, ProcessId, Tier};
 use crate::tests::bench::Bench;
+use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
 
 const CLAUDE: ProcessId = ProcessId { pid: 40, start: 7 };
 const TERMINAL: ProcessId = ProcessId { pid: 30, start: 3 };

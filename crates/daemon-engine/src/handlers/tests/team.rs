@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::connect;
-use crate::input::Tier;
 use crate::tests::bench::Bench;
+use crate::turn::input::Tier;
 
 /// A team of an admin and a member, each with an admin connection.
 fn team() -> (Bench, u64, u64) {

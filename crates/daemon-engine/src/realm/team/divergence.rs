@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::{evidence, kv};
-use crate::work::Work;
+use crate::turn::work::Work;
 
 /// One standing alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,12 +8,13 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{Device, Realm, Team};
-use crate::changes::{on_device_added, on_device_removed};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::membership::changes::{on_device_added, on_device_removed};
+use crate::membership::{appends, flows};
+use crate::people::notices;
 use crate::store::{evidence, kv, roster};
-use crate::work::Work;
-use crate::{appends, flows, notices};
+use crate::turn::work::Work;
 
 /// What became of an entry.
 #[derive(Debug, PartialEq, Eq)]

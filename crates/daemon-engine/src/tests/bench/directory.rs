@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use super::{Bench, CONN, Daemon, START};
 use crate::config::Config;
 use crate::identity::IdentityFile;
-use crate::input::LinkId;
 use crate::store::LAYOUT;
 use crate::tests::key_directory::Directory;
+use crate::turn::input::LinkId;
 
 impl Bench {
     /// Daemons in a key directory, each bound to whoever has its address, connected and ready.

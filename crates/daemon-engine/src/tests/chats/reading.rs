@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{
     ALICE, BOB, Bench, CAROL, CONN, agent_says, arrives, bench, found, id, line, room, say,
 };
-use crate::input::Tier;
+use crate::turn::input::Tier;
 
 fn read(bench: &mut Bench, more: Value) -> Result<(Vec<String>, bool), String> {
     let mut params = json!({"conversation": "dm:bob"});
@@ -148,8 +148,8 @@ fn conversations_are_listed_newest_first_with_what_is_unread() {
     let conn = crate::tests::bench::CONN + 1;
     bench.input(
         ALICE,
-        crate::input::In::IpcOpened {
-            conn: crate::input::ConnId(conn),
+        crate::turn::input::In::IpcOpened {
+            conn: crate::turn::input::ConnId(conn),
             tier: Tier::Agent,
             lineage: crate::Lineage::default(),
         },

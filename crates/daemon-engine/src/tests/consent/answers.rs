@@ -249,9 +249,9 @@ fn no_agent_answers_for_the_person() {
     let conn = 7_000_000;
     town.bench.input(
         1,
-        crate::input::In::IpcOpened {
-            conn: crate::input::ConnId(conn),
-            tier: crate::input::Tier::Agent,
+        crate::turn::input::In::IpcOpened {
+            conn: crate::turn::input::ConnId(conn),
+            tier: crate::turn::input::Tier::Agent,
             lineage: crate::Lineage::default(),
         },
     );

@@ -10,8 +10,8 @@ use super::super::bench::{Bench, CONN, write as write_store};
 use super::super::forge::{message, personal};
 use super::super::key_directory::Directory;
 use super::{ALICE, BOB, CAROL, THREE, get, last, write};
-use crate::input::{ConnId, In, Tier};
 use crate::store::contacts::{self, ContactRow};
+use crate::turn::input::{ConnId, In, Tier};
 
 /// Asks the owner of an address whether `at` may write to them.
 fn ask(bench: &mut Bench, at: usize, email: &str, text: &str) -> Result<Value, String> {

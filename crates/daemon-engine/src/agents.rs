@@ -1,0 +1,12 @@
+//! Layer 5: agents' tasks, mail stages, presence and wake-ups.
+//!
+//! Owns `presence`, `wakes` and `waiters`.
+
+pub(crate) mod addresses;
+pub(crate) mod archive;
+pub(crate) mod dealings;
+pub(crate) mod news;
+pub(crate) mod presence;
+pub(crate) mod stages;
+pub(crate) mod tasks;
+pub mod wake;

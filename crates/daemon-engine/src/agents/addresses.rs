@@ -1,0 +1,242 @@
+//! Every agent session this machine knows, which one an address names, and when it will see a message.
+//! Spec: §3 "Resolution", §8.2 "expect", §6.5
+//!
+//! Own sessions come from the store, those of other machines from their latest presence, whether they are connected or
+//! not. Both are seen through what presence would tell.
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
+use messaging_core::presence::{Activity, PresenceSession, Tier};
+use messaging_ipc::shapes::Expect;
+use messaging_store::{StoreError, View};
+
+use crate::agents::presence;
+use crate::engine::DaemonEngine;
+use crate::people::consent::cards;
+use crate::realm::{self, Device, Target};
+use crate::store::presence::{self as rows, PresenceRow};
+use crate::store::sessions;
+use crate::turn::work::{Halt, Step, Work};
+
+/// A session of a current member, as its machine tells it.
+#[derive(Clone, Debug)]
+pub(crate) struct Known<'e> {
+    pub(crate) device: &'e Device,
+    pub(crate) session: PresenceSession,
+    pub(crate) features: Vec<String>,
+    /// Whether it is a session of this machine.
+    pub(crate) own: bool,
+    /// Whether its machine is connected; this machine always is.
+    pub(crate) online: bool,
+}
+
+/// Where an address leads.
+#[derive(Clone, Debug)]
+pub(crate) struct Found<'e> {
+    pub(crate) target: Target,
+    /// The session, when a presence lists it. A machine answers for the others itself.
+    pub(crate) known: Option<Known<'e>>,
+}
+
+impl Known<'_> {
+    /// Its full address.
+    pub(crate) fn address(&self) -> SessionAddress {
+        SessionAddress::new(&self.device.person, &self.session.agent, &self.device.label)
+    }
+
+    /// Whether it is a person's terminal, which takes no tasks.
+    pub(crate) fn is_terminal(&self) -> bool {
+        self.session.client.as_str() == "cli"
+    }
+
+    /// Whether a message of this person that asks for a wake would wake it. `chain` names the
+    /// persons who passed a request on: trust does not cover a third one.
+    pub(crate) fn wakes(
+        &self,
+        engine: &DaemonEngine,
+        work: &Work<'_, '_>,
+        chain: &[PersonId],
+    ) -> Result<bool, StoreError> {
+        let (Some((_, own)), true) = (engine.own(), self.session.wake_trusted) else {
+            return Ok(self.session.wake);
+        };
+        let theirs = &self.device.person;
+        if own == *theirs {
+            return Ok(true);
+        }
+        let card = cards::says(engine, work.tx, theirs, work.wall())?;
+        let trusts =
+            card.and_then(|(can, _)| can.trusted_until).is_some_and(|end| work.wall() < end);
+        Ok(trusts && chain.iter().all(|person| *person == own || person == theirs))
+    }
+
+    /// When it will likely see a message that `wakes` it or not: the first rule that fits.
+    pub(crate) fn expect(&self, wakes: bool) -> Expect {
+        if !self.online {
+            Expect::Offline
+        } else if self.session.kept {
+            if wakes { Expect::Wake } else { Expect::Kept }
+        } else if self.session.tier == Tier::Pull {
+            Expect::OnRead
+        } else if self.session.state == Activity::Busy {
+            Expect::NextTurn
+        } else if wakes {
+            Expect::Wake
+        } else {
+            Expect::NextPrompt
+        }
+    }
+}
+
+impl DaemonEngine {
+    /// Whether a machine is connected, as far as is known here.
+    pub(crate) fn is_online(&self, machine: &MachineId) -> bool {
+        if self.is_me(machine) {
+            self.link.is_ready() || self.is_personal()
+        } else {
+            self.realm.is_online(machine)
+        }
+    }
+}
+
+/// Every session known here: own ones first, in presence order, then the others by machine.
+pub(crate) fn all<'e>(
+    engine: &'e DaemonEngine,
+    view: &View<'_>,
+) -> Result<Vec<Known<'e>>, StoreError> {
+    let mut known = own(engine, sessions::open(view)?);
+    for row in rows::all(view)? {
+        known.extend(listed(engine, row));
+    }
+    Ok(known)
+}
+
+/// The sessions of a person that have this name.
+fn named<'e>(
+    engine: &'e DaemonEngine,
+    view: &View<'_>,
+    person: &PersonId,
+    name: &SessionName,
+) -> Result<Vec<Known<'e>>, StoreError> {
+    let mut known = own(engine, sessions::by_name(view, name)?);
+    known.retain(|session| session.device.person == *person);
+    for row in rows::of_person(view, person)? {
+        known.extend(listed(engine, row).into_iter().filter(|it| it.session.agent == *name));
+    }
+    Ok(known)
+}
+
+/// The terminals of this device's person, on all their devices.
+pub(crate) fn own_terminals(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+) -> Result<Vec<(MachineId, SessionName)>, StoreError> {
+    let Some((_, person)) = engine.own() else { return Ok(Vec::new()) };
+    let mut known = own(engine, sessions::open(view)?);
+    for row in rows::of_person(view, &person)? {
+        known.extend(listed(engine, row));
+    }
+    let terminals = known.into_iter().filter(Known::is_terminal);
+    Ok(terminals.map(|known| (known.device.machine, known.session.agent)).collect())
+}
+
+fn own(
+    engine: &DaemonEngine,
+    rows: impl IntoIterator<Item = sessions::SessionRow>,
+) -> Vec<Known<'_>> {
+    let Ok(ready) = engine.ready() else { return Vec::new() };
+    let seen = |row: sessions::SessionRow| Known {
+        device: ready.me,
+        features: row.features.clone(),
+        session: presence::published(&engine.config, &engine.waiters, row),
+        own: true,
+        online: true,
+    };
+    rows.into_iter().map(seen).collect()
+}
+
+/// The sessions of a stored presence, while its machine is a member of that person.
+fn listed(engine: &DaemonEngine, row: PresenceRow) -> Vec<Known<'_>> {
+    let Some(device) = engine.realm.device(&row.device) else { return Vec::new() };
+    if device.person != row.person || engine.is_me(&row.device) {
+        return Vec::new();
+    }
+    let online = engine.realm.is_online(&row.device);
+    let features: Vec<String> =
+        row.body.features.iter().map(|feature| feature.as_str().to_owned()).collect();
+    let seen = |session: PresenceSession| Known {
+        device,
+        session,
+        features: features.clone(),
+        own: false,
+        online,
+    };
+    row.body.sessions.into_vec().into_iter().map(seen).collect()
+}
+
+/// The one session that an address names.
+///
+/// Errors: `ambiguous_address`, `unknown_session`, `no_recipients`.
+pub(crate) fn resolve<'e>(
+    engine: &'e DaemonEngine,
+    view: &View<'_>,
+    address: &Address,
+) -> Step<Found<'e>> {
+    let mut matches = named(engine, view, &address.person, &address.session)?;
+    matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
+    // A machine that lists a name twice has one such session all the same.
+    matches.dedup_by_key(|known| known.device.machine);
+    if matches.len() > 1 {
+        let words = match &address.label {
+            None => "the address fits sessions on several machines; add @label",
+            Some(_) => ONE_LABEL,
+        };
+        return Err(Halt::refused(Code::AmbiguousAddress, words));
+    }
+    if let Some(known) = matches.pop() {
+        let target = Target::of(known.device, Some(known.session.agent.clone()));
+        return Ok(Found { target, known: Some(known) });
+    }
+    let unknown =
+        Halt::refused(Code::UnknownSession, "no machine of that person has such an agent");
+    match &address.label {
+        Some(label) => {
+            let devices = engine.realm.devices_of(&address.person);
+            let mut devices = devices.filter(|device| device.label == *label);
+            match (devices.next(), devices.next()) {
+                // In a directory two devices of a person may have one label.
+                (Some(_), Some(_)) => Err(Halt::refused(Code::AmbiguousAddress, ONE_LABEL)),
+                // This machine knows its own sessions: it need not ask itself.
+                (Some(device), _) if engine.is_me(&device.machine) => Err(unknown),
+                (Some(device), _) => {
+                    let target = Target::of(device, Some(address.session.clone()));
+                    Ok(Found { target, known: None })
+                }
+                (None, _) => Err(nobody(engine, &address.person)),
+            }
+        }
+        None if engine.realm.has(&address.person) => Err(unknown),
+        None => Err(nobody(engine, &address.person)),
+    }
+}
+
+/// The session at a known place, when a presence lists it.
+pub(crate) fn listed_at<'e>(
+    engine: &'e DaemonEngine,
+    view: &View<'_>,
+    to: &Target,
+) -> Result<Option<Known<'e>>, StoreError> {
+    let Some(name) = &to.agent else { return Ok(None) };
+    let mut known = named(engine, view, &to.person, name)?;
+    known.retain(|known| known.device.machine == to.device);
+    Ok(known.pop())
+}
+
+/// What is said when a label does not tell a person's devices apart.
+const ONE_LABEL: &str =
+    "several devices of that person have this label, and each may have such an agent";
+
+fn nobody(engine: &DaemonEngine, person: &PersonId) -> Halt {
+    let words = realm::misnamed(&engine.realm, person);
+    Halt::refused(Code::NoRecipients, words.unwrap_or("the address names no current machine"))
+}

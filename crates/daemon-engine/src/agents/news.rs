@@ -1,0 +1,234 @@
+//! Records and lists what an agent has not been told: mail, ended tasks, failed sends, chat.
+//! Spec: §11 "After-tool delivery"
+//!
+//! [`offers`] holds receipts back until the model got an entry. [`waiters`] wakes an idle agent.
+
+pub(crate) mod offers;
+pub(crate) mod waiters;
+
+use messaging_core::code::Code;
+use messaging_core::consent::{Arrived, ConsentClass, Decision};
+use messaging_core::envelope::SealedType;
+use messaging_core::ids::{PersonId, SessionAddress};
+use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
+use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::scalars::Room;
+use messaging_ipc::shapes::TaskRole;
+use messaging_store::{StoreError, View};
+use serde_json::Value;
+
+use crate::agents::addresses;
+use crate::agents::tasks::view as task_view;
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::people::{chats, consent};
+use crate::store::channels;
+use crate::store::inbox::{self, Audience};
+use crate::store::lines::{self, LineRow};
+use crate::store::news::{self, Kind, NewsRow};
+use crate::store::rooms::RoomKey;
+use crate::store::sent::{self, SentRow};
+use crate::store::sessions::{self, SessionId};
+use crate::store::tasks::{self, TaskRow};
+use crate::turn::work::Work;
+
+/// Records a task's new state, which its session did not cause, if the agent has to act on it.
+pub(crate) fn task_changed(work: &mut Work<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
+    let kind = match row.role {
+        TaskRole::Requester if is_under_way(row.state) => return Ok(()),
+        TaskRole::Requester => Kind::Requested,
+        TaskRole::Executor if !row.state.is_terminal() => return Ok(()),
+        // A request that the agent has not seen says by itself that its task has ended.
+        TaskRole::Executor if inbox::is_unseen(work.tx, &row.request_id)? => return Ok(()),
+        TaskRole::Executor => Kind::Executed,
+    };
+    work.stir(row.session);
+    news::add(work.tx, row.session, kind, row.id)
+}
+
+const fn is_under_way(state: TaskState) -> bool {
+    matches!(state, TaskState::Submitted | TaskState::Working)
+}
+
+/// Records that a sent envelope was refused or expired.
+pub(crate) fn undelivered(work: &mut Work<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
+    let role = match row.r#type {
+        SealedType::TaskStatus | SealedType::TaskArtifact => TaskRole::Executor,
+        _ => TaskRole::Requester,
+    };
+    let task = match &row.task_id {
+        Some(id) => tasks::get(work.tx, id, role)?,
+        None => None,
+    };
+    // An undelivered request ends its task, and that is the news.
+    if task.as_ref().is_some_and(|task| task.request_id == row.id) {
+        return Ok(());
+    }
+    let Some(session) = row.session.or(task.map(|task| task.session)) else { return Ok(()) };
+    work.stir(session);
+    news::add(work.tx, session, Kind::Undelivered, row.id)
+}
+
+/// Records a new chat message for the sessions that were given its channel, except its author.
+pub(crate) fn line_filed(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    line: &LineRow,
+) -> Result<(), StoreError> {
+    let RoomKey::Channel(id) = &line.room else { return Ok(()) };
+    let Some(channel) = channels::local_name(work.tx, id)? else { return Ok(()) };
+    let author = line.agent.as_ref().filter(|_| engine.is_me(&line.device));
+    for session in sessions::in_channel(work.tx, &channel)? {
+        if author != Some(&session.name) {
+            news::add(work.tx, session.id, Kind::Line, line.id)?;
+        }
+    }
+    Ok(())
+}
+
+/// Records that somebody refused a chat message, for the agent that wrote it.
+pub(crate) fn line_refused(work: &mut Work<'_, '_>, line: &LineRow) -> Result<(), StoreError> {
+    let Some(agent) = &line.agent else { return Ok(()) };
+    let Some(session) = sessions::by_name(work.tx, agent)? else { return Ok(()) };
+    news::add(work.tx, session.id, Kind::Undelivered, line.id)
+}
+
+/// The first `limit` entries of a session's news, the most urgent first.
+pub(crate) fn list(
+    engine: &DaemonEngine,
+    work: &Work<'_, '_>,
+    session: SessionId,
+    audience: Audience<'_>,
+    limit: usize,
+) -> Result<Vec<NewsEntry>, StoreError> {
+    let mut entries = items(engine, work.tx, session, audience, limit)?;
+    for row in news::waiting(work.tx, session)? {
+        let entry = entry(engine, work.tx, &row, work.wall())?;
+        entries.extend(entry.filter(|entry| is_for(audience, entry)));
+    }
+    entries.sort_by_key(|entry| match entry {
+        NewsEntry::Item { from_terminal: true, .. } => 0,
+        NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } => 1,
+        NewsEntry::Item { .. } => 2,
+        NewsEntry::Line { .. } => 3,
+    });
+    entries.truncate(limit);
+    Ok(entries)
+}
+
+fn items(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    session: SessionId,
+    audience: Audience<'_>,
+    limit: usize,
+) -> Result<Vec<NewsEntry>, StoreError> {
+    // Most calls find nothing, and need not look for terminals.
+    if inbox::count_unseen(view, session, audience)? == 0 {
+        return Ok(Vec::new());
+    }
+    let terminals = addresses::own_terminals(engine, view)?;
+    let listed: Value = terminals.iter().map(|(device, name)| format!("{device}/{name}")).collect();
+    let rows = inbox::unseen(view, session, audience, &listed.to_string(), limit as u64)?;
+    let entry = |row: &inbox::InboxRow| NewsEntry::Item {
+        from_terminal: terminals.iter().any(|(device, name)| {
+            *device == row.from_device && Some(name) == row.from_agent.as_ref()
+        }),
+        item: views::item(row),
+    };
+    Ok(rows.iter().map(entry).collect())
+}
+
+/// The guarded person in whose peer turn the task of an entry runs.
+fn peer_of(entry: &NewsEntry) -> Option<&PersonId> {
+    match entry {
+        NewsEntry::Task { task, consent: ConsentClass::Guarded }
+            if task.role == TaskRole::Executor =>
+        {
+            Some(&task.peer.person)
+        }
+        _ => None,
+    }
+}
+
+fn is_for(audience: Audience<'_>, entry: &NewsEntry) -> bool {
+    match audience {
+        Audience::All => true,
+        Audience::Session => peer_of(entry).is_none(),
+        Audience::Peer(person) => peer_of(entry) == Some(person),
+    }
+}
+
+/// A row as clients see it; none when what it names is gone, or no longer needs the agent.
+fn entry(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    row: &NewsRow,
+    now: Ms,
+) -> Result<Option<NewsEntry>, StoreError> {
+    match row.kind {
+        Kind::Item => Ok(None),
+        Kind::Requested => {
+            let task = tasks::get(view, &row.id, TaskRole::Requester)?;
+            let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
+            let consent = class_of(engine, view, &task.peer_person, now)?;
+            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent }))
+        }
+        Kind::Executed => {
+            let Some(task) = tasks::get(view, &row.id, TaskRole::Executor)? else {
+                return Ok(None);
+            };
+            // The request's class counts, because a trusted person may have passed it on.
+            let request = inbox::by_id(view, &task.request_id)?;
+            let consent = request.and_then(|request| ConsentClass::parse(&request.consent?));
+            let consent = consent.unwrap_or(ConsentClass::Guarded);
+            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent }))
+        }
+        Kind::Undelivered => match sent::get(view, &row.id)? {
+            Some(sent) => Ok(Some(failed_send(&sent))),
+            None => Ok(line_in_room(view, row)?.map(|(line, room)| NewsEntry::Undelivered {
+                id: line.id,
+                to: match room {
+                    Room::Channel(name) => format!("#{name}"),
+                    Room::Dm(person) => person.to_string(),
+                },
+                task_id: None,
+                code: Code::Refused,
+            })),
+        },
+        Kind::Line => {
+            let Some((line, room)) = line_in_room(view, row)? else { return Ok(None) };
+            let consent = class_of(engine, view, &line.person, now)?;
+            Ok(Some(NewsEntry::Line { line: chats::line(line, room), consent }))
+        }
+    }
+}
+
+fn line_in_room(view: &View<'_>, row: &NewsRow) -> Result<Option<(LineRow, Room)>, StoreError> {
+    let Some(line) = lines::get(view, &row.id)? else { return Ok(None) };
+    Ok(chats::Names::default().room(view, &line.room)?.map(|room| (line, room)))
+}
+
+fn failed_send(row: &SentRow) -> NewsEntry {
+    let to = match &row.to_agent {
+        Some(agent) => SessionAddress::new(&row.to_person, agent, &row.to_label).to_string(),
+        None => row.to_person.to_string(),
+    };
+    let code = row.code.filter(|_| row.stage == Stage::Rejected).unwrap_or(Code::Expired);
+    NewsEntry::Undelivered { id: row.id, to, task_id: row.task_id, code }
+}
+
+/// How far a person's own words are trusted now.
+fn class_of(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    person: &PersonId,
+    now: Ms,
+) -> Result<ConsentClass, StoreError> {
+    Ok(match consent::judge(engine, view, person, &Arrived::Answer { chain: &[] }, now)? {
+        Decision::Deliver { class, .. } => class,
+        Decision::Hold | Decision::Refuse(_) => ConsentClass::Guarded,
+    })
+}

@@ -1,0 +1,213 @@
+//! Answers `news.wait` when an idle session has news from its own person or a trusted one.
+//! Spec: §11 "Clients", "Peer turns"
+//!
+//! A session has at most one waiter. Waiters and the wake budget are in memory only.
+
+use std::collections::BTreeMap;
+
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::PersonId;
+use messaging_core::presence::Activity;
+use messaging_core::time::Mono;
+use messaging_core::window::Windows;
+use messaging_ipc::results::news::{NewsEntry, Waited};
+use messaging_store::StoreError;
+
+use crate::agents::wake;
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::store::news::{self, Kind};
+use crate::store::sessions::{self, SessionId};
+use crate::store::{inbox, sent};
+use crate::turn::calls::CallKey;
+use crate::turn::input::ConnId;
+use crate::turn::work::Work;
+
+/// The open `news.wait` calls, and how often each session was woken.
+#[derive(Debug)]
+pub(crate) struct Waiters {
+    by_session: BTreeMap<SessionId, Waiter>,
+    /// Peer turns (`true`) have their own budget, so a guarded person cannot use up the other.
+    budget: Windows<(SessionId, bool)>,
+}
+
+#[derive(Debug)]
+struct Waiter {
+    reply: Reply,
+    peer_turns: bool,
+    reach: Reach,
+    /// When a spent budget has room again.
+    retry: Option<Mono>,
+}
+
+/// Whose mail would wake a session now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Reach {
+    /// Its own person's, and that of trusted persons.
+    pub(crate) trusted: bool,
+    /// That of guarded persons, in a peer turn.
+    pub(crate) guarded: bool,
+}
+
+impl Default for Waiters {
+    fn default() -> Self {
+        Self { by_session: BTreeMap::new(), budget: Windows::new(WAKES, WITHIN_MS) }
+    }
+}
+
+impl Waiters {
+    /// Makes a call the session's waiter, and ends the one before.
+    pub(crate) fn add(
+        &mut self,
+        work: &mut Work<'_, '_>,
+        session: SessionId,
+        reply: Reply,
+        peer_turns: bool,
+    ) {
+        let waiter = Waiter { reply, peer_turns, reach: Reach::default(), retry: None };
+        self.dismiss(work, session);
+        self.by_session.insert(session, waiter);
+        work.stir(session);
+    }
+
+    /// Ends the session's waiter. Returns whether there was one.
+    pub(crate) fn dismiss(&mut self, work: &mut Work<'_, '_>, session: SessionId) -> bool {
+        let old = self.by_session.remove(&session);
+        old.inspect(|old| old.reply.result(work, &Waited::Replaced)).is_some()
+    }
+
+    /// Whether a call waits for the session.
+    pub(crate) fn has(&self, session: SessionId) -> bool {
+        self.by_session.contains_key(&session)
+    }
+
+    /// Whose mail would wake the session now.
+    pub(crate) fn reach(&self, session: SessionId) -> Reach {
+        self.by_session.get(&session).map(|waiter| waiter.reach).unwrap_or_default()
+    }
+
+    /// Drops the waiters of a closed connection. Returns whether there were any.
+    pub(crate) fn closed(&mut self, conn: ConnId) -> bool {
+        let before = self.by_session.len();
+        self.by_session.retain(|_, waiter| waiter.reply.conn != conn);
+        self.by_session.len() < before
+    }
+
+    /// Drops a call that was answered `internal`.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.by_session.retain(|_, waiter| !waiter.reply.is_for(call));
+    }
+
+    /// Whether a call is one of the waiters.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.by_session.values().any(|waiter| waiter.reply.is_for(call))
+    }
+
+    /// When the next spent budget has room again.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        self.by_session.values().filter_map(|waiter| waiter.retry).min()
+    }
+
+    /// Recomputes a waiter's reach from its budget. Returns whether the reach changed.
+    fn refresh(&mut self, session: SessionId, now: Mono) -> bool {
+        let Some(waiter) = self.by_session.get_mut(&session) else { return false };
+        let own = self.budget.wait(&(session, false), now);
+        let peer = waiter.peer_turns.then(|| self.budget.wait(&(session, true), now));
+        waiter.retry =
+            peer.into_iter().chain([own]).filter(|ms| *ms > 0).min().map(|ms| now.plus(ms));
+        let reach = Reach { trusted: own == 0, guarded: peer == Some(0) };
+        std::mem::replace(&mut waiter.reach, reach) != reach
+    }
+}
+
+/// Checks the waiters of sessions that this input changed, and those whose budget has room again.
+pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let (now, stirred) = (work.mono(), work.take_stirred());
+    let due = engine.waiters.by_session.iter().filter(|(session, waiter)| {
+        stirred.contains(session) || waiter.retry.is_some_and(|at| at <= now)
+    });
+    for session in due.map(|(session, _)| *session).collect::<Vec<_>>() {
+        if engine.waiters.refresh(session, now) {
+            engine.presence.changed();
+        }
+        let Some(outcome) = outcome(engine, work, session)? else { continue };
+        if let Waited::Wake { peer } = &outcome {
+            // `reach` said that the budget has room.
+            let _ = engine.waiters.budget.take((session, peer.is_some()), now);
+        }
+        if let Some(waiter) = engine.waiters.by_session.remove(&session) {
+            waiter.reply.result(work, &outcome);
+        }
+        engine.presence.changed();
+    }
+    Ok(())
+}
+
+/// The answer to a session's waiter; none while it goes on waiting.
+fn outcome(
+    engine: &DaemonEngine,
+    work: &Work<'_, '_>,
+    session: SessionId,
+) -> Result<Option<Waited>, StoreError> {
+    let row = sessions::get(work.tx, session)?;
+    let Some(row) = row.filter(|row| row.kept_at.is_none() && row.closed_at.is_none()) else {
+        return Ok(Some(Waited::Gone));
+    };
+    let reach = engine.waiters.reach(session);
+    if reach.trusted && row.state == Activity::Idle {
+        let mut causes = inbox::wakers(work.tx, session, false)?;
+        causes.extend(trusted_causes(engine, work, session)?);
+        if first_unmuted(engine, work, causes)?.is_some() {
+            return Ok(Some(Waited::Wake { peer: None }));
+        }
+    }
+    if !reach.guarded {
+        return Ok(None);
+    }
+    let peer = first_unmuted(engine, work, inbox::wakers(work.tx, session, true)?)?;
+    Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
+}
+
+/// The persons who are not guarded and ended a task of the session, or did not take its mail.
+fn trusted_causes(
+    engine: &DaemonEngine,
+    work: &Work<'_, '_>,
+    session: SessionId,
+) -> Result<Vec<PersonId>, StoreError> {
+    let mut causes = Vec::new();
+    for row in news::waiting(work.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
+        let (person, class) = match super::entry(engine, work.tx, row, work.wall())? {
+            Some(NewsEntry::Task { task, consent }) => (task.peer.person, consent),
+            _ => {
+                let Some(sent) =
+                    sent::get(work.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)
+                else {
+                    continue;
+                };
+                let class = super::class_of(engine, work.tx, &sent.to_person, work.wall())?;
+                (sent.to_person, class)
+            }
+        };
+        if class != ConsentClass::Guarded {
+            causes.push(person);
+        }
+    }
+    Ok(causes)
+}
+
+fn first_unmuted(
+    engine: &DaemonEngine,
+    work: &Work<'_, '_>,
+    persons: Vec<PersonId>,
+) -> Result<Option<PersonId>, StoreError> {
+    for person in persons {
+        if !wake::is_muted(engine, work, &person)? {
+            return Ok(Some(person));
+        }
+    }
+    Ok(None)
+}
+
+/// The wake budget: this many wakes of one session within [`WITHIN_MS`].
+const WAKES: usize = 10;
+const WITHIN_MS: u64 = 600_000;

@@ -1,0 +1,347 @@
+//! The requester's side of a task: it follows what the executor says, and knows when a request never arrived.
+//! Spec: §6.2, §8.2 "Failed delivery of a task request", §5
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::envelope::SealedType;
+use messaging_core::ids::Ulid;
+use messaging_core::payload::Payload;
+use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
+use messaging_ipc::event::TaskChange;
+use messaging_ipc::shapes::{A2aObject, TaskRole};
+use messaging_store::StoreError;
+use serde_json::{Map, Value, json};
+
+use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
+use crate::clients::subscriptions;
+use crate::engine::DaemonEngine;
+use crate::realm::Target;
+use crate::store::sent::SentRow;
+use crate::store::sessions::{SessionId, SessionRow};
+use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
+use crate::transport::outbound::{self, Letter};
+use crate::turn::work::{Step, Work, judged};
+
+/// The record of a task that a session of this machine asked for.
+pub(crate) fn of(work: &Work<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+    tasks::get(work.tx, task, TaskRole::Requester)
+}
+
+/// Records a task that a session asks for by its call.
+pub(crate) fn begin(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    row: &TaskRow,
+    contents: &Contents,
+) -> Result<(), StoreError> {
+    tasks::insert(work.tx, row, contents, None)?;
+    subscriptions::task(engine, work, row, None, Some(row.session))
+}
+
+/// The status of a request that was not sent, or not delivered. Fixed by §8.2.
+pub(crate) fn undelivered(
+    work: &mut Work<'_, '_>,
+    row: &TaskRow,
+    code: Option<Code>,
+    at: Ms,
+) -> (TaskState, Value) {
+    let (state, text) = undelivered_words(code);
+    (state, super::own_status(work, row, state, &text, at))
+}
+
+fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
+    match code {
+        Some(code) => (TaskState::Rejected, format!("delivery rejected: {}", code.as_str())),
+        None => (TaskState::Failed, EXPIRED.to_owned()),
+    }
+}
+
+/// How far the request got. One that never arrived ends the task.
+pub(crate) fn delivery(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    sent: &SentRow,
+) -> Result<(), StoreError> {
+    let Some(task) = &sent.task_id else { return Ok(()) };
+    let Some(mut row) = of(work, task)?.filter(|row| row.request_id == sent.id) else {
+        return Ok(());
+    };
+    let at = work.wall();
+    let had_arrived = has_arrived(&row);
+    row.delivery = Some(Delivery { stage: sent.stage, code: sent.code, at });
+    // A cancel overtook this request and found nothing.
+    if row.ended_here && row.state == TaskState::Canceled && has_arrived(&row) && !had_arrived {
+        judged(send_cancel(engine, work, &row, None))?.ok();
+    }
+    if row.state != TaskState::Submitted || !sent.stage.is_final() {
+        return tasks::update(work.tx, &row);
+    }
+    let code = sent.code.filter(|_| sent.stage == Stage::Rejected);
+    let (state, text) = undelivered_words(code);
+    end_here(engine, work, row, state, &text)
+}
+
+/// Whether the executor's device has confirmed the request.
+fn has_arrived(row: &TaskRow) -> bool {
+    row.delivery.is_some_and(|it| {
+        !it.stage.is_final() && !matches!(it.stage, Stage::Accepted | Stage::Relayed)
+    })
+}
+
+/// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: §6.3
+pub(crate) fn cancel_failed(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    sent: &SentRow,
+) -> Result<(), StoreError> {
+    let Some(task) = &sent.task_id else { return Ok(()) };
+    let Some(row) = of(work, task)?.filter(|row| !row.state.is_terminal()) else { return Ok(()) };
+    // The cancel may have overtaken the request, which has arrived since.
+    if sent.code == Some(Code::NotFound) && has_arrived(&row) {
+        judged(send_cancel(engine, work, &row, None))?.ok();
+    }
+    let why = sent.code.unwrap_or(Code::Expired).as_str();
+    end_here(
+        engine,
+        work,
+        row,
+        TaskState::Canceled,
+        &format!("the cancel was not confirmed: {why}"),
+    )
+}
+
+/// Ends a task without the executor's word. What that says later is kept as late. Spec: §6.3
+pub(super) fn end_here(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut row: TaskRow,
+    state: TaskState,
+    text: &str,
+) -> Result<(), StoreError> {
+    let at = super::next_change(&row, work.wall());
+    let status = super::own_status(work, &row, state, text, at);
+    set_status(&mut row, state, status);
+    (row.updated_at, row.ended_here) = (at, true);
+    tasks::update(work.tx, &row)?;
+    let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
+    subscriptions::task(engine, work, &row, Some(change), None)
+}
+
+/// What an update of the executor's came to.
+type Taken = Result<(), Code>;
+
+/// Takes a status that the executor sent at `ts`. A straggler changes nothing.
+///
+/// Errors: `too_large` past the bounds of a record; a status that ends the task is then taken without its words.
+pub(crate) fn status(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut row: TaskRow,
+    status: Value,
+    metadata: Option<Map<String, Value>>,
+    ts: Ms,
+) -> Result<Taken, StoreError> {
+    let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
+    let is_older = ts < row.touched_at && !state.is_terminal();
+    if is_older || !standing(&row).may_become(state) {
+        // The end, said once more: the results that are dated before it now are those that expired on their way.
+        if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
+            row.touched_at = ts;
+            tasks::update(work.tx, &row)?;
+        }
+        return Ok(Ok(()));
+    }
+    if has_ended_here(&row) {
+        let fits = row.bytes.saturating_add(super::length(&status)) <= REQUESTER_BYTES;
+        row.late = Some(if fits { status } else { super::status(state, None, ts) });
+        (row.updated_at, row.touched_at) = (super::next_change(&row, work.wall()), ts);
+        tasks::update(work.tx, &row)?;
+        return subscriptions::task(engine, work, &row, None, None).map(Ok);
+    }
+    let full = row.clone();
+    set_status(&mut row, state, status);
+    if row.bytes > REQUESTER_BYTES {
+        if !state.is_terminal() {
+            return Ok(Err(Code::TooLarge));
+        }
+        row = full;
+        set_status(&mut row, state, super::status(state, None, ts));
+    }
+    row.updated_at = super::next_change(&row, work.wall());
+    row.touched_at = ts;
+    tasks::update(work.tx, &row)?;
+    let metadata = metadata.map(A2aObject::new);
+    let change = TaskChange::Status { status: view::status(&row.status)?, metadata };
+    subscriptions::task(engine, work, &row, Some(change), None)?;
+    Ok(Ok(()))
+}
+
+/// Takes a result, or a piece of one, that the executor sent at `ts`. One that was sent after the task ended changes
+/// nothing.
+///
+/// Errors: `too_large` past the bounds of a record.
+pub(crate) fn artifact(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut row: TaskRow,
+    artifact: Value,
+    [append, last_chunk]: [bool; 2],
+    ts: Ms,
+) -> Result<Taken, StoreError> {
+    if standing(&row).is_terminal() && ts > row.touched_at {
+        return Ok(Ok(()));
+    }
+    let mut pieces = tasks::contents(work.tx, &row)?.artifacts;
+    let before = artifacts::weight(&pieces);
+    let event = TaskChange::Artifact { artifact: view::object(&artifact)?, append, last_chunk };
+    artifacts::put(&mut pieces, Piece { ts, append, artifact });
+    row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::weight(&pieces));
+    if row.bytes > REQUESTER_BYTES || artifacts::count(&pieces) > MOST_ARTIFACTS {
+        return Ok(Err(Code::TooLarge));
+    }
+    if has_ended_here(&row) && row.late.is_none() {
+        row.late = Some(super::status(TaskState::Working, None, ts));
+    }
+    row.updated_at = super::next_change(&row, work.wall());
+    tasks::set_artifacts(work.tx, &row, &pieces)?;
+    tasks::update(work.tx, &row)?;
+    subscriptions::task(engine, work, &row, Some(event), None)?;
+    Ok(Ok(()))
+}
+
+/// The executor is a session of this machine: its update is taken at once.
+pub(crate) fn told_here(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    executor: &TaskRow,
+    kind: SealedType,
+    payload: &Value,
+    ts: Ms,
+) -> Result<(), StoreError> {
+    let row = of(work, &executor.id)?.filter(|row| row.request_id == executor.request_id);
+    let (Some(row), Ok(read)) = (row, Payload::read(kind, payload)) else { return Ok(()) };
+    // Nothing is under way here: what is said now is the newest, whatever became of the clock.
+    let ts = ts.max(row.touched_at.plus(1));
+    // What it weighs was checked on the executor's side.
+    match read {
+        Payload::TaskStatus(update) => {
+            let said = payload.get("status").cloned().unwrap_or_default();
+            status(engine, work, row, said, update.metadata, ts).map(drop)
+        }
+        Payload::TaskArtifact(update) => {
+            let made = payload.get("artifact").cloned().unwrap_or_default();
+            let ts = artifacts::next(&tasks::contents(work.tx, &row)?.artifacts, ts);
+            artifact(engine, work, row, made, [update.append, update.last_chunk], ts).map(drop)
+        }
+        Payload::Message(_) | Payload::Receipt(_) | Payload::TaskCancel(_) => Ok(()),
+    }
+}
+
+/// Asks the executor to end a task; the executor's status ends it here. Returns the record, and whether anything was asked.
+///
+/// `caller` is none for the person. A task whose executor's machine was removed can only end here. Errors: those of sealing.
+pub(crate) fn cancel(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    caller: Option<SessionId>,
+    mut row: TaskRow,
+    reason: Option<&str>,
+) -> Step<(TaskRow, bool)> {
+    if row.state.is_terminal() {
+        return Ok((row, false));
+    }
+    if engine.is_me(&row.peer_device) {
+        subscriptions::task(engine, work, &row, None, caller)?;
+        if let Some(executor) = executor::of(work, &row.id)? {
+            executor::cancel(engine, work, executor, reason)?;
+        }
+        let row = of(work, &row.id)?.unwrap_or(row);
+        return Ok((row, true));
+    }
+    if engine.realm.device(&row.peer_device).is_none() {
+        let at = super::next_change(&row, work.wall());
+        set_status(&mut row, TaskState::Canceled, super::status(TaskState::Canceled, None, at));
+        row.updated_at = at;
+        tasks::update(work.tx, &row)?;
+        let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
+        subscriptions::task(engine, work, &row, Some(change), caller)?;
+        return Ok((row, false));
+    }
+    send_cancel(engine, work, &row, reason)?;
+    subscriptions::task(engine, work, &row, None, caller)?;
+    Ok((row, true))
+}
+
+fn send_cancel(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    row: &TaskRow,
+    reason: Option<&str>,
+) -> Step<()> {
+    let mut payload = json!({"taskId": row.id.as_str()});
+    if let Some(reason) = reason {
+        payload["reason"] = reason.into();
+    }
+    let to = Target {
+        person: row.peer_person.clone(),
+        device: row.peer_device,
+        label: row.peer_label.clone(),
+        agent: None,
+    };
+    let letter = Letter {
+        kind: SealedType::TaskCancel,
+        from_agent: Some(&row.session_name),
+        to: &to,
+        reply_to: Some(row.request_id),
+        payload: &payload,
+        at: work.wall(),
+    };
+    let sealed = outbound::seal_letter(engine, work, &letter)?;
+    Ok(outbound::post_about(engine, work, &to, SealedType::TaskCancel, row, sealed)?)
+}
+
+/// The executor's state as far as it is known here, by which its next word is judged.
+fn standing(row: &TaskRow) -> TaskState {
+    match has_ended_here(row) {
+        true => row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted),
+        false => row.state,
+    }
+}
+
+/// Whether this side ended the task. Older versions marked an expired request only by its text.
+fn has_ended_here(row: &TaskRow) -> bool {
+    let text = row.status.pointer("/message/parts/0/text").and_then(Value::as_str);
+    let has_expired = row.delivery.is_some_and(|delivery| delivery.stage == Stage::Expired);
+    row.ended_here || (row.state == TaskState::Failed && has_expired && text == Some(EXPIRED))
+}
+
+fn state_of(status: &Value) -> Option<TaskState> {
+    TaskState::parse(status.get("state")?.as_str()?)
+}
+
+fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
+    let (before, after) = (super::length(&row.status), super::length(&status));
+    row.bytes = row.bytes.saturating_sub(before).saturating_add(after);
+    row.state = state;
+    row.status = status;
+}
+
+/// The record of a task that a session asked for.
+///
+/// Errors: `not_found` for a task that is not known here, `invalid_state` for one of another session.
+pub(crate) fn owned(work: &Work<'_, '_>, session: &SessionRow, task: &Ulid) -> Step<TaskRow> {
+    match of(work, task)? {
+        Some(row) if row.session == session.id => Ok(row),
+        None if executor::of(work, task)?.is_none() => {
+            Err(Failure::new(Code::NotFound, "no such task").into())
+        }
+        _ => {
+            let words = "only the session that asked for the task may do that";
+            Err(Failure::new(Code::InvalidState, words).into())
+        }
+    }
+}
+
+/// What the record of a request says that nobody received in time. Fixed by §8.2.
+const EXPIRED: &str = "delivery failed: expired";

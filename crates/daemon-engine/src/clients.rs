@@ -1,0 +1,9 @@
+//! Layer 2: local IPC connections, the sessions that they hold, and their event subscriptions.
+//!
+//! Owns `ipc`. Sends nothing to the relay.
+
+pub(crate) mod ancestry;
+pub(crate) mod ipc;
+pub(crate) mod sessions;
+pub(crate) mod subscriptions;
+pub(crate) mod views;

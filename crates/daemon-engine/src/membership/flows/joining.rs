@@ -1,0 +1,138 @@
+//! How a create or join begins: who may, with which keys, and what is stored first.
+//! Spec: §4 "Invites", §8.9, §8.2, §3
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{Label, PersonId, RosterPerson, TeamName};
+use messaging_core::roster::{Member, Role, Roster, sign_genesis};
+use messaging_core::ticket::InviteTicket;
+use messaging_core::time::Ms;
+use messaging_ipc::error::{HAS_KEYS, TURNED_AWAY};
+use messaging_ipc::params::team::Create;
+use serde_json::Value;
+
+use super::guest::{self, Goal, Guest};
+use super::intent::Intent;
+use super::{pairing, recovery};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::identity::IdentityFile;
+use crate::realm::home::Standing;
+use crate::turn::work::{Halt, Step, Work};
+
+/// Begins to found a team.
+pub(crate) fn found(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    params: &Create,
+) -> Step<()> {
+    check_free(engine)?;
+    let keys = founders_keys(engine, work)?;
+    let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
+    let chain = Roster::from_entries([&genesis])?;
+    let team = *chain.team_id().ok_or_else(unfounded)?;
+    let intent = Intent {
+        relay: params.relay.clone(),
+        team,
+        person: PersonId::from(&params.person),
+        label: params.label.clone(),
+        machine: *keys.machine(),
+    };
+    let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), work.mono());
+    guest::begin(engine, work, guest)?;
+    Ok(())
+}
+
+/// The keys of a new team's founder: those that were prepared for it, else the home's.
+pub(super) fn founders_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Step<IdentityFile> {
+    let prepared = pairing::founding_keys(engine)?.map(|held| held.identity());
+    Ok(prepared.unwrap_or_else(|| own_keys(engine, work)))
+}
+
+/// The keys that the home has, or new ones. Existing keys are used again and never overwritten: they may be the only copy
+/// of an admin's.
+pub(super) fn own_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> IdentityFile {
+    engine.home.keys.clone().unwrap_or_else(|| IdentityFile::generate(work.rng))
+}
+
+/// Signs the first entry of a team whose only member and admin has these keys.
+pub(super) fn genesis(
+    keys: &IdentityFile,
+    team: &TeamName,
+    person: &RosterPerson,
+    label: &Label,
+    now: Ms,
+) -> Result<Value, Failure> {
+    let founder = Member {
+        machine: *keys.machine(),
+        enc: *keys.identity.enc.public(),
+        person: person.clone(),
+        role: Role::Admin,
+        label: label.clone(),
+    };
+    sign_genesis(team, &founder, now, &keys.identity.signing)
+}
+
+/// Begins to join a team. A join that was left unfinished goes on with the keys it began with.
+pub(crate) fn join(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    ticket: InviteTicket,
+    label: &Label,
+) -> Step<()> {
+    check_free(engine)?;
+    let person = PersonId::from(&ticket.person);
+    let unfinished =
+        Intent::load(work.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
+            intent.team == ticket.team
+                && intent.person == person
+                && intent.label == *label
+                && intent.machine == *keys.machine()
+        });
+    let now = work.mono();
+    if let Some((intent, keys)) = unfinished {
+        // The relay may already count this machine in, whatever became of the ticket since: that is asked first.
+        let intent = Intent { relay: ticket.relay.clone(), ..intent };
+        let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
+        guest::proceed(engine, work, guest.unsettled())?;
+        return Ok(());
+    }
+    if ticket.expires <= work.wall() {
+        return Err(Halt::refused(Code::InviteInvalid, "the ticket has expired"));
+    }
+    let keys = own_keys(engine, work);
+    let intent = Intent {
+        relay: ticket.relay.clone(),
+        team: ticket.team,
+        person,
+        label: label.clone(),
+        machine: *keys.machine(),
+    };
+    let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
+    guest::begin(engine, work, guest)?;
+    Ok(())
+}
+
+/// A home founds or joins once, and one call at a time.
+pub(crate) fn check_free(engine: &DaemonEngine) -> Step<()> {
+    let words = match engine.standing() {
+        Standing::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
+            "another create, join or claim is under way"
+        }
+        Standing::Outside if engine.flows.keeping.is_some() || engine.flows.creation.is_some() => {
+            "keys are being written or erased"
+        }
+        Standing::Outside if recovery::is_needed(engine) => HAS_KEYS,
+        Standing::Outside => return Ok(()),
+        Standing::Member if engine.link.is_turned_away() => TURNED_AWAY,
+        Standing::Member => "this machine is in a team already",
+        Standing::Removed => "this machine was removed from its team; leave it first",
+        Standing::KeysMissing => "this machine's keys are missing; restore identity.json",
+    };
+    Err(Halt::refused(Code::InvalidState, words))
+}
+
+pub(super) fn unfounded() -> Halt {
+    Halt::refused(Code::Internal, "genesis")
+}

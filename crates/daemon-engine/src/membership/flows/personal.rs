@@ -1,0 +1,102 @@
+//! Creates a personal team: a roster of one entry, which no relay has seen.
+//! Spec: §4
+//!
+//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//!
+//! The keys are written first, then the roster, then the settings. Keys that the home has already are used again, so a run that
+//! was interrupted can be repeated and no key is ever overwritten.
+
+use messaging_core::code::Code;
+use messaging_core::ids::PersonId;
+use messaging_core::roster::Roster;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::team::CreatePersonal;
+use messaging_ipc::results::team::Created;
+use messaging_store::StoreError;
+
+use super::intent::Intent;
+use super::joining::{check_free, founders_keys, genesis, unfounded};
+use super::{guest, pairing};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::identity::IdentityFile;
+use crate::realm;
+use crate::store::kv;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Halt, Step, Work};
+
+/// A personal team that waits for a file write.
+#[derive(Debug)]
+pub(super) struct Creation {
+    token: SaveToken,
+    reply: Reply,
+    created: Created,
+    /// The keys being written and their roster; none once the settings are being written.
+    unsaved: Option<Box<(IdentityFile, Roster)>>,
+}
+
+/// Begins to create a personal team.
+///
+/// Errors: `invalid_state` in a home that has a team, or had one on a relay.
+pub(crate) fn create_personal(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    params: &CreatePersonal,
+) -> Step<()> {
+    check_free(engine)?;
+    if engine.config.relay.is_some() {
+        let words =
+            "config.json names a team's relay, but the database has no team; restore messaging.db";
+        return Err(Halt::refused(Code::InvalidState, words));
+    }
+    let keys = founders_keys(engine, work)?;
+    let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
+    let roster = Roster::from_entries([&genesis])?;
+    let created = Created {
+        team: *roster.team_id().ok_or_else(unfounded)?,
+        device: *keys.machine(),
+        person: PersonId::from(&params.person),
+        label: params.label.clone(),
+    };
+    guest::make_room(engine, work);
+    Intent::forget(work)?;
+    let token = engine.save_tokens.next();
+    work.wish(Out::SaveIdentity { token, identity: Box::new(keys.clone()) });
+    let unsaved = Some(Box::new((keys, roster)));
+    engine.flows.creation = Some(Creation { token, reply, created, unsaved });
+    Ok(())
+}
+
+/// Takes the next step after a file write.
+pub(super) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) -> Result<(), StoreError> {
+    let Some(Creation { reply, created, unsaved, .. }) =
+        engine.flows.creation.take_if(|creation| creation.token == token)
+    else {
+        return Ok(());
+    };
+    match unsaved {
+        // The team works without the names in the settings.
+        None => reply.result(work, &created),
+        Some(_) if !ok => {
+            reply.refuse(work, Refusal::new(Code::Internal, "the keys could not be saved"));
+        }
+        Some(unsaved) => {
+            let (keys, roster) = *unsaved;
+            let (person, label) = (created.person.clone(), created.label.clone());
+            engine.home.keys = Some(keys);
+            let config = kv::IdentityConfig { relay: None, person, label };
+            realm::adopt(engine, work, roster, &config)?;
+            pairing::outgrown(engine, work);
+            let token = engine.save_tokens.next();
+            work.wish(Out::SaveNames { token, person: config.person, label: config.label });
+            engine.flows.creation = Some(Creation { token, reply, created, unsaved: None });
+        }
+    }
+    Ok(())
+}

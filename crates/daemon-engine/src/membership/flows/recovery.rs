@@ -1,0 +1,59 @@
+//! Recovers a device whose home has `identity.json` and `config.json`, but no database.
+//! Spec: §8.9
+//!
+//! The device greets the relay with its keys and verifies the roster from its first entry, as after an interrupted join. The
+//! team's id in the settings is what the roster is checked against, so the relay cannot substitute another team.
+
+use messaging_core::ids::PersonId;
+use messaging_store::StoreError;
+
+use super::intent::Intent;
+use crate::engine::DaemonEngine;
+use crate::people::notices::{self, Alert};
+use crate::realm::home::Standing;
+use crate::turn::input::Out;
+use crate::turn::work::Work;
+
+/// `relay.lastError` of a home that cannot recover, because its settings were written before they held the team's id.
+pub(crate) const NO_TEAM_ID: &str = "config.json does not name the team";
+
+/// Keeps the team's id in the settings.
+pub(crate) fn record_team(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let team = engine.realm.team().and(engine.realm.id()).copied();
+    if let Some(team) = team.filter(|team| engine.config.team_id != Some(*team)) {
+        engine.config.team_id = Some(team);
+        work.wish(Out::SaveTeam { team });
+    }
+}
+
+/// Whether the home's keys and settings belong to a team on a relay that its database does not know.
+pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
+    engine.standing() == Standing::Outside
+        && engine.home.keys.is_some()
+        && engine.config.relay.is_some()
+        && engine.config.person.is_some()
+}
+
+/// The place that the settings record.
+pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
+    let config = &engine.config;
+    Some(Intent {
+        relay: config.relay.clone()?,
+        team: config.team_id?,
+        person: PersonId::from(config.person.as_ref()?),
+        label: config.label.clone()?,
+        machine: *engine.home.keys.as_ref()?.machine(),
+    })
+}
+
+/// Tells the person what the recovery could not bring back.
+pub(super) fn announce(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let text = "This device was recovered from the relay. Its earlier mail, tasks and permissions, blocks included, were in \
+                the lost database. Check `messaging grant list`.";
+    let (source, at) = ("recovered".to_owned(), work.wall());
+    notices::alert(
+        engine,
+        work,
+        Alert { source, person: None, device: None, text: text.into(), at },
+    )
+}

@@ -1,0 +1,221 @@
+//! Gives a team a relay: its first, or another one. Nothing changes until the relay has welcomed this device as a member.
+//! Spec: §4, §7 "Connecting"
+//!
+//! Beyond the specification: see `docs/decisions/0065-a-personal-team.md`.
+//!
+//! ```text
+//! Dialing ──▶ Offering (the founder hands in the genesis) ──▶ Greeting ──▶ Saving ──▶ answer
+//! ```
+//!
+//! The member's link then hands in the rest of the chain, as for any relay that lacks entries. Each step can be repeated, so
+//! nothing is stored before the last.
+
+use messaging_core::code::Code;
+use messaging_core::ids::{RelayUrl, Req};
+use messaging_core::relay_auth::Challenge;
+use messaging_core::roster::{HeadRelation, RosterHead};
+use messaging_core::time::Mono;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::results::team::RelaySet;
+use messaging_store::StoreError;
+use messaging_wire::{Nack, RelayFrame, text};
+
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::store::kv;
+use crate::transport::link;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Halt, Step, Work};
+
+/// A change of relay under way.
+#[derive(Debug)]
+pub(super) struct Relocation {
+    reply: Reply,
+    result: RelaySet,
+    answer_by: Mono,
+    stage: Stage,
+}
+
+#[derive(Debug)]
+enum Stage {
+    Dialing,
+    Offering {
+        req: Req,
+        challenge: Challenge,
+    },
+    /// `refused` is why the relay did not take the genesis. It matters only if the relay lacks the team.
+    Greeting {
+        refused: Option<Refusal>,
+    },
+    Saving(SaveToken),
+}
+
+/// Begins to move the team to a relay. The present link rests meanwhile.
+///
+/// Errors: `invalid_state` while another change is under way.
+pub(crate) fn set_relay(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    relay: RelayUrl,
+) -> Step<()> {
+    if engine.flows.relocation.is_some() {
+        return Err(Halt::refused(Code::InvalidState, "another change of relay is under way"));
+    }
+    link::hang_up(engine, work);
+    engine.link.guest(work, relay.clone());
+    engine.flows.relocation = Some(Relocation {
+        reply,
+        result: RelaySet { relay, previous: engine.config.relay.clone() },
+        answer_by: work.mono().plus(ANSWER_MS),
+        stage: Stage::Dialing,
+    });
+    Ok(())
+}
+
+impl Relocation {
+    /// When the caller is told that the relay did not answer.
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        (!matches!(self.stage, Stage::Saving(_))).then_some(self.answer_by)
+    }
+
+    /// Offers the genesis if this device signed it: no other device is a member of a team that has only that entry.
+    pub(super) fn challenged(
+        mut self,
+        engine: &mut DaemonEngine,
+        work: &mut Work<'_, '_>,
+        challenge: &Challenge,
+    ) {
+        let genesis = engine.realm.team().and_then(|roster| roster.entries().first());
+        let Some(genesis) = genesis.filter(|genesis| engine.is_me(genesis.by())) else {
+            return self.greet(engine, work, challenge, None);
+        };
+        let req = engine.link.req();
+        engine.link.send(work, text::roster_return(&req, genesis.canonical().as_str()));
+        self.stage = Stage::Offering { req, challenge: challenge.clone() };
+        engine.flows.relocation = Some(self);
+    }
+
+    /// Takes a frame of the relay.
+    pub(super) fn heard(
+        mut self,
+        engine: &mut DaemonEngine,
+        work: &mut Work<'_, '_>,
+        frame: RelayFrame,
+    ) {
+        match (std::mem::replace(&mut self.stage, Stage::Dialing), frame) {
+            (Stage::Offering { req, challenge }, RelayFrame::RosterOk(ok)) if ok.req == req => {
+                self.greet(engine, work, &challenge, None);
+            }
+            (Stage::Offering { req, challenge }, RelayFrame::Nack(nack)) if nack.id == req => {
+                self.greet(engine, work, &challenge, genesis_refused(&nack));
+            }
+            (Stage::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
+                self.welcomed(engine, work, &welcome.head);
+            }
+            (Stage::Greeting { refused }, RelayFrame::Error(error)) => {
+                let refusal = match error.code {
+                    Code::NotMember => refused.unwrap_or(Refusal::new(Code::NotMember, UNKNOWN)),
+                    code => Refusal::new(Code::RelayUnavailable, link::hello_refused(code)),
+                };
+                self.fail(engine, work, refusal);
+            }
+            (stage, _) => engine.flows.relocation = Some(Self { stage, ..self }),
+        }
+    }
+
+    fn greet(
+        mut self,
+        engine: &mut DaemonEngine,
+        work: &mut Work<'_, '_>,
+        challenge: &Challenge,
+        refused: Option<Refusal>,
+    ) {
+        let Some(hello) = link::hello(engine, challenge, work.wall()) else {
+            return self.fail(engine, work, Refusal::code(Code::NoIdentity));
+        };
+        engine.link.send(work, hello);
+        self.stage = Stage::Greeting { refused };
+        engine.flows.relocation = Some(self);
+    }
+
+    fn welcomed(mut self, engine: &mut DaemonEngine, work: &mut Work<'_, '_>, head: &RosterHead) {
+        let relation = engine.realm.team().map(|roster| roster.relation(head));
+        let fits = matches!(relation, Some(HeadRelation::Consistent | HeadRelation::Ahead));
+        let Some(me) = engine.me().filter(|_| fits) else {
+            let words = "that relay holds a different history of this team";
+            return self.fail(engine, work, Refusal::new(Code::RosterConflict, words));
+        };
+        let (relay, person, label) =
+            (self.result.relay.clone(), me.person.clone(), me.label.clone());
+        let token = engine.save_tokens.next();
+        work.wish(Out::SaveConfig { token, relay, person, label });
+        self.stage = Stage::Saving(token);
+        engine.flows.relocation = Some(self);
+    }
+
+    /// Refuses the call, and goes back to the relay that the team had.
+    fn fail(self, engine: &mut DaemonEngine, work: &mut Work<'_, '_>, refusal: Refusal) {
+        self.reply.refuse(work, refusal);
+        engine.link.forget_error();
+        link::join_realm(engine, work);
+    }
+}
+
+/// Gives up on a relay that takes too long.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let is_late = |it: &mut Relocation| it.deadline().is_some_and(|by| by <= work.mono());
+    if let Some(relocation) = engine.flows.relocation.take_if(is_late) {
+        let words = "the relay did not answer in time";
+        relocation.fail(engine, work, Refusal::new(Code::RelayUnavailable, words));
+    }
+}
+
+/// Gives up on a relay that cannot be reached, or hung up before its welcome.
+pub(super) fn down(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    if let Some(relocation) = engine.flows.relocation.take_if(|it| it.deadline().is_some()) {
+        let words =
+            engine.link.last_error().map_or("the relay does not answer", |error| error.words);
+        relocation.fail(engine, work, Refusal::new(Code::RelayUnavailable, words));
+    }
+}
+
+/// Switches to the new relay once the settings name it.
+pub(super) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) -> Result<(), StoreError> {
+    let is_ours = |it: &mut Relocation| matches!(it.stage, Stage::Saving(own) if own == token);
+    let Some(relocation) = engine.flows.relocation.take_if(is_ours) else { return Ok(()) };
+    if !ok {
+        let words = "config.json could not be written";
+        relocation.fail(engine, work, Refusal::new(Code::Internal, words));
+        return Ok(());
+    }
+    engine.config.relay = Some(relocation.result.relay.clone());
+    if let Some(config) = kv::identity_config(work.tx)? {
+        let relay = engine.config.relay.clone();
+        kv::set_identity_config(work.tx, &kv::IdentityConfig { relay, ..config })?;
+    }
+    engine.link.forget_error();
+    link::join_realm(engine, work);
+    relocation.reply.result(work, &relocation.result);
+    Ok(())
+}
+
+/// Explains a refused genesis; none when the relay has the team already.
+fn genesis_refused(nack: &Nack) -> Option<Refusal> {
+    Some(match nack.code {
+        Code::RosterConflict => return None,
+        Code::Forbidden => Refusal::new(Code::Forbidden, NOT_ALLOWED),
+        _ => super::guest::refusal(nack),
+    })
+}
+
+const NOT_ALLOWED: &str =
+    "the relay does not let this device create a team, or is too old to accept an existing one";
+const UNKNOWN: &str = "the relay does not know this team or this device";
+/// How long a caller waits, ms.
+const ANSWER_MS: u64 = 25_000;

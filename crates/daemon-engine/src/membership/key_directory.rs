@@ -1,0 +1,414 @@
+//! This home at its key directory: it drives the client of the realm, carries out what that wishes, and tells whoever waits.
+//! Spec: §15.9
+//!
+//! [`DirectoryClient`] decides what is believed and what this device owes the directory. Here stands what it has no part in: the
+//! link, the store, the keys' file, and the calls of this machine's own clients.
+
+mod acts;
+mod finding;
+pub(crate) mod joining;
+pub(crate) mod keys;
+pub(crate) mod login;
+mod parked;
+pub(crate) mod replacing;
+mod succession;
+mod waking;
+mod words;
+
+use std::collections::VecDeque;
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::directory::LinkRequest;
+use messaging_core::ids::{Hash, HostedPerson};
+use messaging_core::time::{Mono, Ms};
+pub(crate) use messaging_directory_client::{Act, Freshness, LoginFor};
+use messaging_directory_client::{
+    BindingState, DirectoryClient, Effect, Event, Newcomer, Step as ClientStep, WebAnswer, WebId,
+};
+use messaging_ipc::error::Refusal;
+use messaging_store::StoreError;
+use messaging_wire::directory::DirReply;
+use messaging_wire::{Challenge, ClientFrame, Nack};
+use serde_json::Value;
+
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::inbound;
+use crate::membership::changes::{on_device_added, on_device_removed, stop_if_removed};
+use crate::people::consent::signers;
+use crate::people::{chats, notices};
+use crate::realm::Need;
+use crate::realm::home::Standing;
+use crate::store::{key_directory as stored, references};
+use crate::transport::{link, outbox};
+use crate::turn::calls::CallKey;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Step, Work};
+
+pub(crate) use acts::{Purpose, begin, rotates};
+pub(crate) use finding::{addressed, find, look_up, meet, park_to_find, say_discoverable};
+pub(crate) use parked::{Aside, check, is_late, may_go_out, park};
+pub(crate) use waking::{arm, disarm};
+pub(crate) use words::NOT_VOUCHED;
+
+/// What this machine's clients wait for, and the keys that are being made.
+#[derive(Debug, Default)]
+pub(crate) struct KeyDirectory {
+    acts: acts::Acts,
+    joining: joining::Joining,
+    logins: login::Waiting,
+    making: keys::Making,
+    parked: parked::Waiting,
+    replacing: replacing::Waiting,
+    waking: waking::Waking,
+    /// The link went while nobody could tell the client.
+    unlinked: bool,
+    /// What the client wishes for, in its order. A wish may lead to another step: what that wishes for comes after it.
+    wishes: VecDeque<Effect>,
+    /// They are being carried out.
+    acting: bool,
+}
+
+impl KeyDirectory {
+    /// The link is gone; the client hears of it with the next step.
+    pub(crate) fn unlinked(&mut self) {
+        self.unlinked = true;
+    }
+
+    /// Whether the answer to a call is still to come from here.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.acts.works_on(call)
+            || self.joining.works_on(call)
+            || self.logins.works_on(call)
+            || self.making.works_on(call)
+            || self.parked.works_on(call)
+            || self.replacing.works_on(call)
+    }
+
+    /// Forgets a call whose own input failed.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.acts.forget(call);
+        self.joining.forget(call);
+        self.logins.forget(call);
+        self.making.forget(call);
+        self.parked.forget(call);
+        self.replacing.forget(call);
+    }
+
+    /// A write failed: what the client remembers may not be in the store, and it begins again from what is.
+    pub(crate) fn store_failed(&mut self) {
+        let (parked, unlinked) = (std::mem::take(&mut self.parked), self.unlinked);
+        *self = Self { parked, unlinked, ..Self::default() };
+        self.parked.clear();
+    }
+}
+
+/// When the client, or what waits for it, wants to be looked at.
+pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    let client = engine.realm.directory()?.client.deadline();
+    let own = [
+        acts::deadline(engine),
+        parked::deadline(engine),
+        login::deadline(engine),
+        keys::deadline(engine),
+    ];
+    client.into_iter().chain(own.into_iter().flatten()).min()
+}
+
+/// Drives the client one step, and carries out what it wishes. None outside of a directory.
+pub(crate) fn drive<R>(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
+) -> Result<Option<R>, StoreError> {
+    introduce(engine, work)?;
+    let mut out = Vec::new();
+    let result = step(engine, work, &mut out, act);
+    carry_out(engine, work, out)?;
+    Ok(result)
+}
+
+/// Tells a client that was just opened what is not its own to remember, before it says anything.
+fn introduce(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
+    let has_begun = std::mem::replace(&mut directory.begun, true);
+    if has_begun { Ok(()) } else { say_discoverable(engine, work) }
+}
+
+fn step<R>(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    out: &mut Vec<Effect>,
+    act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
+) -> Option<R> {
+    let directory = engine.realm.directory_mut()?;
+    let keys = engine.home.keys.as_ref().map(|keys| &keys.identity);
+    let mut step = ClientStep { now: work.now, rng: &mut *work.rng, keys, out };
+    if std::mem::take(&mut engine.key_directory.unlinked) {
+        directory.client.closed(&mut step);
+    }
+    Some(act(&mut directory.client, &mut step))
+}
+
+fn carry_out(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    effects: Vec<Effect>,
+) -> Result<(), StoreError> {
+    engine.key_directory.wishes.extend(effects);
+    if std::mem::replace(&mut engine.key_directory.acting, true) {
+        return Ok(());
+    }
+    let mut done = Ok(());
+    while done.is_ok()
+        && let Some(effect) = engine.key_directory.wishes.pop_front()
+    {
+        done = carry_out_one(engine, work, effect);
+    }
+    engine.key_directory.acting = false;
+    engine.key_directory.wishes.clear();
+    done
+}
+
+fn carry_out_one(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    effect: Effect,
+) -> Result<(), StoreError> {
+    match effect {
+        Effect::Ask(request) => {
+            let text = ClientFrame::Directory(Box::new(request)).print();
+            engine.link.send(work, text);
+        }
+        Effect::Hello(hello) => link::greet(engine, work, hello),
+        Effect::Redial => link::dial_anew(engine, work),
+        Effect::Web { id, ask } => work.wish(Out::Web { id, ask }),
+        Effect::Keep(record) => {
+            if let Some(directory) = engine.realm.directory_mut() {
+                directory.unsaved = true;
+            }
+            stored::keep(work.tx, &record)?;
+        }
+        Effect::Told(event) => told(engine, work, event)?,
+    }
+    Ok(())
+}
+
+/// The client told something.
+fn told(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    event: Event,
+) -> Result<(), StoreError> {
+    match event {
+        Event::Ready => {
+            finding::look_up_members(engine, work)?;
+            link::ready(engine, work)?;
+            waking::linked(engine, work)
+        }
+        Event::Adopted { size } => {
+            work.log(LogEvent::DirAdopted { size });
+            inbound::resume(engine, work)
+        }
+        Event::Person(person) => changed(engine, work, &person),
+        Event::Read { person, outcome } => read(engine, work, &person, outcome),
+        Event::Ended { job, outcome } => acts::ended(engine, work, job, outcome),
+        Event::Bound(_) => bound(engine, work),
+        Event::Login(state) => {
+            login::told(engine, work, &state);
+            Ok(())
+        }
+        Event::Settled { size, root, outcome } => {
+            let outcome = outcome.map(drop).map_err(|failure| failure.code);
+            inbound::learned(engine, work, Need::Anchor(size, root), outcome)
+        }
+        Event::Removed => {
+            work.log(LogEvent::DirUnbound {});
+            removed(engine, work)
+        }
+        Event::Alarm(kind) => {
+            work.log(LogEvent::DirAlarm { kind: acts::alarm_word(kind) });
+            notices::watch(engine, work)
+        }
+    }
+}
+
+/// The directory knows this device. What one said whose place it takes is said by this one now, since that one is removed next.
+fn bound(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let standing = engine.realm.directory().map(|directory| directory.client.binding());
+    match standing {
+        Some(BindingState::Replacing { predecessor, .. }) => {
+            signers::take_over(engine, work, &predecessor)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// What is held of a person is another than before.
+fn changed(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &HostedPerson,
+) -> Result<(), StoreError> {
+    let (new, old) = engine.realm.see(person);
+    engine.consent.look();
+    engine.rotation.changed();
+    for device in &old {
+        // What it said and was asked goes on with whichever took its place.
+        if let Some(new) = engine.realm.successor(&device.machine) {
+            let label = engine.realm.label_of(&new);
+            references::follow(work.tx, &device.machine, &new, label.as_ref())?;
+        }
+        on_device_removed(engine, work, device)?;
+    }
+    if !old.is_empty() {
+        // It may be the one whose place this device took.
+        outbox::looked_up(engine, work)?;
+    }
+    chats::name(engine, work, &person.into())?;
+    // Whoever is erased may have had no device left by then.
+    chats::drop_gone(engine, work, &person.into())?;
+    for machine in &new {
+        on_device_added(engine, work, machine)?;
+    }
+    notices::tell(engine, work)?;
+    notices::watch(engine, work)
+}
+
+/// A read of a person has ended.
+fn read(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &HostedPerson,
+    outcome: Result<(), Failure>,
+) -> Result<(), StoreError> {
+    if let Err(failure) = &outcome {
+        work.log(LogEvent::DirFetch { code: failure.code });
+    }
+    parked::read(engine, work, person, outcome)?;
+    let outcome = outcome.map_err(|failure| failure.code);
+    inbound::learned(engine, work, Need::Person(person.clone()), outcome)?;
+    if outcome.is_ok() { outbox::looked_up(engine, work) } else { Ok(()) }
+}
+
+/// Says what a device is that asks to be let in.
+///
+/// Errors: as for letting it in, but for the digits.
+pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> Step<Newcomer> {
+    let client = engine.realm.directory().map(|directory| &directory.client);
+    let client = client.ok_or(Refusal::code(Code::InvalidState))?;
+    Ok(client.preview(link, now).map_err(words::refusal)?)
+}
+
+/// Asks the directory for what an envelope needs.
+pub(crate) fn learn(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    need: Need,
+) -> Result<(), StoreError> {
+    drive(engine, work, |client, step| match need {
+        Need::Person(person) => client.read(step, [person], Freshness::Latest),
+        Need::Anchor(size, root) => client.settle(step, size, root),
+    })
+    .map(drop)
+}
+
+/// An envelope shows that its sender was told another history.
+pub(crate) fn testify(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    size: u64,
+    root: &Hash,
+    envelope: &Value,
+) -> Result<(), StoreError> {
+    drive(engine, work, |client, step| client.testify(step, size, root, envelope)).map(drop)
+}
+
+/// This device was removed.
+fn removed(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    if engine.standing() == Standing::Removed {
+        waking::forget(work.tx)?;
+    }
+    stop_if_removed(engine, work)
+}
+
+/// The relay challenged this device.
+pub(crate) fn challenged(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    challenge: &Challenge,
+) -> Result<(), StoreError> {
+    drive(engine, work, |client, step| client.challenged(step, challenge)).map(drop)
+}
+
+/// The directory said something.
+pub(crate) fn heard(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: DirReply,
+) -> Result<(), StoreError> {
+    drive(engine, work, |client, step| client.heard(step, reply)).map(drop)
+}
+
+/// The relay refused something. Says whether that was the client's.
+pub(crate) fn refused(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    nack: &Nack,
+) -> Result<bool, StoreError> {
+    let refused = drive(engine, work, |client, step| client.refused(step, nack))?;
+    Ok(refused.unwrap_or(false))
+}
+
+/// The relay refused the greeting.
+pub(crate) fn turned_away(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    code: Code,
+) -> Result<(), StoreError> {
+    drive(engine, work, |client, step| client.turned_away(step, code)).map(drop)
+}
+
+/// The account service answered, or did not.
+pub(crate) fn answered(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    id: WebId,
+    answer: Option<WebAnswer>,
+) -> Result<(), StoreError> {
+    if joining::answered(engine, work, id, answer.as_ref()) {
+        return Ok(());
+    }
+    drive(engine, work, |client, step| client.answered(step, id, answer)).map(drop)
+}
+
+/// A file write has ended.
+pub(crate) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) -> Result<(), StoreError> {
+    joining::saved(engine, work, token, ok)?;
+    keys::saved(engine, work, token, ok)
+}
+
+/// Does what is due.
+pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let now = work.mono();
+    let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
+    directory.forget_silent(now);
+    let is_due = directory.client.deadline().is_some_and(|at| at <= now);
+    if is_due || !directory.begun || engine.key_directory.unlinked {
+        drive(engine, work, |client, step| client.tick(step))?;
+    }
+    keys::tend(engine, work)?;
+    login::tend(engine, work);
+    acts::tend(engine, work)?;
+    parked::tend(engine, work)
+}
+
+/// Takes up what the last process left half done.
+pub(crate) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    keys::resume(engine, work)
+}

@@ -1,0 +1,235 @@
+//! What this device does at the directory, and who is told how it ended.
+//! Spec: §8.2 "Devices", §15.9
+
+use std::collections::BTreeMap;
+
+use messaging_core::code::Code;
+use messaging_core::ids::Label;
+use messaging_core::time::Mono;
+use messaging_directory_client::{Act, AlarmKind, Done, JobId, Refused};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::results::device::{Approved, Bound, Removed};
+use messaging_ipc::results::identity::Erased;
+use messaging_store::StoreError;
+
+use super::login::{Asker, entry};
+use super::parked::{self, Aside};
+use super::replacing::{self, Replacer};
+use super::words::refusal;
+use super::{carry_out, drive, introduce, step, waking};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::membership::rotation;
+use crate::turn::calls::CallKey;
+use crate::turn::work::Work;
+
+/// Why this device does something at the directory.
+#[derive(Debug)]
+pub(crate) enum Purpose {
+    /// It is bound, or vouched for again.
+    Bind(Reply),
+    /// Its new encryption key is published; [`rotation`] is told.
+    Rotate,
+    /// It asks to be let in. Whoever asked for the link has it, and sees the rest in `device.status`.
+    Link,
+    /// It lets in another one, which will have this label.
+    Approve(Reply, Label),
+    /// It removes one, perhaps itself.
+    Remove(Reply),
+    /// Its person signs in. Who asked is shown the code, and looks for the rest in `device.login.status`.
+    Login(Option<Asker>),
+    /// Its keys are replaced.
+    Replace(Replacer),
+    /// Its person is erased.
+    Erase(Reply),
+    /// A call waits for whom the directory finds, since that time.
+    Find(Aside, Mono),
+    /// The relay is told about its host's wake ticket.
+    Wake(waking::Word),
+}
+
+impl Purpose {
+    fn reply(&self) -> Option<&Reply> {
+        match self {
+            Self::Bind(reply)
+            | Self::Approve(reply, _)
+            | Self::Remove(reply)
+            | Self::Erase(reply)
+            | Self::Replace(Replacer { reply, .. })
+            | Self::Find(Aside { reply, .. }, _) => Some(reply),
+            Self::Login(asker) => asker.as_ref().map(Asker::reply),
+            Self::Wake(word) => word.reply(),
+            Self::Rotate | Self::Link => None,
+        }
+    }
+}
+
+/// What is being done.
+#[derive(Debug, Default)]
+pub(super) struct Acts(BTreeMap<JobId, Purpose>);
+
+impl Acts {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        self.0.values().filter_map(Purpose::reply).any(|reply| reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.0.retain(|_, purpose| !purpose.reply().is_some_and(|reply| reply.is_for(call)));
+    }
+
+    /// The sign-ins.
+    pub(super) fn logins(&self) -> Vec<JobId> {
+        let logins = self.0.iter().filter(|(_, purpose)| matches!(purpose, Purpose::Login(_)));
+        logins.map(|(job, _)| *job).collect()
+    }
+
+    /// There is a code: who asked for it. It is shown once.
+    pub(super) fn shown(&mut self) -> Option<Asker> {
+        self.0.values_mut().find_map(|purpose| match purpose {
+            Purpose::Login(asker) => asker.take(),
+            _ => None,
+        })
+    }
+}
+
+/// Begins something at the directory; whoever the purpose names is told how it ended.
+///
+/// Errors: what is refused at once.
+pub(crate) fn begin(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    act: Act,
+    purpose: Purpose,
+) -> Result<Result<(), Refusal>, StoreError> {
+    // A change of the account is not begun only to wait for a relay that is down.
+    let is_change =
+        matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
+    if is_change && parked::given_up_at(engine, work.mono()) <= work.mono() {
+        return Ok(Err(refusal(parked::unanswered(engine).into())));
+    }
+    introduce(engine, work)?;
+    let mut out = Vec::new();
+    let begun = step(engine, work, &mut out, |client, step| client.begin(step, act));
+    let begun = match begun {
+        Some(Ok(job)) => {
+            // It may have ended within this very step.
+            engine.key_directory.acts.0.insert(job, purpose);
+            Ok(())
+        }
+        Some(Err(refused)) => Err(refusal(refused)),
+        None => Err(Refusal::new(Code::InvalidState, "this home is in no key directory")),
+    };
+    carry_out(engine, work, out)?;
+    Ok(begun)
+}
+
+/// The searches, each with the time at which its caller stops waiting.
+fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
+    engine.key_directory.acts.0.iter().filter_map(|(job, purpose)| match purpose {
+        Purpose::Find(_, since) => Some((*job, parked::given_up_at(engine, *since))),
+        _ => None,
+    })
+}
+
+/// When the next search is given up.
+pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    searches(engine).map(|(_, by)| by).min()
+}
+
+/// Refuses the searches that the directory did not answer in time.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= work.mono()).collect();
+    for (job, _) in late {
+        ended(engine, work, job, Err(parked::unanswered(engine).into()))?;
+        drive(engine, work, |client, step| client.cancel(step, job))?;
+    }
+    Ok(())
+}
+
+/// An act has ended.
+pub(super) fn ended(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    job: JobId,
+    outcome: Result<Done, Refused>,
+) -> Result<(), StoreError> {
+    let Some(purpose) = engine.key_directory.acts.0.remove(&job) else {
+        // Nobody waits any more: a write failed meanwhile.
+        return outcome.map_or(Ok(()), |done| replacing::note(work.tx, &done, work.now.wall));
+    };
+    if let Purpose::Wake(word) = purpose {
+        return waking::ended(engine, work, word, outcome.map(drop).map_err(refusal));
+    }
+    match outcome {
+        Ok(result) => done(engine, work, purpose, result),
+        Err(refused) => {
+            match &purpose {
+                Purpose::Rotate => rotation::refused(engine, work, refused.failure),
+                _ => purpose
+                    .reply()
+                    .into_iter()
+                    .for_each(|reply| reply.refuse(work, refusal(refused))),
+            }
+            Ok(())
+        }
+    }
+}
+
+fn done(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    purpose: Purpose,
+    done: Done,
+) -> Result<(), StoreError> {
+    let logged = entry(engine, &done);
+    match (purpose, logged) {
+        (Purpose::Find(call, _), _) => {
+            let Done::Found(found) = done else {
+                call.reply.refuse(work, Refusal::code(Code::Internal));
+                return Ok(());
+            };
+            let found = found.into_iter().map(|found| (&found.person).into()).collect();
+            return parked::found(engine, work, call, found);
+        }
+        (Purpose::Replace(asked), _) => return replacing::went_on(engine, work, asked, done),
+        (Purpose::Bind(reply), Some((person, device, seq))) => {
+            reply.result(work, &Bound { person: person.into(), device, seq });
+            replacing::note(work.tx, &done, work.now.wall)?;
+        }
+        (Purpose::Login(_), _) => replacing::note(work.tx, &done, work.now.wall)?,
+        (Purpose::Approve(reply, label), Some((person, device, seq))) => {
+            reply.result(work, &Approved { person: person.into(), device, label, seq });
+        }
+        (Purpose::Remove(reply), Some((_, device, seq))) => {
+            reply.result(work, &Removed { device, seq });
+        }
+        (Purpose::Erase(reply), Some((person, ..))) => {
+            let devices = if let Done::Erased { devices, .. } = done { devices } else { 0 };
+            reply.result(work, &Erased::Done { person: person.into(), devices: devices as u64 });
+        }
+        // The realm names the key: that is what is waited for.
+        (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
+        // New keys have no token yet: it was for others.
+        (Purpose::Bind(reply), None) => {
+            let words = "this device's keys are being replaced; the token is not for the new ones";
+            reply.refuse(work, Refusal::new(Code::BindingInvalid, words));
+        }
+        (Purpose::Approve(reply, _) | Purpose::Remove(reply) | Purpose::Erase(reply), None) => {
+            reply.refuse(work, Refusal::code(Code::Internal));
+        }
+    }
+    Ok(())
+}
+
+/// Whether something at the directory is done for this device's rotation.
+pub(crate) fn rotates(engine: &DaemonEngine) -> bool {
+    engine.key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
+}
+
+/// An alarm's word in the log.
+pub(super) const fn alarm_word(kind: AlarmKind) -> &'static str {
+    match kind {
+        AlarmKind::Directory => "directory",
+        AlarmKind::Restored => "restored",
+    }
+}

@@ -1,0 +1,149 @@
+//! Persons whom a call needs to know: who was never read is read first, who is named by an address is looked for, and the call is
+//! made again.
+//! Spec: §15.10 "Resolution", §8.2, §3, §15.9
+//!
+//! Whom the directory finds is its own word. Who they are is what their log says, so nobody is shown or written to before that
+//! was verified.
+
+use messaging_core::consent::Subject;
+use messaging_core::ids::{Email, HostedPerson, PersonId};
+use messaging_directory_client::{Act, Freshness};
+use messaging_store::{StoreError, View};
+use messaging_wire::directory::{Resolve, Search};
+
+use super::acts::{self, Purpose};
+use super::drive;
+use super::parked::Aside;
+use super::words;
+use crate::engine::DaemonEngine;
+use crate::realm::Directory;
+use crate::store::{channels, grants};
+use crate::turn::work::{Halt, Query, Step, Work};
+
+/// Finds out who a person is. In a team that is known.
+///
+/// Errors: [`Halt::Read`] until they were read for this call; then why they could not be.
+pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> Step<()> {
+    meet_all(engine, [person], Freshness::Usual)?;
+    match engine.key_directory.parked.learned.read.get(person) {
+        Some(Err(failure)) if !engine.realm.knows(person) => Err(words::unread(failure).into()),
+        _ => Ok(()),
+    }
+}
+
+/// The same for several persons; who of them cannot be read stays unknown.
+///
+/// Errors: [`Halt::Read`] until they were read for this call.
+fn meet_all<'p>(
+    engine: &DaemonEngine,
+    persons: impl IntoIterator<Item = &'p PersonId>,
+    fresh: Freshness,
+) -> Step<()> {
+    let tried = &engine.key_directory.parked.learned.read;
+    let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
+    let unread = unread(engine, persons);
+    if unread.is_empty() { Ok(()) } else { Err(Halt::Read(unread, fresh)) }
+}
+
+/// Who of these persons was never read.
+fn unread<'p>(
+    engine: &DaemonEngine,
+    persons: impl IntoIterator<Item = &'p PersonId>,
+) -> Vec<HostedPerson> {
+    let Some(directory) = engine.realm.directory() else { return Vec::new() };
+    let hosted = persons.into_iter().filter_map(|it| HostedPerson::parse(it.as_str()).ok());
+    hosted.filter(|person| !directory.has_read(person)).collect()
+}
+
+/// Reads persons whom somebody else named, and watches them; nobody waits for that. Spec: §6.8, C6.8-22
+pub(crate) fn look_up<'p>(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    persons: impl IntoIterator<Item = &'p PersonId>,
+) -> Result<(), StoreError> {
+    let unread = unread(engine, persons);
+    if unread.is_empty() {
+        return Ok(());
+    }
+    drive(engine, work, |client, step| client.read(step, unread, Freshness::Usual)).map(drop)
+}
+
+/// The directory can be asked again: whoever is in a channel and could not be read before is read now.
+pub(super) fn look_up_members(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+) -> Result<(), StoreError> {
+    let members = members(work.tx)?;
+    look_up(engine, work, &members)
+}
+
+fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+    Ok(channels::all(view)?.into_iter().flat_map(|held| held.record.persons).collect())
+}
+
+/// Whom the directory finds, each of them read; who cannot be read is left out.
+///
+/// Errors: [`Halt::Find`] and [`Halt::Read`] until that was done for this call. A question that the directory refuses, or does not
+/// answer, refuses the call.
+pub(crate) fn find(engine: &DaemonEngine, query: Query) -> Step<Vec<PersonId>> {
+    let Some(found) = &engine.key_directory.parked.learned.found else {
+        return Err(Halt::Find(query));
+    };
+    // Whoever is found by their address is about to be written to.
+    let is_first = matches!(query, Query::Email(_));
+    meet_all(engine, found, if is_first { Freshness::First } else { Freshness::Usual })?;
+    Ok(found.iter().filter(|person| engine.realm.knows(person)).cloned().collect())
+}
+
+/// Who has this address, as it was verified: the directory cannot put somebody else in their place.
+///
+/// Errors: as [`find`].
+pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> Step<Vec<PersonId>> {
+    let mut found = find(engine, Query::Email(email.clone()))?;
+    let has = |person: &PersonId| {
+        let held = engine.realm.profile(person).email;
+        held.is_some_and(|held| held.as_untrusted() == email.as_str())
+    };
+    // Their address may be newer than what is held of them.
+    let tried = &engine.key_directory.parked.learned.read;
+    let older = found.iter().filter(|person| !has(person) && !tried.contains_key(*person));
+    let older: Vec<_> = older.filter_map(|it| HostedPerson::parse(it.as_str()).ok()).collect();
+    if !older.is_empty() {
+        return Err(Halt::Read(older, Freshness::Latest));
+    }
+    found.retain(has);
+    Ok(found)
+}
+
+/// Tells the directory whether others find this person by their address, as the person's own grant says now. Spec: §6.9, §15.9
+///
+/// A grant that keeps out holds also between the removal of the device that signed it and its next signature.
+pub(crate) fn say_discoverable(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+) -> Result<(), StoreError> {
+    let Some(own) = engine.realm.directory().and_then(Directory::own) else { return Ok(()) };
+    let grant = grants::get(work.tx, &Subject::Person((&own).into()))?;
+    let wanted = grant.is_none_or(|grant| grant.discoverable != Some(false));
+    // It is said when it changed, and on each connection. Nobody waits for it.
+    let act = Act::Discoverable(wanted);
+    drive(engine, work, |client, step| client.begin(step, act)).map(drop)
+}
+
+/// Puts a call aside until the directory said whom it finds.
+pub(crate) fn park_to_find(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: Aside,
+    query: Query,
+) -> Result<(), StoreError> {
+    let reply = call.reply.clone();
+    let act = match query {
+        Query::Email(email) => Act::Resolve(Resolve::Email(email)),
+        Query::Start(query, limit) => Act::Search(Search { query, limit }),
+    };
+    if let Err(refusal) = acts::begin(engine, work, act, Purpose::Find(call, work.mono()))? {
+        reply.refuse(work, refusal);
+    }
+    Ok(())
+}

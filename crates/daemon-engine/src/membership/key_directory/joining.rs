@@ -1,0 +1,170 @@
+//! How a home comes into a directory realm: it is shown what a relay says of its directory, and pins just that.
+//! Spec: §15.8, §8.5 `realm`. Ours: the specification says nothing of how the settings come to name a realm.
+
+use std::collections::BTreeMap;
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::keys::fingerprint;
+use messaging_core::peer_text::PeerText;
+use messaging_directory_client::{Pins, WebAnswer, WebId};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::results::directory::Directory;
+use messaging_store::StoreError;
+
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::membership::flows;
+use crate::realm::Realm;
+use crate::turn::calls::CallKey;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Halt, Step, Work};
+
+/// The calls that wait for a relay's word, or for the settings.
+#[derive(Debug, Default)]
+pub(super) struct Joining {
+    asked: BTreeMap<WebId, Asked>,
+    saving: Option<Saving>,
+    last: u64,
+}
+
+/// A relay was asked which directory it serves.
+#[derive(Debug)]
+struct Asked {
+    reply: Reply,
+    url: RelayUrl,
+    /// The realm that is to be joined; none to be shown one.
+    realm: Option<Hash>,
+}
+
+/// A realm that the settings are to name.
+#[derive(Debug)]
+struct Saving {
+    token: SaveToken,
+    reply: Reply,
+    pins: Box<Pins>,
+}
+
+impl Joining {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        let asked = self.asked.values().map(|asked| &asked.reply);
+        let saving = self.saving.iter().map(|saving| &saving.reply);
+        asked.chain(saving).any(|reply| reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.asked.retain(|_, asked| !asked.reply.is_for(call));
+        self.saving.take_if(|saving| saving.reply.is_for(call));
+    }
+}
+
+/// Asks a relay which directory it serves; with `realm`, to join it if it is that one.
+///
+/// Errors: `invalid_state` to join when this home is in a realm, or on its way into one.
+pub(crate) fn ask(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    url: RelayUrl,
+    realm: Option<Hash>,
+) -> Step<()> {
+    if realm.is_some() {
+        check_free(engine)?;
+    }
+    let joining = &mut engine.key_directory.joining;
+    joining.last += 1;
+    // The realm's client numbers its own from 1 on.
+    let id = WebId(OWN | joining.last);
+    work.wish(Out::Web { id, ask: Pins::ask(&url) });
+    joining.asked.insert(id, Asked { reply, url, realm });
+    Ok(())
+}
+
+fn check_free(engine: &DaemonEngine) -> Step<()> {
+    let is_in = engine.realm.kind().is_some();
+    if is_in || engine.key_directory.joining.saving.is_some() {
+        return Err(Halt::refused(Code::InvalidState, "this home is in a realm already"));
+    }
+    flows::check_free(engine)
+}
+
+/// A relay answered, or did not. Says whether it was asked from here.
+pub(super) fn answered(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    id: WebId,
+    answer: Option<&WebAnswer>,
+) -> bool {
+    let Some(Asked { reply, url, realm }) = engine.key_directory.joining.asked.remove(&id) else {
+        return id.0 & OWN != 0;
+    };
+    let pins = match Pins::served(&url, answer) {
+        Ok(pins) => pins,
+        Err(failure) => {
+            reply.refuse(work, refusal(failure));
+            return true;
+        }
+    };
+    let Some(realm) = realm else {
+        reply.result(work, &shown(&pins));
+        return true;
+    };
+    if realm != pins.realm.realm {
+        let words = "the relay names another directory than the one that was shown";
+        reply.refuse(work, Refusal::new(Code::BindingInvalid, words));
+        return true;
+    }
+    if let Err(Halt::Refused(refusal)) = check_free(engine) {
+        reply.refuse(work, refusal);
+        return true;
+    }
+    let (token, pins) = (engine.save_tokens.next(), Box::new(pins));
+    work.wish(Out::SaveRealm { token, realm: pins.clone() });
+    engine.key_directory.joining.saving = Some(Saving { token, reply, pins });
+    true
+}
+
+fn refusal(failure: Failure) -> Refusal {
+    let words = match failure.code {
+        Code::DirectoryUnavailable => "no key directory answers there",
+        _ => "what answers there describes no key directory",
+    };
+    Refusal::new(failure.code, words)
+}
+
+/// The settings were written: this home is in its realm from now on.
+pub(super) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) -> Result<(), StoreError> {
+    let Some(Saving { reply, pins, .. }) =
+        engine.key_directory.joining.saving.take_if(|saving| saving.token == token)
+    else {
+        return Ok(());
+    };
+    if !ok {
+        reply.refuse(work, Refusal::code(Code::Internal));
+        return Ok(());
+    }
+    engine.realm = Realm::of_directory(work.tx, (*pins).clone(), work.wall())?;
+    reply.result(work, &shown(&pins));
+    engine.config.realm = Some(*pins);
+    Ok(())
+}
+
+fn shown(pins: &Pins) -> Directory {
+    Directory {
+        realm: pins.realm.realm,
+        relay: pins.url.clone(),
+        issuer: PeerText::new(pins.realm.issuer.as_str()),
+        resource: PeerText::new(pins.realm.resource.as_str()),
+        key: pins.key,
+        fingerprint: fingerprint(&pins.key),
+        org_domains: pins.org_domains.iter().map(PeerText::new).collect(),
+    }
+}
+
+/// The bit of the requests that were begun here.
+const OWN: u64 = 1 << 63;

@@ -1,0 +1,152 @@
+//! The keys of a home of a directory: they are made at its first start, since a device has to have some before anybody can vouch
+//! for it, and new ones when they are replaced.
+//! Spec: §8.9, §15.9, §3
+//!
+//! Keys count once their file is written. Whose place they take was recorded before that: a process that finds others than the
+//! store knows takes them for the new ones.
+
+use messaging_core::code::Code;
+use messaging_core::time::Mono;
+use messaging_ipc::error::Refusal;
+use messaging_store::StoreError;
+
+use super::parked::Aside;
+use super::{drive, replacing};
+use crate::engine::DaemonEngine;
+use crate::handlers;
+use crate::identity::IdentityFile;
+use crate::membership::rotation;
+use crate::people::notices;
+use crate::store::{kv, references};
+use crate::transport::outbox;
+use crate::turn::calls::CallKey;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Halt, Step, Work};
+
+/// Keys that are being made, and who waits for the first ones.
+#[derive(Debug, Default)]
+pub(super) struct Making {
+    written: Option<(SaveToken, Box<IdentityFile>)>,
+    waiting: Vec<Aside>,
+    /// The file could not be written: not again before.
+    rest_until: Mono,
+}
+
+impl Making {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        self.waiting.iter().any(|it| it.reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.waiting.retain(|it| !it.reply.is_for(call));
+    }
+}
+
+/// Puts a call aside until this home has keys.
+pub(crate) fn park(engine: &mut DaemonEngine, call: Aside) {
+    engine.key_directory.making.waiting.push(call);
+}
+
+/// Whether this home is to have other keys than it has: there never were any, or they are being replaced. Those that are missing
+/// are an alarm, and nobody's to replace but the person's.
+pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
+    engine.realm.directory().is_some()
+        && (engine.home.machine.is_none() || engine.realm.awaits_keys())
+}
+
+/// Checks that this device may be bound, as far as its keys go.
+///
+/// Errors: [`Halt::Keys`] until there are any; `invalid_state` for missing keys, and for a home that runs from an older copy: until
+/// those are replaced no second device is made beside the old one by accident.
+pub(crate) fn check(engine: &DaemonEngine) -> Step<()> {
+    if engine.home.machine.is_none() {
+        return Err(Halt::Keys);
+    }
+    rotation::refuse_alarmed(engine)
+}
+
+/// Takes in keys that are on the disk and that the store does not name: the last process died before that, or a write failed.
+pub(super) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let known = engine.home.machine.as_ref();
+    let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
+    match found.cloned() {
+        Some(keys) if engine.realm.directory().is_some() => settle(engine, work, keys),
+        _ => Ok(()),
+    }
+}
+
+/// Makes keys when some are due.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    resume(engine, work)?;
+    let making = &engine.key_directory.making;
+    if making.written.is_some() || making.rest_until > work.mono() || !are_due(engine) {
+        return Ok(());
+    }
+    let keys = Box::new(IdentityFile::generate(work.rng));
+    let token = engine.save_tokens.next();
+    work.wish(Out::SaveIdentity { token, identity: keys.clone() });
+    engine.key_directory.making.written = Some((token, keys));
+    Ok(())
+}
+
+/// When to make keys again that could not be written.
+pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    let making = &engine.key_directory.making;
+    (making.written.is_none() && are_due(engine)).then_some(making.rest_until)
+}
+
+/// A file write has ended. Keys that are on the disk are this home's; others are made again.
+pub(super) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) -> Result<(), StoreError> {
+    let Some((_, keys)) =
+        engine.key_directory.making.written.take_if(|(written, _)| *written == token)
+    else {
+        return Ok(());
+    };
+    if ok {
+        return settle(engine, work, *keys);
+    }
+    engine.key_directory.making.rest_until = work.mono().plus(REST_MS);
+    for call in std::mem::take(&mut engine.key_directory.making.waiting) {
+        call.reply.refuse(work, Refusal::code(Code::Internal));
+    }
+    replacing::failed(engine, work);
+    Ok(())
+}
+
+/// These keys are this home's.
+fn settle(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    keys: IdentityFile,
+) -> Result<(), StoreError> {
+    let machine = *keys.machine();
+    // Whatever fails from here on: these are the ones on the disk.
+    engine.home.keys = Some(keys);
+    kv::set(work.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
+    if let Some(realm) = engine.realm.id() {
+        kv::set(work.tx, kv::REALM_ID, realm.as_str())?;
+    }
+    let old = engine.home.machine.replace(machine);
+    if let Some(old) = old {
+        references::follow(work.tx, &old, &machine, None)?;
+        super::succession::begin(engine, work, old)?;
+        // What the old keys sealed, nobody takes from these.
+        outbox::abandon(engine, work)?;
+        rotation::replaced(engine, work);
+    }
+    // The client learns of them by this step.
+    drive(engine, work, |client, step| client.tick(step))?;
+    notices::watch(engine, work)?;
+    for call in std::mem::take(&mut engine.key_directory.making.waiting) {
+        handlers::again(engine, work, call)?;
+    }
+    replacing::made(engine, work)
+}
+
+/// After a write that failed, ms.
+const REST_MS: u64 = 60_000;

@@ -1,0 +1,241 @@
+//! A person signs in through the browser: who is shown the code, who waits for a change, and who hears of it.
+//! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
+//!
+//! The sign-in itself is the client's, and lives in memory. Its code is told in results alone: no event and no log line has it.
+
+use messaging_core::code::Code;
+use messaging_core::directory::DeviceKind;
+use messaging_core::ids::{HostedPerson, Label, MachineId};
+use messaging_core::keys::fingerprint;
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Mono;
+use messaging_directory_client::{Act, Done, LoginFor, LoginPurpose, LoginState, Replacing, Shown};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::event::{Event, LoginWord};
+use messaging_ipc::results::identity::{Erased, Replaced};
+use messaging_ipc::shapes::{self, LoginStart};
+use messaging_store::StoreError;
+
+use super::{acts, drive, words};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::turn::calls::CallKey;
+use crate::turn::input::Out;
+use crate::turn::work::Work;
+
+/// Who asked for a sign-in, and is shown its code as soon as there is one.
+#[derive(Debug)]
+pub(crate) enum Asker {
+    /// `device.login`.
+    Login(Reply),
+    /// `identity.replace`, for these new keys.
+    Replace(Reply, MachineId),
+    /// `directory.erase`.
+    Erase(Reply),
+}
+
+impl Asker {
+    pub(super) fn reply(&self) -> &Reply {
+        match self {
+            Self::Login(reply) | Self::Replace(reply, _) | Self::Erase(reply) => reply,
+        }
+    }
+
+    fn show(&self, work: &mut Work<'_, '_>, login: LoginStart) {
+        match self {
+            Self::Login(reply) => reply.result(work, &login),
+            Self::Replace(reply, device) => {
+                reply.result(work, &Replaced::SignIn { device: *device, login });
+            }
+            Self::Erase(reply) => reply.result(work, &Erased::SignIn { login }),
+        }
+    }
+}
+
+/// The calls that wait for a change, each until then at the latest.
+#[derive(Debug, Default)]
+pub(super) struct Waiting(Vec<(Reply, Mono)>);
+
+impl Waiting {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        self.0.iter().any(|(reply, _)| reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.0.retain(|(reply, _)| !reply.is_for(call));
+    }
+}
+
+/// Has the person sign in; whoever asked is shown the code, or told why there is none.
+///
+/// Errors: what is refused before the account service is asked.
+pub(crate) fn begin(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    purpose: LoginFor,
+    (label, kind): (Option<Label>, Option<DeviceKind>),
+    asker: Asker,
+) -> Result<Result<(), Refusal>, StoreError> {
+    let act = Act::Login { purpose, label, kind };
+    acts::begin(engine, work, act, acts::Purpose::Login(Some(asker)))
+}
+
+/// Ends the sign-in that waits for its person. One that was approved does what it was for.
+pub(crate) fn cancel(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    for job in engine.key_directory.acts.logins() {
+        drive(engine, work, |client, step| client.cancel(step, job))?;
+    }
+    Ok(())
+}
+
+/// Where the last sign-in stands; none when the call waits for a change.
+///
+/// Only of one that its person has not approved yet there is anything to wait for.
+pub(crate) fn look(
+    engine: &mut DaemonEngine,
+    work: &Work<'_, '_>,
+    reply: &Reply,
+    wait_ms: u64,
+) -> Option<shapes::LoginState> {
+    let client = &engine.realm.directory()?.client;
+    let is_open =
+        matches!(client.login(), LoginState::Starting { .. } | LoginState::Pending { .. });
+    if is_open && wait_ms > 0 {
+        let until = work.mono().plus(wait_ms);
+        engine.key_directory.logins.0.push((reply.clone(), until));
+        return None;
+    }
+    Some(view(engine, client.login()))
+}
+
+/// A sign-in went on.
+pub(super) fn told(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, state: &LoginState) {
+    let (word, code) = match state {
+        LoginState::Idle | LoginState::Starting { .. } => return,
+        LoginState::Pending { .. } => (LoginWord::Pending, None),
+        LoginState::Done { .. } => (LoginWord::Done, None),
+        LoginState::Failed { failure, .. } => (LoginWord::Failed, Some(failure.code)),
+        LoginState::Cancelled { .. } => (LoginWord::Cancelled, None),
+    };
+    let purpose = state.purpose().map(named);
+    work.log(LogEvent::LoginState {
+        state: word_of(word),
+        purpose: state.purpose().map(purpose_word),
+        code,
+    });
+    let event = Event::Login { state: word, purpose, code };
+    for conn in engine.ipc.followers() {
+        work.wish(Out::IpcSend { conn, line: event.line(), answers: false });
+    }
+    if let LoginState::Pending { purpose, shown } = state
+        && let Some(asker) = engine.key_directory.acts.shown()
+        && let Some(start) = start(engine, *purpose, shown)
+    {
+        asker.show(work, start);
+    }
+    let view = view(engine, state);
+    for (reply, _) in std::mem::take(&mut engine.key_directory.logins.0) {
+        reply.result(work, &view);
+    }
+}
+
+/// Answers the calls that waited long enough.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let now = work.mono();
+    let Some(client) = engine.realm.directory().map(|directory| &directory.client) else { return };
+    if engine.key_directory.logins.0.iter().all(|(_, until)| *until > now) {
+        return;
+    }
+    let view = view(engine, client.login());
+    let is_over = |(_, until): &mut (Reply, Mono)| *until <= now;
+    for (reply, _) in engine.key_directory.logins.0.extract_if(.., is_over) {
+        reply.result(work, &view);
+    }
+}
+
+/// When the next call has waited long enough.
+pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    engine.key_directory.logins.0.iter().map(|(_, until)| *until).min()
+}
+
+/// A sign-in as a client of this daemon sees it. One that has no code yet is none.
+fn view(engine: &DaemonEngine, state: &LoginState) -> shapes::LoginState {
+    match state {
+        LoginState::Idle | LoginState::Starting { .. } => shapes::LoginState::Idle,
+        LoginState::Pending { purpose, shown } => start(engine, *purpose, shown)
+            .map_or(shapes::LoginState::Idle, shapes::LoginState::Pending),
+        LoginState::Done { purpose, done } => {
+            let purpose = named(*purpose);
+            match entry(engine, done) {
+                Some((person, device, seq)) => {
+                    shapes::LoginState::Done { purpose, person: person.into(), device, seq }
+                }
+                None => failed(purpose, Code::Internal, Code::Internal.meaning()),
+            }
+        }
+        LoginState::Failed { purpose, failure } => {
+            failed(named(*purpose), failure.code, words::words(failure))
+        }
+        LoginState::Cancelled { purpose } => {
+            shapes::LoginState::Cancelled { purpose: named(*purpose) }
+        }
+    }
+}
+
+fn failed(purpose: shapes::LoginPurpose, code: Code, words: &str) -> shapes::LoginState {
+    shapes::LoginState::Failed { purpose, code, message: words.to_owned() }
+}
+
+/// The entry that something at the directory ended with: whose log it is in, the device that it is about, and its number.
+pub(super) fn entry(engine: &DaemonEngine, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
+    match done {
+        Done::Entry { person, device, seq }
+        | Done::Replacing(Replacing::Done { person, device, seq, .. }) => {
+            Some((person.clone(), *device, seq.0))
+        }
+        Done::Erased { person, seq, .. } => Some((person.clone(), engine.home.machine?, seq.0)),
+        _ => None,
+    }
+}
+
+fn start(engine: &DaemonEngine, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
+    Some(LoginStart {
+        purpose: named(purpose),
+        verification_uri: PeerText::new(shown.verification_uri.as_str()),
+        user_code: PeerText::new(shown.user_code.as_str()),
+        fingerprint: fingerprint(engine.home.machine.as_ref()?),
+        expires: shown.expires,
+        interval: shown.interval_s,
+    })
+}
+
+const fn named(purpose: LoginPurpose) -> shapes::LoginPurpose {
+    match purpose {
+        LoginPurpose::Bind => shapes::LoginPurpose::Bind,
+        LoginPurpose::Attest => shapes::LoginPurpose::Attest,
+        LoginPurpose::Remove => shapes::LoginPurpose::Remove,
+        LoginPurpose::Replace => shapes::LoginPurpose::Replace,
+        LoginPurpose::Erase => shapes::LoginPurpose::Erase,
+    }
+}
+
+const fn purpose_word(purpose: LoginPurpose) -> &'static str {
+    match purpose {
+        LoginPurpose::Bind => "bind",
+        LoginPurpose::Attest => "attest",
+        LoginPurpose::Remove => "remove",
+        LoginPurpose::Replace => "replace",
+        LoginPurpose::Erase => "erase",
+    }
+}
+
+const fn word_of(state: LoginWord) -> &'static str {
+    match state {
+        LoginWord::Idle => "idle",
+        LoginWord::Pending => "pending",
+        LoginWord::Done => "done",
+        LoginWord::Failed => "failed",
+        LoginWord::Cancelled => "cancelled",
+    }
+}

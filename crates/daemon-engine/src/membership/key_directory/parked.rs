@@ -1,0 +1,258 @@
+//! Calls that have to know somebody better first: put aside as they came, and made again once they were read.
+//! Spec: §15.9 "Freshness", §11
+//!
+//! So no handler has a second half: it asks [`check`] before it writes anything, and the second time it is told what there is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{HostedPerson, PersonId};
+use messaging_core::time::Mono;
+use messaging_directory_client::Freshness;
+use messaging_ipc::methods::Method;
+use messaging_store::StoreError;
+use serde_json::Value;
+
+use super::words::unread;
+use super::{drive, succession};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::handlers;
+use crate::realm::host::Access;
+use crate::turn::calls::CallKey;
+use crate::turn::work::{Halt, Step, Work};
+
+/// A call put aside as it came, to be made again.
+pub(crate) struct Aside {
+    pub(crate) reply: Reply,
+    pub(crate) method: Method,
+    pub(crate) access: Access,
+    pub(crate) params: Option<Value>,
+}
+
+impl fmt::Debug for Aside {
+    // What a call says may be a letter, or hold a token.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Aside({})", self.reply.method)
+    }
+}
+
+/// What was asked of the directory for one call.
+#[derive(Debug, Default)]
+pub(super) struct Learned {
+    /// How the reads ended.
+    pub(super) read: BTreeMap<PersonId, Result<(), Failure>>,
+    /// Whom it found, by its own word.
+    pub(super) found: Option<Vec<PersonId>>,
+    /// Who could not be read, though an older view of them is held, and how new that has to be before what is sealed to it goes out.
+    late: BTreeMap<PersonId, Freshness>,
+}
+
+/// A call that waits until persons were read.
+#[derive(Debug)]
+struct Parked {
+    call: Aside,
+    /// Who is still to be read.
+    waits: BTreeSet<HostedPerson>,
+    learned: Learned,
+    /// When it was put aside.
+    since: Mono,
+}
+
+/// The calls that wait, and what one learned that is made again.
+#[derive(Debug, Default)]
+pub(super) struct Waiting {
+    calls: Vec<Parked>,
+    /// While a call is made again: what it waited for.
+    pub(super) learned: Learned,
+    /// Who was written to since this process began: a first message wants a newer view.
+    written: BTreeSet<PersonId>,
+}
+
+impl Waiting {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        self.calls.iter().any(|parked| parked.call.reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.calls.retain(|parked| !parked.call.reply.is_for(call));
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.calls.clear();
+    }
+}
+
+/// Checks that what is held of persons is new enough to seal to: in a team it always is.
+///
+/// Errors: [`Halt::Read`] until they were read for this call; then `directory_unavailable`, or why they could not be read, when
+/// nothing is held of one.
+pub(crate) fn check<'p>(
+    engine: &mut DaemonEngine,
+    work: &Work<'_, '_>,
+    persons: impl IntoIterator<Item = &'p PersonId>,
+) -> Step<()> {
+    let Some(directory) = engine.realm.directory() else { return Ok(()) };
+    let waiting = &engine.key_directory.parked;
+    let (mut stale, mut bound, mut late) = (Vec::new(), Freshness::Usual, BTreeMap::new());
+    let persons: BTreeSet<&PersonId> = persons.into_iter().collect();
+    for person in &persons {
+        let Ok(hosted) = HostedPerson::parse(person.as_str()) else { continue };
+        let is_first = !waiting.written.contains(*person);
+        let wanted = if is_first { Freshness::First } else { Freshness::Usual };
+        if directory.client.is_fresh(&hosted, wanted, work.now) {
+            continue;
+        }
+        match waiting.learned.read.get(*person) {
+            None => {
+                stale.push(hosted);
+                bound = bound.max(wanted);
+            }
+            Some(Err(failure)) if !engine.realm.has(person) => {
+                return Err(unread(failure).into());
+            }
+            // An older view is sealed to, and what is sealed waits until it was looked at again.
+            Some(_) => {
+                late.insert((*person).clone(), wanted);
+            }
+        }
+    }
+    if !stale.is_empty() {
+        return Err(Halt::Read(stale, bound));
+    }
+    let written = persons.into_iter().filter(|person| !late.contains_key(*person)).cloned();
+    let written: Vec<PersonId> = written.collect();
+    engine.key_directory.parked.written.extend(written);
+    engine.key_directory.parked.learned.late.extend(late);
+    Ok(())
+}
+
+/// How new the view of a person has to be before what this call seals to them goes out; none when it is. Spec: §15.9
+pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshness> {
+    engine.key_directory.parked.learned.late.get(person).copied()
+}
+
+/// Whether what waits for a person may go out: this device may say it, and what is held of them is new enough. If that is
+/// too old, they are read.
+pub(crate) fn may_go_out(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &PersonId,
+    bound: Freshness,
+) -> Result<bool, StoreError> {
+    let (Some(directory), Ok(hosted)) =
+        (engine.realm.directory(), HostedPerson::parse(person.as_str()))
+    else {
+        return Ok(true);
+    };
+    if succession::holds_back(engine, work.tx, person)? {
+        return Ok(false);
+    }
+    // Whoever was erased never comes back.
+    if directory.client.is_erased(&hosted) || directory.client.is_fresh(&hosted, bound, work.now) {
+        return Ok(true);
+    }
+    drive(engine, work, |client, step| client.read(step, [hosted], bound))?;
+    Ok(false)
+}
+
+/// Puts a call aside until somebody was read.
+pub(crate) fn park(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: Aside,
+    (persons, bound): (Vec<HostedPerson>, Freshness),
+) -> Result<(), StoreError> {
+    // What it learned before is known still.
+    let learned = std::mem::take(&mut engine.key_directory.parked.learned);
+    let waits = persons.iter().cloned().collect();
+    engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: work.mono() });
+    drive(engine, work, |client, step| client.read(step, persons, bound)).map(drop)
+}
+
+/// Somebody was read, or could not be.
+pub(super) fn read(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &HostedPerson,
+    outcome: Result<(), Failure>,
+) -> Result<(), StoreError> {
+    for parked in &mut engine.key_directory.parked.calls {
+        if parked.waits.remove(person) {
+            parked.learned.read.insert(person.into(), outcome);
+        }
+    }
+    resume(engine, work)
+}
+
+/// Makes the calls again that wait for nobody any more.
+fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let now = work.mono();
+    let (ready, waiting) =
+        std::mem::take(&mut engine.key_directory.parked.calls).into_iter().partition::<Vec<_>, _>(
+            |parked| parked.waits.is_empty() || given_up_at(engine, parked.since) <= now,
+        );
+    engine.key_directory.parked.calls = waiting;
+    for mut parked in ready {
+        for person in std::mem::take(&mut parked.waits) {
+            parked.learned.read.insert(person.into(), Err(unanswered(engine)));
+        }
+        again(engine, work, parked.call, parked.learned)?;
+    }
+    Ok(())
+}
+
+/// Makes a call again that waited for whom the directory finds.
+pub(super) fn found(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: Aside,
+    found: Vec<PersonId>,
+) -> Result<(), StoreError> {
+    again(engine, work, call, Learned { found: Some(found), ..Learned::default() })
+}
+
+/// Makes a call again that has learned something.
+fn again(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    call: Aside,
+    learned: Learned,
+) -> Result<(), StoreError> {
+    engine.key_directory.parked.learned = learned;
+    let done = handlers::again(engine, work, call);
+    engine.key_directory.parked.learned = Learned::default();
+    done
+}
+
+/// Does what is due.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    if deadline(engine).is_some_and(|at| at <= work.mono()) {
+        return resume(engine, work);
+    }
+    Ok(())
+}
+
+/// When the next call is made again whatever came.
+pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
+    engine.key_directory.parked.calls.iter().map(|parked| given_up_at(engine, parked.since)).min()
+}
+
+/// When a call that has waited for the directory `since` goes on without it.
+pub(super) fn given_up_at(engine: &DaemonEngine, since: Mono) -> Mono {
+    let down = engine.link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
+    let late = since.plus(WAIT_MS);
+    down.map_or(late, |down| down.min(late))
+}
+
+/// Why such a call has no answer.
+pub(super) fn unanswered(engine: &DaemonEngine) -> Failure {
+    let at = if engine.link.silent_since().is_some() { "relay" } else { "directory" };
+    Failure::new(Code::DirectoryUnavailable, at)
+}
+
+/// How long a call waits for a relay that is connected, ms. A search and a read together end before a client's 30 s.
+const WAIT_MS: u64 = 12_000;
+/// How long a relay may be unreachable before calls stop waiting for it, ms: enough for a start, or one reconnect.
+const RECONNECT_MS: u64 = 3_000;

@@ -1,0 +1,166 @@
+//! New keys take the place of this device's: whoever asked for it is told what comes next.
+//! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device"
+//!
+//! How far it is, the client knows; [`keys`](super::keys) makes the new ones. A replacement that ended while nobody waited for it
+//! is told to whoever asks next, for an hour: else that call would begin another one.
+
+use messaging_core::code::Code;
+use messaging_core::ids::{HostedPerson, Label, MachineId};
+use messaging_core::time::Ms;
+use messaging_directory_client::{Act, Done, LoginFor, Replacing};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::results::identity::Replaced;
+use messaging_store::{StoreError, Tx, View};
+use serde::{Deserialize, Serialize};
+
+use super::acts;
+use super::login::{self, Asker};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::store::kv;
+use crate::turn::calls::CallKey;
+use crate::turn::work::Work;
+
+/// Who asked, and how the new device is to be called.
+#[derive(Clone, Debug)]
+pub(crate) struct Replacer {
+    pub(crate) reply: Reply,
+    pub(crate) label: Option<Label>,
+}
+
+/// The calls that wait for new keys.
+#[derive(Debug, Default)]
+pub(super) struct Waiting(Vec<Replacer>);
+
+impl Waiting {
+    pub(super) fn works_on(&self, call: &CallKey) -> bool {
+        self.0.iter().any(|it| it.reply.is_for(call))
+    }
+
+    pub(super) fn forget(&mut self, call: &CallKey) {
+        self.0.retain(|it| !it.reply.is_for(call));
+    }
+}
+
+/// A replacement that is over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Ended {
+    pub(crate) person: HostedPerson,
+    pub(crate) device: MachineId,
+    pub(crate) predecessor: MachineId,
+    seq: u64,
+    at: Ms,
+}
+
+impl Ended {
+    fn of(done: &Done, at: Ms) -> Option<Self> {
+        let Done::Replacing(Replacing::Done { person, device, predecessor, seq }) = done else {
+            return None;
+        };
+        let person = person.clone();
+        Some(Self { person, device: *device, predecessor: *predecessor, seq: seq.0, at })
+    }
+}
+
+/// Begins a replacement, or goes on with it.
+pub(crate) fn go_on(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    asked: Replacer,
+    token: Option<String>,
+) -> Result<(), StoreError> {
+    if let Some(ended) = untold(engine, work.tx, work.wall())? {
+        kv::delete(work.tx, kv::REPLACED)?;
+        answer(work, &asked.reply, ended);
+        return Ok(());
+    }
+    let (label, kind) = engine.named(asked.label.clone(), None);
+    let act = Act::Replace { token, label, kind };
+    let reply = asked.reply.clone();
+    if let Err(refusal) = acts::begin(engine, work, act, acts::Purpose::Replace(asked))? {
+        reply.refuse(work, refusal);
+    }
+    Ok(())
+}
+
+/// A replacement of this very device that ended lately, and that nobody was told of.
+pub(crate) fn untold(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    now: Ms,
+) -> Result<Option<Ended>, StoreError> {
+    let Some(text) = kv::get(view, kv::REPLACED)? else { return Ok(None) };
+    let ended: Ended = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+    let counts = engine.is_me(&ended.device) && now.distance(ended.at) <= TOLD_MS;
+    Ok(Some(ended).filter(|_| counts))
+}
+
+fn answer(work: &mut Work<'_, '_>, reply: &Reply, ended: Ended) {
+    let Ended { person, device, predecessor, seq, .. } = ended;
+    reply.result(work, &Replaced::Done { person: person.into(), device, predecessor, seq });
+}
+
+/// It went on by a step.
+pub(super) fn went_on(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    asked: Replacer,
+    done: Done,
+) -> Result<(), StoreError> {
+    match done {
+        Done::Replacing(Replacing::MakeKeys) => engine.key_directory.replacing.0.push(asked),
+        Done::Replacing(Replacing::Token { device, .. }) => {
+            return wants_token(engine, work, asked, device);
+        }
+        // The new keys are bound; the old ones are still to be removed.
+        Done::Entry { .. } => return go_on(engine, work, asked, None),
+        done => match Ended::of(&done, work.wall()) {
+            Some(ended) => answer(work, &asked.reply, ended),
+            None => asked.reply.refuse(work, Refusal::code(Code::Internal)),
+        },
+    }
+    Ok(())
+}
+
+/// The host brings a token by itself; elsewhere a person signs in.
+fn wants_token(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    Replacer { reply, label }: Replacer,
+    device: MachineId,
+) -> Result<(), StoreError> {
+    if engine.has_host() {
+        reply.result(work, &Replaced::Token { device });
+        return Ok(());
+    }
+    let asker = Asker::Replace(reply.clone(), device);
+    if let Err(refusal) = login::begin(engine, work, LoginFor::Replace, (label, None), asker)? {
+        reply.refuse(work, refusal);
+    }
+    Ok(())
+}
+
+/// Something ended, and nobody who asked for a replacement waits for it: should it be one's end, whoever asks next is told.
+pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreError> {
+    let Some(ended) = Ended::of(done, now) else { return Ok(()) };
+    let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
+    kv::set(tx, kv::REPLACED, &text)
+}
+
+/// There are new keys: whoever waits for them goes on.
+pub(super) fn made(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
+        go_on(engine, work, asked, None)?;
+    }
+    Ok(())
+}
+
+/// The new keys could not be written.
+pub(super) fn failed(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
+        asked.reply.refuse(work, Refusal::code(Code::Internal));
+    }
+}
+
+/// How long it is told that a replacement is over, ms.
+const TOLD_MS: u64 = 3_600_000;

@@ -1,0 +1,165 @@
+//! Wake tickets: before its host sleeps, this device leaves one at the relay, which may present it once there is mail worth it.
+//! Spec: §8.11 "Wake tickets"
+//!
+//! What the relay is still to be told is a row until it answered: neither a link that breaks nor a process that ends loses it.
+//! The latest wish counts; an answer to one before it changes nothing any more.
+
+use messaging_core::code::Code;
+use messaging_core::json;
+use messaging_directory_client::Act;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::results::daemon::{WakeArmed, WakeState};
+use messaging_store::{StoreError, Tx};
+use messaging_wire::directory::Arm;
+
+use super::acts::{self, Purpose};
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::store::kv;
+use crate::turn::work::Work;
+
+/// How far the latest wish is.
+#[derive(Debug, Default)]
+pub(super) struct Waking {
+    /// Its number.
+    wish: u64,
+    /// The relay was told, and has not answered.
+    is_out: bool,
+}
+
+/// Something that the relay is told about this device's ticket.
+#[derive(Clone, Debug)]
+pub(crate) struct Word {
+    wish: u64,
+    /// It leaves a ticket; otherwise it takes one back.
+    arms: bool,
+    /// Whoever waits for the answer, and how many requests the ticket names.
+    asker: Option<(Reply, u64)>,
+}
+
+impl Word {
+    pub(super) fn reply(&self) -> Option<&Reply> {
+        self.asker.as_ref().map(|(reply, _)| reply)
+    }
+}
+
+/// What the relay has of this device, as the row `wake.armed` says it.
+///
+/// It may have a ticket.
+const HELD: &str = "held";
+/// It may have one that is to be taken back.
+const OWED: &str = "owed";
+
+/// Leaves a ticket at the relay, at once or with the next welcome; it takes the place of the one before.
+pub(crate) fn arm(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    reply: Reply,
+    arm: &Arm,
+) -> Result<(), StoreError> {
+    let text = serde_json::to_string(arm).map_err(|_| StoreError::Other)?;
+    kv::set(work.tx, kv::WAKE_PENDING, &text)?;
+    engine.key_directory.waking.wish += 1;
+    tell(engine, work, Some((reply, arm.awaiting.len() as u64)))
+}
+
+/// Forgets the ticket here and at the relay. Nothing happens when neither has one.
+pub(crate) fn disarm(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    kv::delete(work.tx, kv::WAKE_PENDING)?;
+    if kv::get(work.tx, kv::WAKE_ARMED)?.is_some() {
+        kv::set(work.tx, kv::WAKE_ARMED, OWED)?;
+    }
+    engine.key_directory.waking.wish += 1;
+    tell(engine, work, None)
+}
+
+/// The relay takes this device's words again.
+pub(super) fn linked(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, work, None) }
+}
+
+/// This device was removed: the relay has forgotten its ticket.
+pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
+    kv::delete(tx, kv::WAKE_PENDING)?;
+    kv::delete(tx, kv::WAKE_ARMED)
+}
+
+/// Tells the relay what it has still to hear.
+fn tell(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    asker: Option<(Reply, u64)>,
+) -> Result<(), StoreError> {
+    let act = match kv::get(work.tx, kv::WAKE_PENDING)? {
+        Some(text) => {
+            let raw = json::parse(text.as_bytes(), text.len()).map_err(|_| StoreError::Corrupt)?;
+            Act::Arm(Box::new(json::decode(&raw).map_err(|_| StoreError::Corrupt)?))
+        }
+        None if kv::get(work.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => Act::Disarm,
+        None => return Ok(()),
+    };
+    let word =
+        Word { wish: engine.key_directory.waking.wish, arms: matches!(act, Act::Arm(_)), asker };
+    engine.key_directory.waking.is_out = true;
+    match acts::begin(engine, work, act, Purpose::Wake(word.clone()))? {
+        // From now on the relay may have it, whatever becomes of the answer.
+        Ok(()) if word.arms && kv::get(work.tx, kv::WAKE_ARMED)?.is_none() => {
+            kv::set(work.tx, kv::WAKE_ARMED, HELD)
+        }
+        Ok(()) => Ok(()),
+        Err(refusal) => ended(engine, work, word, Err(refusal)),
+    }
+}
+
+/// The relay answered, or could not be asked.
+pub(super) fn ended(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    word: Word,
+    outcome: Result<(), Refusal>,
+) -> Result<(), StoreError> {
+    let Word { wish, arms, asker } = word;
+    let refused = outcome.as_ref().err().map(Refusal::as_code);
+    let is_silent = matches!(refused, Some(Code::RelayUnavailable | Code::DirectoryUnavailable));
+    let name = match refused {
+        None => "done",
+        Some(_) if is_silent => "pending",
+        Some(code) => code.as_str(),
+    };
+    work.log(if arms {
+        LogEvent::WakeArmed { outcome: name }
+    } else {
+        LogEvent::WakeDisarmed { outcome: name }
+    });
+    if let Some((reply, awaiting)) = asker {
+        match outcome {
+            Err(refusal) if !is_silent => reply.refuse(work, refusal),
+            outcome => {
+                let relay = if outcome.is_ok() { WakeState::Armed } else { WakeState::Pending };
+                reply.result(work, &WakeArmed { relay, awaiting });
+            }
+        }
+    }
+    if wish != engine.key_directory.waking.wish {
+        return Ok(());
+    }
+    engine.key_directory.waking.is_out = false;
+    match (arms, refused) {
+        // It is said again with the next welcome.
+        _ if is_silent => Ok(()),
+        (true, None) => {
+            kv::delete(work.tx, kv::WAKE_PENDING)?;
+            kv::set(work.tx, kv::WAKE_ARMED, HELD)
+        }
+        (true, Some(_)) => {
+            kv::delete(work.tx, kv::WAKE_PENDING)?;
+            // The one before is still there, and may have to be taken back.
+            tell(engine, work, None)
+        }
+        (false, _) => kv::delete(work.tx, kv::WAKE_ARMED),
+    }
+}
+
+#[cfg(test)]
+mod tests;

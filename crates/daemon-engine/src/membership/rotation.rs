@@ -1,0 +1,403 @@
+//! The encryption key is replaced on its schedule or when asked, and a replaced one is erased when its time is over.
+//! Spec: §4 "Encryption-key rotation", §8.9
+//!
+//! ```text
+//! due or asked ─▶ write {pending} ─▶ append member.rekey ─┬─▶ the roster names it ─▶ write {current, retained}
+//!                                          ▲              ├─▶ refused ─▶ write without {pending}
+//!                                          └── next link ─┴─▶ unknown
+//! retained, its time over, clock confirmed ─▶ write without it
+//! ```
+//!
+//! The keys in memory are those of the file: each step is one write, and is done when the file says so. What comes next
+//! follows from the keys and the roster alone, so that a process that dies anywhere goes on from there.
+
+mod keys;
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::EncKey;
+use messaging_core::keys::Identity;
+use messaging_core::limits::RETAINED_KEYS;
+use messaging_core::roster::Op;
+use messaging_core::rotation;
+use messaging_core::time::{Mono, Ms};
+use messaging_ipc::error::{NO_RELAY, Refusal};
+use messaging_ipc::results::identity::Rotated;
+use messaging_ipc::shapes::{DaemonAlarm, RotationView};
+
+use messaging_store::StoreError;
+
+use crate::clients::ipc::Reply;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::identity::IdentityFile;
+use crate::membership::flows::{self, Errand};
+use crate::membership::key_directory;
+use crate::realm::home::{self, Ready};
+use crate::turn::calls::CallKey;
+use crate::turn::input::{Out, SaveToken};
+use crate::turn::work::{Halt, Step, Work};
+
+/// A rotation and how far it is; what is not here is in the keys.
+#[derive(Debug, Default)]
+pub(crate) struct Rotation {
+    /// The write under way.
+    writing: Option<Writing>,
+    /// Who asked and is told how it ended, by then at the latest.
+    waiting: Vec<(Reply, Mono)>,
+    /// The file may say something else than memory does: it is written again before anything else.
+    doubt: bool,
+    /// The pending key may have been published without an answer.
+    unsure: bool,
+    /// Nothing is begun or tried again before.
+    rest_until: Mono,
+    /// When to look whether something is due.
+    look_at: Mono,
+}
+
+#[derive(Debug)]
+struct Writing {
+    token: SaveToken,
+    keys: Box<IdentityFile>,
+    act: Act,
+}
+
+/// What a write does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Act {
+    /// Keeps a new key before it is published.
+    Begin,
+    /// Makes a published key the current one.
+    Promote,
+    /// Drops a key that was refused.
+    Undo,
+    /// Drops keys whose time is over.
+    Erase,
+    /// Says again what memory holds.
+    Repeat,
+}
+
+/// What is to be done next.
+enum Next {
+    Write(Box<IdentityFile>, Act),
+    Append(EncKey),
+}
+
+impl Rotation {
+    /// A home that starts with a pending key does not know what became of it.
+    pub(crate) fn new(keys: Option<&IdentityFile>) -> Self {
+        Self { unsure: keys.is_some_and(|keys| keys.pending.is_some()), ..Self::default() }
+    }
+
+    /// Something that decides may have changed: it is looked at in this turn.
+    pub(crate) fn changed(&mut self) {
+        self.look_at = Mono(0);
+    }
+
+    /// The link is gone: what was sent may or may not have arrived, and is settled on the next one.
+    pub(crate) fn unlinked(&mut self) {
+        self.changed();
+        if self.unsure {
+            self.rest_until = Mono(0);
+        }
+    }
+
+    /// When to look again.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        Some(self.look_at)
+    }
+
+    /// Forgets a call whose own input failed.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.waiting.retain(|(reply, _)| !reply.is_for(call));
+    }
+
+    /// Whether a call is answered from here.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.waiting.iter().any(|(reply, _)| reply.is_for(call))
+    }
+
+    /// Writes of the store failed: a write of the file may have been lost with them, or its end may never be told.
+    pub(crate) fn store_failed(&mut self) {
+        self.doubt |= self.writing.take().is_some();
+        self.unsure = true;
+        self.changed();
+    }
+}
+
+/// This home has other keys from now on: nothing of a rotation of the old ones is left to do.
+pub(crate) fn replaced(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let words = "this device's keys were replaced meanwhile";
+    tell(engine, work, &Refusal::new(Code::InvalidState, words));
+    engine.rotation = Rotation::default();
+}
+
+/// Replaces the key now; the caller is told when the new one is the current one.
+///
+/// Errors: `invalid_state` with an alarm or when no more replaced keys can be kept, `no_identity`, `not_member`,
+/// `relay_unavailable` while offline.
+pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> Step<()> {
+    refuse_alarmed(engine)?;
+    let keys = engine.ready()?.keys;
+    if keys.pending.is_none() && keys.retained.len() >= RETAINED_KEYS {
+        let words = "no more replaced keys can be kept; wait until one is erased";
+        return Err(Halt::refused(Code::InvalidState, words));
+    }
+    if engine.is_personal() {
+        return Err(Halt::refused(Code::InvalidState, NO_RELAY));
+    }
+    if !engine.link.is_ready() {
+        return Err(Halt::refused(Code::RelayUnavailable, "the relay is not connected"));
+    }
+    engine.rotation.waiting.push((reply, now.plus(ANSWER_MS)));
+    engine.rotation.rest_until = Mono(0);
+    engine.rotation.changed();
+    Ok(())
+}
+
+/// A home with an alarm publishes no key. Spec: §8.9
+pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> Step<()> {
+    let words = match home::alarm(engine) {
+        Some(DaemonAlarm::Restored) => RESTORED,
+        Some(DaemonAlarm::KeysMissing) => "this machine's keys are missing; restore identity.json",
+        None => return Ok(()),
+    };
+    Err(Halt::refused(Code::InvalidState, words))
+}
+
+/// How the rotation stands, for `daemon.status`.
+pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
+    let keys = engine.home.keys.as_ref()?;
+    let days = engine.config.rotate_enc_days.unwrap_or(0);
+    // Nobody encrypts to a personal team's key, so it is not rotated until the team has a relay.
+    let ready =
+        engine.ready().ok().filter(|_| home::alarm(engine).is_none() && !engine.is_personal());
+    Some(RotationView {
+        days: u64::from(days),
+        next_at: ready.and_then(|ready| due(&ready, days)),
+        retained: keys.retained.len() as u64,
+    })
+}
+
+/// When the current key is due; never while the realm names another one, or with the schedule off.
+fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
+    if days == 0 || ready.keys.identity.enc.public() != &ready.me.enc {
+        return None;
+    }
+    let machine = &ready.me.machine;
+    Some(rotation::due(machine, ready.realm.key_since(machine)?, days))
+}
+
+/// Does what is due.
+pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let now = work.mono();
+    if now < engine.rotation.look_at {
+        return Ok(());
+    }
+    refuse_late(engine, work);
+    let answer_by = engine.rotation.waiting.iter().map(|(_, by)| *by).min();
+    engine.rotation.look_at = now.plus(LOOK_MS).min(answer_by.unwrap_or(now.plus(LOOK_MS)));
+    if engine.rotation.writing.is_some() {
+        return Ok(());
+    }
+    match next(engine, work) {
+        Some(Next::Write(keys, act)) => write(engine, work, keys, act),
+        Some(Next::Append(enc)) => {
+            publish(engine, work, enc)?;
+        }
+        None => {}
+    }
+    Ok(())
+}
+
+/// Tells the realm of the new key.
+fn publish(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    enc: EncKey,
+) -> Result<(), StoreError> {
+    if engine.realm.directory().is_some() {
+        let act = key_directory::Act::Publish { enc };
+        if let Err(refusal) =
+            key_directory::begin(engine, work, act, key_directory::Purpose::Rotate)?
+        {
+            refused(
+                engine,
+                work,
+                Failure::new(refusal.as_code(), "the directory takes no key now"),
+            );
+        }
+    } else if let Some(machine) = engine.home.machine {
+        flows::append(engine, work, Op::MemberRekey { machine, enc }, Errand::Rotate);
+    }
+    Ok(())
+}
+
+/// Whoever asked and saw the link go is not left waiting for the next one.
+fn refuse_late(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let now = work.mono();
+    for (reply, by) in std::mem::take(&mut engine.rotation.waiting) {
+        if by <= now {
+            let words = "the relay did not answer; what was begun is settled when it is back";
+            reply.refuse(work, Refusal::new(Code::RelayUnavailable, words));
+        } else {
+            engine.rotation.waiting.push((reply, by));
+        }
+    }
+}
+
+/// What follows from the keys and the roster.
+fn next(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Option<Next> {
+    if key_directory::keys::are_due(engine) {
+        return None;
+    }
+    let ready = engine.ready().ok()?;
+    let (keys, named, now) = (ready.keys, &ready.me.enc, work.wall());
+    let rests = work.mono() < engine.rotation.rest_until;
+    if engine.rotation.doubt {
+        return (!rests).then(|| Next::Write(Box::new(keys.clone()), Act::Repeat));
+    }
+    let connected = engine.link.takes_mail();
+    if named != keys.identity.enc.public() {
+        // Of a retired key only an up-to-date roster says that it is the one after all.
+        let is_pending = keys.pending.as_ref().is_some_and(|key| key.secret.public() == named);
+        if (is_pending || connected)
+            && !rests
+            && let Some(keys) = keys::promoted(keys, named, now)
+        {
+            return Some(Next::Write(Box::new(keys), Act::Promote));
+        }
+    }
+    if !connected
+        || home::alarm(engine).is_some()
+        || flows::rotates(engine)
+        || key_directory::rotates(engine)
+    {
+        return None;
+    }
+    if let Some(pending) = &keys.pending {
+        if was_cut_off(&ready, pending.at) {
+            let keys = keys::undone(keys, engine.rotation.unsure, now);
+            return Some(Next::Write(Box::new(keys), Act::Undo));
+        }
+        return (!rests).then(|| Next::Append(*pending.secret.public()));
+    }
+    // A clock that went wrong must not erase what is still needed.
+    if !rests
+        && engine.link.confirms_clock(work.now)
+        && let Some(keys) = keys::erased(keys, named, now)
+    {
+        return Some(Next::Write(Box::new(keys), Act::Erase));
+    }
+    let days = engine.config.rotate_enc_days.unwrap_or(0);
+    let is_due = due(&ready, days).is_some_and(|due| due <= now);
+    let asked = !engine.rotation.waiting.is_empty();
+    if (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS {
+        let secret = Identity::generate(work.rng).enc;
+        // An admin's clock may be ahead: what is made after that rekey is later than it.
+        let at = ready.realm.rekeyed(&ready.me.machine).map_or(now, |rekeyed| now.max(rekeyed.at));
+        let keys = keys::with_pending(keys, secret, at);
+        return Some(Next::Write(Box::new(keys), Act::Begin));
+    }
+    None
+}
+
+/// Whether an admin replaced this machine's key after a rotation began: that is not undone by finishing it.
+fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
+    let me = &ready.me.machine;
+    ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
+}
+
+fn write(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, keys: Box<IdentityFile>, act: Act) {
+    let token = engine.save_tokens.next();
+    work.wish(Out::SaveIdentity { token, identity: keys.clone() });
+    engine.rotation.writing = Some(Writing { token, keys, act });
+}
+
+/// A file write has ended.
+pub(crate) fn saved(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    token: SaveToken,
+    ok: bool,
+) {
+    let Some(Writing { keys, act, .. }) =
+        engine.rotation.writing.take_if(|writing| writing.token == token)
+    else {
+        return;
+    };
+    engine.rotation.changed();
+    if !ok {
+        // Whether the file changed is not known: nothing is built on it before it says what memory holds.
+        engine.rotation.doubt = true;
+        engine.rotation.rest_until = work.mono().plus(SHORT_REST_MS);
+        work.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
+        if act != Act::Erase {
+            tell(engine, work, &Refusal::code(Code::Internal));
+        }
+        return;
+    }
+    engine.rotation.doubt = false;
+    match act {
+        Act::Begin => engine.rotation.unsure = false,
+        Act::Promote => {
+            work.log(LogEvent::RotateDone {});
+            engine.rotation.unsure = false;
+            engine.rotation.rest_until = Mono(0);
+            let rotated = Rotated {
+                enc: *keys.identity.enc.public(),
+                until: keys.retained.first().map_or(work.wall(), |key| key.until),
+            };
+            for (reply, _) in std::mem::take(&mut engine.rotation.waiting) {
+                reply.result(work, &rotated);
+            }
+        }
+        Act::Undo => {
+            engine.rotation.unsure = false;
+            let words = "an admin replaced this machine's key meanwhile; rotate again";
+            tell(engine, work, &Refusal::new(Code::InvalidState, words));
+        }
+        Act::Erase | Act::Repeat => {}
+    }
+    engine.home.keys = Some(*keys);
+}
+
+/// The append of the new key failed; a success shows in the roster.
+pub(crate) fn refused(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, failure: Failure) {
+    let now = work.mono();
+    engine.rotation.changed();
+    let is_unknown = matches!(
+        failure.code,
+        Code::RelayUnavailable | Code::DirectoryUnavailable | Code::Internal
+    );
+    let rest = match failure.code {
+        Code::RosterConflict => SHORT_REST_MS,
+        _ if is_unknown => SHORT_REST_MS,
+        _ => LONG_REST_MS,
+    };
+    engine.rotation.rest_until = now.plus(rest);
+    work.log(LogEvent::RotateFailed { reason: failure.at });
+    tell(engine, work, &failure.into());
+    if is_unknown {
+        engine.rotation.unsure = true;
+    } else if let (None, Some(keys)) = (&engine.rotation.writing, &engine.home.keys) {
+        let keys = keys::undone(keys, engine.rotation.unsure, work.wall());
+        write(engine, work, Box::new(keys), Act::Undo);
+    }
+}
+
+fn tell(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, refusal: &Refusal) {
+    for (reply, _) in std::mem::take(&mut engine.rotation.waiting) {
+        reply.refuse(work, refusal.clone());
+    }
+}
+
+/// The refusal of what a home that runs from an older copy does not do.
+pub(crate) const RESTORED: &str = messaging_ipc::error::RESTORED;
+/// How long a caller waits for the relay.
+const ANSWER_MS: u64 = 25_000;
+/// How often the clock is looked at.
+const LOOK_MS: u64 = 60_000;
+/// After something that may work soon.
+const SHORT_REST_MS: u64 = 60_000;
+/// After a refusal.
+const LONG_REST_MS: u64 = 3_600_000;

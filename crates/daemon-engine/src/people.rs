@@ -1,0 +1,7 @@
+//! Layer 4: the person's chats, permissions and notifications.
+//!
+//! Owns `pace` and `consent`.
+
+pub(crate) mod chats;
+pub(crate) mod consent;
+pub(crate) mod notices;

@@ -1,0 +1,280 @@
+//! What became of the copies of a line: each settles once, and together they tell how far the line came.
+//! Spec: §6.8 "Delivery"
+
+use messaging_core::code::Code;
+use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_core::limits::CLOCK_SKEW_MS;
+use messaging_core::receipt::{Receipt, ReceiptStage};
+use messaging_core::stage::Stage;
+use messaging_ipc::shapes::{ChatLine, Direction, LineState};
+use messaging_store::StoreError;
+
+use super::{NewLine, changed, file};
+use crate::agents::news;
+use crate::engine::DaemonEngine;
+use crate::store::channels;
+use crate::store::copies::{self, CopyRow, CopyState};
+use crate::store::lines::{self, LineRow};
+use crate::store::rooms::RoomKey;
+use crate::transport::outbox;
+use crate::turn::work::Work;
+
+/// What the relay or the clock did to an envelope, should it carry a line.
+pub(crate) fn advance(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    envelope: &Ulid,
+    stage: Stage,
+    code: Option<Code>,
+) -> Result<(), StoreError> {
+    let state = match stage {
+        Stage::Rejected => CopyState::Rejected,
+        Stage::Expired => CopyState::Expired,
+        // That it is on the relay changes nothing, and the rest is its recipient's word.
+        _ => return Ok(()),
+    };
+    match copies::get(work.tx, envelope)? {
+        Some(copy) => settle(engine, work, copy, state, code),
+        None => Ok(()),
+    }
+}
+
+/// Tells the subscribers of a line that the relay put off one of its copies.
+pub(crate) fn put_off(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    envelope: &Ulid,
+) -> Result<(), StoreError> {
+    let Some(copy) = copies::get(work.tx, envelope)? else { return Ok(()) };
+    let row = lines::get(work.tx, &copy.line)?;
+    let Some(mut row) = row.filter(|row| row.state == Some(LineState::Sent)) else { return Ok(()) };
+    row.change_seq = lines::next_seq(work.tx)?;
+    lines::set_state(work.tx, &row)?;
+    changed(engine, work, &row)
+}
+
+/// Adds to a line why it waits, or why it was refused.
+pub(crate) fn explain(work: &Work<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
+    match line.state {
+        Some(LineState::Sent) => line.waiting = outbox::waiting(work, &line.id)?,
+        Some(LineState::Refused) => {
+            let first = line.refused.iter().flatten().next();
+            let copies = copies::of_line(work.tx, &line.id)?;
+            let mut theirs = copies.iter().filter(|copy| Some(&copy.person) == first);
+            line.code = theirs.find_map(|copy| copy.code);
+        }
+        Some(LineState::Held | LineState::Delivered) | None => {}
+    }
+    Ok(())
+}
+
+/// Applies a receipt that `from` signed. Returns whether it is about a copy that was sent there.
+pub(crate) fn receipt(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    from: &MachineId,
+    receipt: &Receipt,
+) -> Result<bool, StoreError> {
+    let Some(copy) = copies::get(work.tx, &receipt.reference)? else { return Ok(false) };
+    if copy.device != *from {
+        return Ok(false);
+    }
+    let state = match receipt.stage {
+        ReceiptStage::Delivered => CopyState::Delivered,
+        ReceiptStage::Held => CopyState::Held,
+        ReceiptStage::Rejected => CopyState::Rejected,
+        // Nobody hands a line to an agent.
+        ReceiptStage::HandedToAgent | ReceiptStage::Read => return Ok(true),
+    };
+    // A copy settles once, and `held` may be said again and again: whoever says it must not make this machine send each time.
+    let settles = !copy.state.is_settled() && state.is_settled();
+    let (line, envelope) = (copy.line, copy.envelope);
+    settle(engine, work, copy, state, receipt.code)?;
+    if settles {
+        mend(engine, work, &line, &envelope)?;
+    }
+    Ok(true)
+}
+
+/// Tells machines of the channel that they refused a line of, after the copy `settled` did: each once a line, and only if
+/// another machine took the line that says that their person is in the channel. Without its word the person may have left,
+/// and this machine not have heard of it.
+fn mend(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    line: &Ulid,
+    settled: &Ulid,
+) -> Result<(), StoreError> {
+    let Some(row) = lines::get(work.tx, line)? else { return Ok(()) };
+    let RoomKey::Channel(channel) = &row.room else { return Ok(()) };
+    let copies = copies::of_line(work.tx, line)?;
+    // Then nobody else could say it.
+    let is_alone = copies.iter().all(|copy| copy.person == row.person);
+    let lacks =
+        |copy: &&CopyRow| copy.state == CopyState::Rejected && copy.code == Some(Code::NotFound);
+    for copy in copies.iter().filter(lacks) {
+        // Who takes a line holds its writer for a member.
+        let mut words = copies.iter().filter(|other| {
+            other.state == CopyState::Delivered
+                && (other.person == copy.person || row.person == copy.person)
+        });
+        let (first, second) = (words.next(), words.next());
+        let is_due = if copy.envelope == *settled {
+            is_alone || first.is_some()
+        } else {
+            // It refused the line before the first word came.
+            !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
+        };
+        if is_due {
+            super::channels::mend(engine, work, &copy.device, channel)?;
+        }
+    }
+    Ok(())
+}
+
+/// A machine is no member any more: what waits for it will not come.
+pub(crate) fn gone(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    machine: &MachineId,
+) -> Result<(), StoreError> {
+    let code = engine.realm.stranger();
+    for copy in copies::open_to(work.tx, machine)? {
+        settle(engine, work, copy, CopyState::Rejected, Some(code))?;
+    }
+    Ok(())
+}
+
+/// Ends the copies that nobody confirmed in time.
+pub(crate) fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    for copy in copies::overdue(work.tx, work.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
+        settle(engine, work, copy, CopyState::Expired, None)?;
+    }
+    Ok(())
+}
+
+fn settle(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut copy: CopyRow,
+    state: CopyState,
+    code: Option<Code>,
+) -> Result<(), StoreError> {
+    if copy.state.is_settled() || copy.state == state {
+        return Ok(());
+    }
+    copy.state = state;
+    copy.code = code;
+    copies::set_state(work.tx, &copy)?;
+    review(engine, work, &copy.line, &copy.person)
+}
+
+/// Looks at a line again after a copy to `person` changed.
+pub(super) fn review(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    line: &Ulid,
+    person: &PersonId,
+) -> Result<(), StoreError> {
+    let Some(row) = lines::get(work.tx, line)? else { return Ok(()) };
+    let copies = copies::of_line(work.tx, line)?;
+    let others: Vec<&CopyRow> = copies.iter().filter(|copy| copy.person != row.person).collect();
+    if row.notice {
+        refused_change(engine, work, &row, person, &others)
+    } else {
+        state(engine, work, row, &others)
+    }
+}
+
+/// How far a line came: to everybody, not to somebody, or neither yet.
+fn state(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    mut row: LineRow,
+    others: &[&CopyRow],
+) -> Result<(), StoreError> {
+    if row.state.is_none() {
+        return Ok(());
+    }
+    // Those of one person stand together.
+    let persons: Vec<&[&CopyRow]> = others.chunk_by(|a, b| a.person == b.person).collect();
+    let any = |copies: &&[&CopyRow], state| copies.iter().any(|copy| copy.state == state);
+    let open = || persons.iter().filter(|copies| !any(copies, CopyState::Delivered));
+    let refused: Vec<PersonId> = open()
+        .filter(|copies| has_refused(copies))
+        .filter_map(|copies| copies.first().map(|copy| copy.person.clone()))
+        .collect();
+    let state = if !refused.is_empty() {
+        LineState::Refused
+    } else if open().next().is_none() {
+        LineState::Delivered
+    } else if open().all(|copies| is_held(copies)) {
+        LineState::Held
+    } else {
+        LineState::Sent
+    };
+    if row.state == Some(state) && row.refused == refused {
+        return Ok(());
+    }
+    if state == LineState::Refused && row.state != Some(state) {
+        news::line_refused(work, &row)?;
+    }
+    row.state = Some(state);
+    row.refused = refused;
+    row.change_seq = lines::next_seq(work.tx)?;
+    lines::set_state(work.tx, &row)?;
+    changed(engine, work, &row)
+}
+
+/// Whether a person gets no copy: none of their machines takes one, or they declined what they were asked on one of them.
+fn has_refused(copies: &[&CopyRow]) -> bool {
+    copies.iter().all(|copy| copy.state.failed())
+        || copies.iter().any(|copy| copy.code == Some(Code::Declined))
+}
+
+/// Whether every copy that may still come to something waits for its person.
+fn is_held(copies: &[&CopyRow]) -> bool {
+    let mut open = copies.iter().filter(|copy| !copy.state.is_settled()).peekable();
+    open.peek().is_some() && open.all(|copy| copy.state == CopyState::Held)
+}
+
+/// Says in the channel that a change of it reached no machine of a person.
+fn refused_change(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    change: &LineRow,
+    person: &PersonId,
+    others: &[&CopyRow],
+) -> Result<(), StoreError> {
+    let mut theirs = others.iter().filter(|copy| copy.person == *person).peekable();
+    if theirs.peek().is_none() || !theirs.clone().all(|copy| copy.state.failed()) {
+        return Ok(());
+    }
+    let RoomKey::Channel(id) = &change.room else { return Ok(()) };
+    let Some(name) = channels::local_name(work.tx, id)? else { return Ok(()) };
+    let why = match theirs.find_map(|copy| copy.code) {
+        None => "expired",
+        Some(Code::Forbidden) => "forbidden (who was in it before can be added after eight days)",
+        Some(code) => code.as_str(),
+    };
+    let line = NewLine {
+        id: work.ulid(),
+        room: change.room.clone(),
+        person: change.person.clone(),
+        device: change.device,
+        label: change.label.clone(),
+        agent: None,
+        direction: Direction::Out,
+        text: format!("#{name} reached no device of {}: {why}", engine.realm.who(person)),
+        thread: None,
+        notice: true,
+        truncated: false,
+        state: None,
+        at: work.wall(),
+        silent: true,
+    };
+    file(engine, work, line).map(drop)
+}
+
+/// How many are ended in one turn.
+const AT_ONCE: u32 = 500;

@@ -1,0 +1,57 @@
+//! A notice line calls a person by their id until they were read, and by their name from then on.
+//! Spec: §6.8 "Receiver rules", §8.2
+//!
+//! A change of a channel is applied first, and whom it names is looked up afterwards: its line cannot wait for the name.
+
+use messaging_core::ids::{HostedPerson, PersonId};
+use messaging_store::StoreError;
+
+use super::{changed, fold};
+use crate::engine::DaemonEngine;
+use crate::store::lines;
+use crate::turn::work::Work;
+
+/// Writes a person's name where a notice line has their id.
+pub(crate) fn name(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    person: &PersonId,
+) -> Result<(), StoreError> {
+    let name = engine.realm.who(person);
+    for mut row in lines::notices_with(work.tx, person)? {
+        let Some(text) = named(&row.text, person.as_str(), &name) else { continue };
+        (row.text, row.change_seq) = (text, lines::next_seq(work.tx)?);
+        lines::set_text(work.tx, &row, &fold(&row.text))?;
+        changed(engine, work, &row)?;
+    }
+    Ok(())
+}
+
+/// A sentence with `name` for each word that is `id`; none when it stays as it is.
+fn named(text: &str, id: &str, name: &str) -> Option<String> {
+    // A person chooses their name: one with an id in it would have the line grow each time.
+    if name.split(BETWEEN).any(|word| HostedPerson::parse(word).is_ok()) {
+        return None;
+    }
+    let words = text.split_inclusive(BETWEEN).map(|word| {
+        if word.trim_end_matches(BETWEEN) == id { word.replace(id, name) } else { word.to_owned() }
+    });
+    Some(words.collect::<String>()).filter(|new| new != text)
+}
+
+/// What stands between the words of a notice line.
+const BETWEEN: [char; 3] = [' ', ',', ':'];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_whole_id_gives_way_and_to_no_name_that_holds_one() {
+        let id = format!("p_{}", "a".repeat(26));
+        let text = format!("x{id} added {id}, Bob");
+        assert_eq!(named(&text, &id, "Carol"), Some(format!("x{id} added Carol, Bob")));
+        assert_eq!(named(&text, &id, &format!("{id} {id}")), None);
+        assert_eq!(named(&format!("x{id} left"), &id, "Carol"), None);
+    }
+}

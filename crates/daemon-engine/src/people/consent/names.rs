@@ -1,0 +1,126 @@
+//! Permissions belong to the holder of a name's keys: they lapse when the name's last device leaves the team.
+//! Spec: §6.9
+//!
+//! An admin can admit any keys under any name. Each of the person's devices applies this rule by itself, from the roster.
+
+use std::collections::BTreeMap;
+
+use messaging_core::consent::{Resigned, Subject, VerifiedGrant, resign};
+use messaging_core::ids::PersonId;
+use messaging_core::roster::{Op, Roster};
+use messaging_core::time::Ms;
+use messaging_store::StoreError;
+
+use crate::engine::DaemonEngine;
+use crate::people::notices::{self, Alert};
+use crate::realm::Device;
+use crate::store::grants::{self, Lapsed, LapsedLevels};
+use crate::turn::work::Work;
+
+/// Lets a person's permissions lapse if this was their last device.
+pub(crate) fn left(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    device: &Device,
+) -> Result<(), StoreError> {
+    if engine.realm.team().is_none() || engine.realm.has(&device.person) {
+        return Ok(());
+    }
+    match grants::get(work.tx, &Subject::Person(device.person.clone()))? {
+        Some(grant) => lapse(engine, work, &grant),
+        None => Ok(()),
+    }
+}
+
+/// Lets lapse what was granted to a name before it last left: a grant that another device sent late, or an older version kept.
+pub(super) fn review(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let departures = engine.realm.team().map(departures).unwrap_or_default();
+    for (person, left_at) in departures {
+        let is_absent = !engine.realm.has(&person);
+        let grant = grants::get(work.tx, &Subject::Person(person))?;
+        if let Some(grant) = grant.filter(|grant| is_absent || grant.ts < left_at) {
+            lapse(engine, work, &grant)?;
+        }
+    }
+    Ok(())
+}
+
+/// Tells the person of new keys under a name that left earlier, or that they trust.
+pub(crate) fn came(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    device: &Device,
+) -> Result<(), StoreError> {
+    let Some(roster) = engine.realm.team() else { return Ok(()) };
+    let Device { person, label, machine, .. } = device;
+    let grant = grants::get(work.tx, &Subject::Person(person.clone()))?;
+    let text = if engine.realm.devices_of(person).count() == 1
+        && departures(roster).contains_key(person)
+    {
+        format!(
+            "{person} is in the team again, with new keys on '{label}'. Check that it is the same person before you allow them anything."
+        )
+    } else if grant.is_some_and(|grant| grant.trusts_until(work.wall()).is_some()) {
+        format!("{person}, whom you trust, has a new device '{label}'. Its agents are trusted too.")
+    } else {
+        return Ok(());
+    };
+    alert(engine, work, format!("came{machine}"), person, text)
+}
+
+/// When each name last had no device left.
+fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
+    let (mut members, mut departures) = (BTreeMap::new(), BTreeMap::new());
+    for entry in roster.entries() {
+        if let Some(member) = entry.op().admits() {
+            members.insert(member.machine, &member.person);
+        } else if let Op::MemberRemove { machine } = entry.op()
+            && let Some(person) = members.remove(machine)
+            && !members.values().any(|other| *other == person)
+        {
+            departures.insert(PersonId::from(person), entry.ts());
+        }
+    }
+    departures
+}
+
+/// Moves a grant's widening levels to the review list. Its blocks stay.
+fn lapse(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    grant: &VerifiedGrant,
+) -> Result<(), StoreError> {
+    let (Ok(ready), Subject::Person(person)) = (engine.ready(), &grant.subject) else {
+        return Ok(());
+    };
+    let resigned = resign(grant, &ready.keys.identity.signing, work.wall().max(grant.ts), false);
+    let Some(Resigned { grant: kept, lapsed }) = resigned.ok().filter(|it| !it.lapsed.is_empty())
+    else {
+        return Ok(());
+    };
+    match kept {
+        Some(kept) => grants::put(work.tx, &kept)?,
+        None => grants::delete(work.tx, &grant.subject)?,
+    }
+    let said = LapsedLevels { ts: grant.ts, id: grant.id, levels: lapsed };
+    grants::review(work.tx, &Lapsed { subject: grant.subject.clone(), said, at: work.wall() })?;
+    let text = format!(
+        "{person} left the team, so the permissions that you gave them have lapsed. See `messaging grant review`."
+    );
+    alert(engine, work, format!("left{}", grant.id), person, text)
+}
+
+fn alert(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    source: String,
+    person: &PersonId,
+    text: String,
+) -> Result<(), StoreError> {
+    let at = work.wall();
+    notices::alert(
+        engine,
+        work,
+        Alert { source, person: Some(person.clone()), device: None, text, at },
+    )
+}

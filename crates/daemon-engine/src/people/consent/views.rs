@@ -1,0 +1,209 @@
+//! Grants and what is held as clients see them, and the sentence of an act before it is done.
+//! Spec: §8.2
+
+use messaging_core::consent::{
+    ConsentGrant, EffectivePolicy, Levels, Relation, Subject, VerifiedGrant,
+};
+use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::results::request::{AnswerPreview, RequestKind};
+use messaging_ipc::shapes::{
+    GrantSubject, GrantView, HeldAsk, NoticeFrom, RequestView, ReviewItem,
+};
+use messaging_store::{StoreError, View};
+
+use super::answers::Answered;
+use super::{requests, sentences};
+use crate::engine::DaemonEngine;
+use crate::people::notices;
+use crate::store::channels;
+use crate::store::contacts::ContactRow;
+use crate::store::grants::Lapsed;
+use crate::store::held::HeldRow;
+use crate::store::inbox::ItemKind;
+use crate::store::suggestions::SuggestionRow;
+
+/// A grant.
+pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
+    Ok(GrantView {
+        subject: subject(view, &grant.subject)?,
+        id: grant.id,
+        ts: grant.ts,
+        by: grant.by,
+        resigned_at: grant.resigned_at,
+        chat: grant.chat,
+        agent_mail: grant.agent_mail,
+        ask: grant.ask,
+        trusted_until: grant.trusted_until,
+        discoverable: grant.discoverable,
+    })
+}
+
+/// What lapsed. Trust that has ended since is nothing to confirm.
+pub(crate) fn lapsed(view: &View<'_>, lapsed: &Lapsed, now: Ms) -> Result<ReviewItem, StoreError> {
+    let Levels { chat, agent_mail, ask, trusted_until, discoverable } = lapsed.said.levels;
+    Ok(ReviewItem {
+        subject: subject(view, &lapsed.subject)?,
+        chat,
+        agent_mail,
+        ask,
+        trusted_until: trusted_until.filter(|until| *until > now),
+        discoverable,
+        lapsed_at: lapsed.at,
+    })
+}
+
+fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreError> {
+    Ok(match subject {
+        Subject::Person(person) => GrantSubject::Person { person: person.clone() },
+        Subject::Channel(channel) => {
+            GrantSubject::Channel { channel: *channel, name: channels::local_name(view, channel)? }
+        }
+    })
+}
+
+/// The sentence of a grant that was prepared and is not kept.
+pub(crate) fn sentence(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    grant: &VerifiedGrant,
+    now: Ms,
+) -> Result<String, StoreError> {
+    let (own, levels) = (&grant.person, grant.levels());
+    let (channel, who, relation) = match &grant.subject {
+        Subject::Person(person) if person == own => {
+            let in_directory = engine.realm.directory().is_some();
+            return Ok(sentences::discoverable(levels.discoverable, in_directory));
+        }
+        Subject::Person(person) => {
+            let relation = engine.realm.relation(own, person, !grant.is_clear());
+            (None, engine.realm.who(person), relation)
+        }
+        // Whoever is in it, each by how they stand: this is what colleagues may send.
+        Subject::Channel(channel) => {
+            (channels::local_name(view, channel)?, String::new(), Relation::Org)
+        }
+    };
+    let policy = EffectivePolicy::of(relation, Some(grant), &[], now);
+    Ok(sentences::grant(&grant.subject, &who, &levels, &policy, channel.as_ref(), now))
+}
+
+/// The label of a sender's device. Of an erased person nothing is known any more: theirs is called as one without a name.
+fn label(engine: &DaemonEngine, device: &MachineId) -> Option<Label> {
+    engine.realm.label_of(device).or_else(|| Label::parse("device").ok())
+}
+
+/// A held ask; none for one of which nothing whole is left to show. It can still be declined.
+pub(crate) fn held(engine: &DaemonEngine, row: HeldRow) -> Option<RequestView> {
+    let (shown, label) = row.shown.clone().zip(label(engine, &row.device))?;
+    let view = HeldAsk {
+        id: row.id,
+        address: SessionAddress::new(&row.person, &shown.from, &label),
+        person: row.person,
+        device: row.device,
+        label,
+        agent: shown.from,
+        to: shown.to,
+        preview: PeerText::new(shown.preview),
+        held_at: row.at,
+        exp: row.exp,
+        chain: shown.chain,
+    };
+    Some(match row.kind {
+        ItemKind::Message => RequestView::Message(view),
+        ItemKind::Task => RequestView::Task(view),
+    })
+}
+
+/// A message request: whose it is says the realm, and never its text.
+pub(crate) fn contact(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    row: ContactRow,
+) -> Result<Option<RequestView>, StoreError> {
+    let text = requests::text(view, &row)?;
+    let Some((text, label)) = text.zip(label(engine, &row.device)) else {
+        return Ok(None);
+    };
+    let NoticeFrom { name, email, org } = notices::from(engine, &row.person);
+    Ok(Some(RequestView::Contact {
+        id: row.id,
+        person: row.person,
+        device: row.device,
+        label,
+        name,
+        email,
+        org,
+        text: PeerText::new(text),
+        at: row.at,
+        exp: row.exp,
+    }))
+}
+
+/// A suggestion.
+pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
+    RequestView::Suggestion {
+        id: row.id,
+        agent: row.agent,
+        email: PeerText::new(row.email),
+        at: row.at,
+    }
+}
+
+/// The sentence that identifies a sender in a directory, where anybody can choose any name.
+fn verified(engine: &DaemonEngine, person: &PersonId) -> String {
+    if !person.is_hosted() {
+        return String::new();
+    }
+    format!(" Verified sender: {}.", notices::from(engine, person).verified())
+}
+
+/// What an answer would do.
+pub(crate) fn preview(
+    engine: &DaemonEngine,
+    named: &Ulid,
+    about: Answered,
+    answer: Answer,
+) -> Result<AnswerPreview, StoreError> {
+    match about {
+        Answered::Asks { person, rows } => {
+            let count = rows.len();
+            let row = rows.iter().find(|row| row.id == *named).ok_or(StoreError::Other)?;
+            let ask = row.shown.clone().ok_or(StoreError::Corrupt)?;
+            Ok(AnswerPreview {
+                kind: match row.kind {
+                    ItemKind::Message => RequestKind::Message,
+                    ItemKind::Task => RequestKind::Task,
+                },
+                sentence: sentences::asks(&engine.realm.who(&person), &ask.to, answer, count)
+                    + &verified(engine, &person),
+                from: notices::from(engine, &person),
+                agent: Some(ask.from),
+                to: Some(ask.to),
+                count: count as u64,
+            })
+        }
+        Answered::Contact(row) => Ok(AnswerPreview {
+            kind: RequestKind::Contact,
+            sentence: sentences::contact(&engine.realm.who(&row.person), answer)
+                + &verified(engine, &row.person),
+            from: notices::from(engine, &row.person),
+            agent: None,
+            to: None,
+            count: 1,
+        }),
+        Answered::Suggestion(row) => {
+            let own = engine.own().map(|(_, person)| person).ok_or(StoreError::Other)?;
+            Ok(AnswerPreview {
+                kind: RequestKind::Suggestion,
+                sentence: sentences::suggestion(&row.agent, &row.email),
+                from: notices::from(engine, &own),
+                agent: Some(row.agent),
+                to: None,
+                count: 1,
+            })
+        }
+    }
+}

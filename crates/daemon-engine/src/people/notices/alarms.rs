@@ -1,0 +1,41 @@
+//! Alerts of this machine's alarms: each is told once for as long as it stands.
+//! Spec: §8.2, §8.9
+
+use messaging_store::StoreError;
+
+use super::Alert;
+use crate::engine::DaemonEngine;
+use crate::realm;
+use crate::realm::home::{RESTORED, Standing, TWO_HISTORIES};
+use crate::store::kv;
+use crate::turn::work::Work;
+
+/// Tells of an alarm that arose, and forgets one that is over, so that it is told again should it come back.
+pub(crate) fn watch(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let missing = engine.standing() == Standing::KeysMissing;
+    let contradicted =
+        engine.realm.directory().is_some_and(realm::Directory::has_contradicted_itself);
+    let alarms = [
+        (missing, kv::KEYS_MISSING_AT, "keys_missing", KEYS_MISSING),
+        (engine.is_restored(), kv::RESTORED_AT, "restored", RESTORED),
+        (contradicted, kv::DIRECTORY_AT, "directory", TWO_HISTORIES),
+        (engine.link.has_twin(work.mono()), kv::TWIN_AT, "twin", TWIN),
+    ];
+    for (stands, key, name, text) in alarms {
+        let told = kv::get(work.tx, key)?.is_some();
+        if stands && !told {
+            let at = work.wall();
+            kv::set(work.tx, key, &at.0.to_string())?;
+            let source = format!("{name}_{}", at.0);
+            let alert = Alert { source, person: None, device: None, text: text.to_owned(), at };
+            super::alert(engine, work, alert)?;
+        } else if told && !stands {
+            kv::delete(work.tx, key)?;
+        }
+    }
+    Ok(())
+}
+
+const KEYS_MISSING: &str =
+    "This device's keys are missing. Restore identity.json or replace this device.";
+const TWIN: &str = "Another copy of this home is running with the same keys. Stop one of them: mail reaches only one.";

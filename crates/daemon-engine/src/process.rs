@@ -1,0 +1,8 @@
+//! Layer 8: start, stop, periodic work, status and backups of the daemon process.
+//!
+//! Owns `lifecycle`, `timers`, `busy` and `snapshot`.
+
+pub(crate) mod lifecycle;
+pub(crate) mod snapshot;
+pub(crate) mod status;
+pub(crate) mod timers;

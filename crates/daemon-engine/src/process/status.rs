@@ -1,0 +1,289 @@
+//! What the daemon says of itself, in full and in one glance.
+//! Spec: §8.2 `daemon.status`, `daemon.health`, §8.9
+//!
+//! Words about the relay are our own, never text that came from it.
+
+use messaging_core::keys::fingerprint;
+use messaging_core::realm::RealmKind as Kind;
+use messaging_core::roster::{Role, Roster};
+use messaging_core::time::Ms;
+use messaging_directory_client::{self as directory, Visit};
+use messaging_ipc::hello::{self, Deployment};
+use messaging_ipc::scalars::{OrNull, True};
+use messaging_ipc::shapes::{
+    AlarmKind, Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceAlarm,
+    DeviceStatus, DirectoryHead, DirectoryHealth, Divergence, HealthAlarm, IdentityView, RealmKind,
+    RealmSummary, RelayState, RelayView, TeamSummary, Via, Vouch,
+};
+use messaging_store::StoreError;
+
+use crate::engine::DaemonEngine;
+use crate::membership::rotation;
+use crate::realm::home::{RESTORED, Standing, TWO_HISTORIES, alarm};
+use crate::realm::{self, Device, Directory};
+use crate::store::{LAYOUT, inbox, outbox};
+use crate::transport::link::LinkState;
+use crate::turn::work::Work;
+
+/// What `daemon.health` needs to know of the store and the clock, so that it never waits for either.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Busy {
+    outbox: bool,
+    inbox: bool,
+    /// The store's count of changes when those two were read.
+    read_at: Option<u64>,
+    /// The key directory could not be asked about this device for two hours.
+    unchecked: bool,
+}
+
+impl Busy {
+    /// Writes were undone, which the count of changes does not show.
+    pub(crate) fn doubt(&mut self) {
+        self.read_at = None;
+    }
+}
+
+/// Looks whether anything waits, once an input is through.
+pub(crate) fn refresh(engine: &mut DaemonEngine, work: &Work<'_, '_>) -> Result<(), StoreError> {
+    let (busy, directory) = (&mut engine.busy, engine.realm.directory());
+    busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(work.now));
+    let changes = Some(work.tx.changes());
+    if busy.read_at != changes {
+        (busy.outbox, busy.inbox) = (outbox::any(work.tx)?, inbox::any_waiting(work.tx)?);
+        busy.read_at = changes;
+    }
+    Ok(())
+}
+
+/// The daemon in full.
+pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
+    let (me, standing) = (engine.me(), engine.standing());
+    let kind = match engine.realm.kind() {
+        None => RealmKind::None,
+        Some(Kind::Roster) => RealmKind::Roster,
+        Some(Kind::Directory) => RealmKind::Directory,
+    };
+    let alarms: Vec<Divergence> = engine.realm.divergence().iter().map(divergence).collect();
+    DaemonStatus {
+        version: engine.facts.version.to_owned(),
+        protocol: hello::PROTOCOL,
+        store_schema: u64::from(LAYOUT.schema),
+        pid: engine.facts.pid,
+        started_at: engine.facts.started.wall,
+        state: state(engine),
+        deployment: engine.supervisor.as_ref().map(|_| Deployment::Jelly),
+        realm: RealmSummary { kind, id: engine.realm.id().copied() },
+        identity: match standing {
+            Standing::Member => me.map(identity),
+            Standing::Outside | Standing::KeysMissing | Standing::Removed => None,
+        },
+        team: me.zip(engine.realm.team()).and_then(|(me, roster)| team(roster, me)),
+        relay: relay(engine),
+        directory: engine.realm.directory().map(|_| device(engine, now)),
+        alarm: alarm(engine),
+        twin_since: None,
+        unchecked: engine.busy.unchecked.then_some(True),
+        damaged: engine.is_damaged().then_some(True),
+        divergence: (!alarms.is_empty()).then_some(alarms),
+        rotation: rotation::view(engine),
+    }
+}
+
+/// The daemon in one glance, from memory alone.
+pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
+    let relay = relay_state(engine);
+    let connected = relay == RelayState::Connected;
+    let alarm = alarm(engine).map(|alarm| match alarm {
+        DaemonAlarm::Restored => HealthAlarm::Restored,
+        DaemonAlarm::KeysMissing => HealthAlarm::KeysMissing,
+    });
+    let directory = directory_health(engine, connected);
+    let alarm = alarm.or((directory == DirectoryHealth::Alarm).then_some(HealthAlarm::Directory));
+    DaemonHealth {
+        state: state(engine),
+        relay,
+        directory,
+        alarm: OrNull(alarm),
+        busy: (engine.busy.outbox && connected) || engine.busy.inbox,
+        version: engine.facts.version.to_owned(),
+        store_schema: u64::from(LAYOUT.schema),
+    }
+}
+
+/// How the key directory is; a team has none to fail.
+///
+/// It is unavailable while the link to it is down, and once it could not be asked about this device for two hours.
+fn directory_health(engine: &DaemonEngine, connected: bool) -> DirectoryHealth {
+    let Some(directory) = engine.realm.directory() else { return DirectoryHealth::Ok };
+    let wants = directory.client.wants() != Visit::Nothing;
+    if directory.has_contradicted_itself() {
+        DirectoryHealth::Alarm
+    } else if (wants && !connected) || engine.busy.unchecked {
+        DirectoryHealth::Unavailable
+    } else {
+        DirectoryHealth::Ok
+    }
+}
+
+/// This device in its realm; in a roster realm its binding is its membership.
+pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
+    if let Some(directory) = engine.realm.directory() {
+        return hosted(engine, directory, now);
+    }
+    let keys = engine.home.keys.as_ref().map(|keys| keys.machine());
+    let device = engine.home.machine.as_ref().or(keys);
+    let me = device.and_then(|device| engine.realm.device(device));
+    DeviceStatus {
+        // A home without a directory realm in its configuration is for a roster realm.
+        kind: RealmKind::Roster,
+        realm: engine.realm.id().copied(),
+        device: device.copied(),
+        fingerprint: device.map(fingerprint),
+        binding: match engine.standing() {
+            Standing::Outside => Binding::None,
+            Standing::Member | Standing::KeysMissing => Binding::Bound,
+            Standing::Removed => Binding::Removed,
+        },
+        person: me.map(|me| me.person.clone()),
+        label: me.map(|me| me.label.clone()),
+        device_kind: None,
+        vouch: me.map(|_| Vouch::Roster),
+        via: None,
+        head: None,
+        predecessor: None,
+        alarm: engine.restored().map(|at| DeviceAlarm {
+            kind: AlarmKind::Restored,
+            at,
+            reason: RESTORED.to_owned(),
+        }),
+    }
+}
+
+/// This device in its key directory.
+fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
+    let client = &realm.client;
+    let device = engine.home.machine.as_ref().or(client.device());
+    let mut status = DeviceStatus {
+        kind: RealmKind::Directory,
+        realm: engine.realm.id().copied(),
+        device: device.copied(),
+        fingerprint: device.map(fingerprint),
+        binding: Binding::None,
+        person: None,
+        label: None,
+        device_kind: None,
+        vouch: None,
+        via: None,
+        head: client.head().map(|head| DirectoryHead {
+            size: head.size.get(),
+            root: head.root,
+            ts: head.ts,
+        }),
+        predecessor: None,
+        alarm: client.alarm().map(|alarm| match alarm.kind {
+            directory::AlarmKind::Directory => DeviceAlarm {
+                kind: AlarmKind::Directory,
+                at: alarm.at,
+                reason: TWO_HISTORIES.to_owned(),
+            },
+            directory::AlarmKind::Restored => {
+                DeviceAlarm { kind: AlarmKind::Restored, at: alarm.at, reason: RESTORED.to_owned() }
+            }
+        }),
+    };
+    match client.binding() {
+        directory::BindingState::Unbound | directory::BindingState::Binding { .. } => {}
+        directory::BindingState::Removed { person } => {
+            status.binding = Binding::Removed;
+            status.person = Some(person.into());
+        }
+        directory::BindingState::Replacing { predecessor, .. } => {
+            status.binding = Binding::Replace;
+            status.person = client.person().map(Into::into);
+            status.predecessor = Some(predecessor);
+        }
+        directory::BindingState::Bound(seat) => {
+            let is_due = seat.attest_due.is_some_and(|due| due <= now);
+            status.binding = if is_due { Binding::AttestDue } else { Binding::Bound };
+            status.person = Some(seat.person.into());
+            status.label = Some(seat.label);
+            status.device_kind = Some(seat.kind);
+            status.vouch = seat.vouch.map(|vouch| match vouch {
+                messaging_core::directory::Vouch::Jelly => Vouch::Jelly,
+                messaging_core::directory::Vouch::Device => Vouch::Device,
+            });
+            status.via = seat.via.map(|via| match via {
+                directory::Via::Host => Via::Host,
+                directory::Via::Browser => Via::Browser,
+                directory::Via::Link => Via::Link,
+            });
+        }
+    }
+    status
+}
+
+fn state(engine: &DaemonEngine) -> DaemonState {
+    if engine.is_stopping() {
+        DaemonState::Stopping
+    } else if engine.lifecycle.is_running() {
+        DaemonState::Running
+    } else {
+        DaemonState::Starting
+    }
+}
+
+fn identity(me: &Device) -> IdentityView {
+    IdentityView {
+        device: me.machine,
+        person: me.person.clone(),
+        label: me.label.clone(),
+        enc: me.enc,
+    }
+}
+
+fn team(roster: &Roster, me: &Device) -> Option<TeamSummary> {
+    let head = roster.head()?;
+    let admins = roster.members().filter(|member| member.role == Role::Admin).count();
+    Some(TeamSummary {
+        id: *roster.team_id()?,
+        name: roster.name()?.clone(),
+        seq: head.seq,
+        hash: head.hash,
+        members: roster.members().len() as u64,
+        role: me.role,
+        only_admin: (me.role == Role::Admin && roster.members().len() > 1 && admins == 1)
+            .then_some(True),
+    })
+}
+
+fn relay(engine: &DaemonEngine) -> RelayView {
+    let error = engine.link.last_error();
+    let since = engine.link.state().1;
+    RelayView {
+        url: engine.relay().cloned(),
+        state: relay_state(engine),
+        since: (since.0 > 0).then_some(since),
+        last_error: error.map(|error| error.words.to_owned()),
+        last_error_at: error.map(|error| error.at),
+    }
+}
+
+fn relay_state(engine: &DaemonEngine) -> RelayState {
+    match engine.link.state().0 {
+        LinkState::Connected => RelayState::Connected,
+        LinkState::Connecting => RelayState::Connecting,
+        LinkState::Offline => RelayState::Offline,
+    }
+}
+
+fn divergence(alarm: &realm::Divergence) -> Divergence {
+    Divergence {
+        device: alarm.device,
+        person: alarm.person.clone(),
+        seq: alarm.seq,
+        ours: alarm.ours,
+        theirs: alarm.theirs,
+        at: alarm.at,
+        envelope_id: alarm.envelope_id,
+    }
+}

@@ -1,0 +1,150 @@
+//! What the clock alone brings: expiry each minute, retention each six hours.
+//! Spec: §2, §8.5
+
+use messaging_core::time::Mono;
+use messaging_store::{StoreError, View};
+
+use crate::agents::stages;
+use crate::agents::tasks::{endings, executor};
+use crate::clients::sessions;
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::people::consent::{grants, holds};
+use crate::people::{chats, notices};
+use crate::store::{seen, suggestions, sweep};
+use crate::transport::outbox;
+use crate::turn::work::Work;
+
+/// When the sweeps are due.
+#[derive(Debug)]
+pub(crate) struct Timers {
+    minute: Mono,
+    retention: Mono,
+    /// When what takes several turns goes on: marks, and lines of channels that were left.
+    leavings: Option<Mono>,
+    /// A sweep was left out because the clock could not be trusted.
+    postponed: bool,
+    /// Rows were deleted, and the log of the store still holds them.
+    swept: bool,
+    /// The log could not be emptied, because somebody reads from it: the next minute tries again.
+    unfolded: bool,
+    /// A large log was told.
+    told_large: bool,
+}
+
+impl Timers {
+    /// Both are due at the start.
+    pub(crate) fn new(now: Mono) -> Self {
+        Self {
+            minute: now,
+            retention: now,
+            leavings: None,
+            postponed: false,
+            swept: false,
+            unfolded: false,
+            told_large: false,
+        }
+    }
+
+    /// When the next sweep is due.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        self.leavings.into_iter().chain([self.minute, self.retention]).min()
+    }
+
+    /// The machine woke: the minute is over.
+    pub(crate) fn woke(&mut self, now: Mono) {
+        self.minute = now;
+    }
+
+    /// Whether a sweep deleted rows since this was asked last.
+    pub(crate) fn take_swept(&mut self) -> bool {
+        std::mem::take(&mut self.swept)
+    }
+}
+
+/// Sweeps what is due.
+pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let now = work.mono();
+    let may_expire = engine.clock.may_expire();
+    if may_expire && std::mem::take(&mut engine.timers.postponed) {
+        engine.timers.minute = now;
+        engine.timers.retention = now;
+    }
+    if engine.timers.minute <= now {
+        engine.timers.minute = now.plus(MINUTE_MS);
+        engine.timers.leavings = Some(now);
+        engine.timers.postponed |= !may_expire;
+        outbox::unstick(engine, work)?;
+        sessions::sweep(engine, work)?;
+        suggestions::forget_gone(work.tx)?;
+        grants::tell_again(engine, work)?;
+        endings::orphans(engine, work)?;
+        if may_expire {
+            expire(engine, work)?;
+        }
+        notices::watch(engine, work)?;
+        watch_log(engine, work);
+        engine.budgets.forget_full(now);
+        engine.pace.forget_full(now);
+    }
+    if engine.timers.leavings.is_some_and(|due| due <= now) {
+        let more = chats::forget_rest(work)? | (may_expire && seen::forget(work.tx, work.wall())?);
+        engine.timers.leavings = more.then_some(now.plus(STEP_MS));
+    }
+    if engine.timers.retention <= now && !may_expire {
+        engine.timers.retention = now.plus(RETENTION_MS);
+        engine.timers.postponed = true;
+    }
+    if engine.timers.retention <= now {
+        engine.timers.retention = now.plus(RETENTION_MS);
+        engine.consent.look();
+        let swept = sweep::run(work.tx, &engine.config.retention, work.wall())?;
+        if swept.more {
+            engine.timers.retention = now.plus(SLICE_MS);
+        }
+        if swept.rows > 0 {
+            // What is deleted leaves the log with the last slice.
+            engine.timers.swept |= !swept.more;
+            work.log(LogEvent::SweepDone { rows: swept.rows as u64 });
+        }
+    }
+    Ok(())
+}
+
+/// Ends what has run out of time.
+fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    outbox::expire(engine, work)?;
+    holds::expire(work)?;
+    grants::warn(engine, work)?;
+    stages::expire(engine, work)?;
+    executor::repeat(engine, work)?;
+    endings::time_out(engine, work)
+}
+
+/// Moves the store's log into its file after a sweep, so that what was deleted is gone from the log too. Nobody waits for
+/// whoever reads from the log; the next minute tries again.
+pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
+    timers.unfolded = !rows.fold_log().unwrap_or(false);
+}
+
+/// A log that grew is emptied as soon as nobody reads from it, and told when it is very large.
+fn watch_log(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let bytes = work.tx.log_bytes();
+    engine.timers.swept |= engine.timers.unfolded || bytes > LARGE_LOG;
+    let is_told = bytes > VERY_LARGE_LOG;
+    if is_told && !engine.timers.told_large {
+        work.log(LogEvent::StoreLogLarge { bytes });
+    }
+    engine.timers.told_large = is_told;
+}
+
+const MINUTE_MS: u64 = 60_000;
+/// Between two steps of what takes several turns.
+const STEP_MS: u64 = 1_000;
+/// Between two slices of a sweep.
+const SLICE_MS: u64 = 50;
+/// More than it is without a reader: 64 MiB.
+const LARGE_LOG: u64 = 64 << 20;
+/// Somebody has been reading for long: 512 MiB.
+const VERY_LARGE_LOG: u64 = 512 << 20;
+const RETENTION_MS: u64 = 6 * 3_600_000;

@@ -1,0 +1,125 @@
+//! Action grants: the host's word that the person wants this very call.
+//! Spec: §8.11 "Action grants", "Host-scope grants", "Refusals"
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::host_grant::{Call, Grant, GrantScope};
+use messaging_core::time::{Ms, Now};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::methods::{Class, Method, Scope};
+use messaging_store::StoreError;
+use serde_json::Value;
+
+use super::Supervisor;
+use crate::events::{HostsId, LogEvent};
+use crate::store::spent;
+use crate::turn::input::ConnId;
+use crate::turn::work::{Step, Work};
+
+/// What admits a call beside its socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Access {
+    /// Everything that the method has to give.
+    Whole,
+    /// The host's own view, which is counts and what wakes somebody, until the grant ends.
+    Host {
+        /// When, by both clocks: one that is set back prolongs nothing.
+        until: Now,
+    },
+}
+
+impl Supervisor {
+    /// Admits a call by its grant, before its parameters are read. The methods of agents need none, and a grant beside one is
+    /// not looked at.
+    ///
+    /// The grant is spent with this, also when the call is refused later. Cost: one signature check. Errors: `grant_required`
+    /// and `grant_invalid`, both logged.
+    pub(crate) fn admit(
+        &mut self,
+        work: &mut Work<'_, '_>,
+        conn: ConnId,
+        method: Method,
+        params: Option<&Value>,
+        grant: Option<&Value>,
+    ) -> Step<Access> {
+        if method.is_agent() {
+            return Ok(Access::Whole);
+        }
+        let row = method.row();
+        let call = Call {
+            method: row.name,
+            class: class(row.class),
+            in_host_scope: row.scope == Scope::Host,
+            params,
+            now: work.wall(),
+        };
+        // Whatever is no text is no grant either, and was meant as one.
+        let grant = grant.map(|grant| grant.as_str().unwrap_or_default());
+        let taken = match self.host.action_key.verify_grant(grant, &call) {
+            Ok(grant) => self.spend(work, conn, &grant)?.map(|()| grant),
+            Err(failure) => Err(failure),
+        };
+        match taken {
+            Ok(grant) => {
+                let id = |text: &Option<String>| text.as_deref().and_then(HostsId::of);
+                let (scope, access) = match grant.scope {
+                    GrantScope::Method => ("method", Access::Whole),
+                    GrantScope::Host => {
+                        let wall = Ms(grant.exp.saturating_mul(1_000));
+                        let mono = work.mono().plus(wall.since(work.wall()));
+                        ("host", Access::Host { until: Now { wall, mono } })
+                    }
+                };
+                let (dev, mbr) = (id(&grant.dev), id(&grant.mbr));
+                work.log(LogEvent::GrantAllowed { method: row.name, scope, dev, mbr });
+                Ok(access)
+            }
+            Err(Failure { code, at: reason }) => {
+                work.log(LogEvent::GrantRefused { method: row.name, reason });
+                Err(refusal(code, reason).into())
+            }
+        }
+    }
+
+    /// Spends a grant on a connection. One of host scope may come again there, and nowhere else.
+    fn spend(
+        &mut self,
+        work: &mut Work<'_, '_>,
+        conn: ConnId,
+        grant: &Grant,
+    ) -> Result<Result<(), Failure>, StoreError> {
+        let (now, until) = (work.wall(), grant.is_over_at());
+        let is_new = spent::spend(work.tx, &grant.jti, until)?;
+        let invalid = |reason| Ok(Err(Failure::new(Code::GrantInvalid, reason)));
+        match grant.scope {
+            GrantScope::Method if is_new => Ok(Ok(())),
+            GrantScope::Method => invalid("spent"),
+            GrantScope::Host if is_new => {
+                self.bound.retain(|_, (_, until)| *until > now);
+                self.bound.insert(grant.jti.clone(), (conn, until));
+                Ok(Ok(()))
+            }
+            GrantScope::Host => match self.bound.get(&grant.jti) {
+                Some((first, _)) if *first == conn => Ok(Ok(())),
+                _ => invalid("connection"),
+            },
+        }
+    }
+}
+
+fn refusal(code: Code, reason: &'static str) -> Refusal {
+    match code {
+        Code::GrantRequired => {
+            Refusal::new(code, "this needs a grant of the host that runs the daemon")
+        }
+        _ => Refusal::new(code, format!("the host's grant was not taken: {reason}")),
+    }
+}
+
+/// The class as grants write it.
+const fn class(class: Class) -> &'static str {
+    match class {
+        Class::View => "view",
+        Class::Chat => "chat",
+        Class::Local => "local",
+    }
+}

@@ -1,0 +1,96 @@
+//! Session tickets: which session an engine of the host may register, for which agent, and how long.
+//! Spec: §8.11 "Session tickets", "One registration per agent", "Renewal"
+
+use messaging_core::code::Code;
+use messaging_core::host_grant::SessionTicket;
+use messaging_core::ids::SessionName;
+use messaging_core::time::Ms;
+use messaging_ipc::error::{AGENTS_SHELL, Refusal};
+use messaging_ipc::params::session::Register;
+
+use super::Supervisor;
+use crate::events::LogEvent;
+use crate::store::sessions::{self, SessionRow, Tenure};
+use crate::turn::work::{Halt, Step, Work};
+
+/// What a client hears whose ticket ended; with `ticket_invalid`.
+pub(crate) const LAPSED: &str = "the session's ticket ended: register again with a fresh ticket";
+
+impl Supervisor {
+    /// The session that a registration's ticket names, and whose it is.
+    ///
+    /// Cost: one signature check. Errors: `ticket_required` and `ticket_invalid`, both logged; `invalid_request` with a host to
+    /// wake, `forbidden` for a terminal's mailbox.
+    pub(crate) fn ticket(
+        &self,
+        work: &mut Work<'_, '_>,
+        params: &Register,
+    ) -> Step<(SessionName, Tenure)> {
+        let ticket = params.ticket.as_ref().map(|ticket| ticket.expose());
+        let name = params.name.as_ref().map(SessionName::as_str);
+        let read = self.host.action_key.verify_ticket(ticket, name, work.wall());
+        let SessionTicket { agt, name, exp } =
+            read.map_err(|failure| refused(work, failure.code, failure.at))?;
+        if params.host.is_some() {
+            let words = "the host that runs the daemon wakes its agents itself";
+            return Err(Refusal::field("host", words).into());
+        }
+        if params.agent.as_str() == "cli" {
+            // Tickets are for agents, and a terminal's mailbox is its person's.
+            return Err(Halt::refused(Code::Forbidden, AGENTS_SHELL));
+        }
+        Ok((name, Tenure { agt, until: Ms(exp.saturating_mul(1_000)) }))
+    }
+}
+
+/// Whether a key may register a session for an agent under a name: a key stays its agent's, and while its session is open, its
+/// name's.
+///
+/// Errors: `ticket_invalid`, logged.
+pub(crate) fn check_key(
+    work: &mut Work<'_, '_>,
+    known: Option<&SessionRow>,
+    name: &SessionName,
+    tenure: &Tenure,
+) -> Step<()> {
+    match known {
+        Some(row) if !is_of(row, tenure) => Err(refused(work, Code::TicketInvalid, "agent")),
+        Some(row) if row.closed_at.is_none() && row.name != *name => {
+            Err(refused(work, Code::TicketInvalid, "name"))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// The kept session of the same agent whose name and mail a new key takes over; none when the name is free.
+///
+/// Errors: `ticket_invalid` for a name of another agent, `invalid_state` for one that a live session has; both logged.
+pub(crate) fn predecessor(
+    work: &mut Work<'_, '_>,
+    name: &SessionName,
+    tenure: &Tenure,
+) -> Step<Option<SessionRow>> {
+    match sessions::by_name(work.tx, name)? {
+        Some(holder) if !is_of(&holder, tenure) => Err(refused(work, Code::TicketInvalid, "agent")),
+        Some(holder) if holder.kept_at.is_none() => Err(refused(work, Code::InvalidState, "name")),
+        holder => Ok(holder),
+    }
+}
+
+/// A session from before there was a host is nobody's.
+fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
+    row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
+}
+
+fn refused(work: &mut Work<'_, '_>, code: Code, reason: &'static str) -> Halt {
+    work.log(LogEvent::TicketRefused { reason });
+    match code {
+        Code::TicketRequired => {
+            Halt::refused(code, "a session needs a ticket of the host that runs the daemon")
+        }
+        Code::InvalidState => {
+            Halt::refused(code, "a live session has this name, under another key")
+        }
+        _ => Refusal::new(code, format!("the session's ticket was not taken: {reason}")).into(),
+    }
+}

@@ -1,0 +1,9 @@
+//! Layer 3: the connection to the relay, and the path of an envelope to it.
+//!
+//! Owns `link`, `outbox` and `budgets`. [`outbound`] seals and stores, [`outbox`] sends and retries.
+
+pub(crate) mod budgets;
+pub(crate) mod link;
+pub(crate) mod outbound;
+pub(crate) mod outbox;
+pub(crate) mod receipts;

@@ -1,0 +1,113 @@
+//! A relay that lacks entries which this machine holds: its database is an older copy, and it gets them back.
+//! Spec: §4 "Sequencing and forks", §7 "Welcome, client side"
+//!
+//! One entry at a time, and the answer to each says how far the chain is by then: machines that do it at once share the work.
+//! Meanwhile mail is taken and none is sent, because a relay refuses what names a head that it does not know.
+
+use messaging_core::code::Code;
+use messaging_core::ids::Req;
+use messaging_core::time::Mono;
+use messaging_store::StoreError;
+use messaging_wire::{Nack, RosterOk, text};
+
+use super::words::BEHIND;
+use super::{Link, roster};
+use crate::engine::DaemonEngine;
+use crate::turn::work::Work;
+
+/// What the relay lacks: everything after an entry.
+#[derive(Debug)]
+pub(super) struct Lack {
+    /// The relay's newest entry.
+    after: u64,
+    /// The frame that gave the next one back; none when there was no room for it.
+    req: Option<Req>,
+    /// When it is given back again.
+    again: Mono,
+}
+
+impl Lack {
+    /// Whether an answer to `req` is about an entry that was given back.
+    pub(super) fn awaits(&self, req: &Req) -> bool {
+        self.req.as_ref() == Some(req)
+    }
+}
+
+impl Link {
+    /// Whether the relay takes what names this machine's head: envelopes may flow, and it lacks no entry.
+    pub(crate) fn takes_mail(&self) -> bool {
+        self.is_ready() && self.lack.is_none()
+    }
+
+    /// When an entry is to be given back again.
+    pub(super) fn gives_back_at(&self) -> Option<Mono> {
+        self.lack.as_ref().filter(|_| self.is_ready()).map(|lack| lack.again)
+    }
+}
+
+/// Gives the entry behind number `after` back to the relay, whose newest one that is.
+pub(super) fn give_back(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, after: u64) {
+    if engine.link.lack.is_none() {
+        engine.link.report(work, BEHIND);
+    }
+    let next = engine.realm.team().and_then(|roster| roster.entries_after(Some(after)).first());
+    let Some(next) = next else {
+        return over(engine);
+    };
+    let (entry, now) = (next.canonical().as_str(), work.mono());
+    let wait = engine.link.wait_for(entry.len() as u64, now);
+    let (req, again) = if wait == 0 {
+        let req = engine.link.req();
+        engine.link.send(work, text::roster_return(&req, entry));
+        (Some(req), now.plus(AGAIN_MS))
+    } else {
+        (None, now.plus(wait))
+    };
+    engine.link.lack = Some(Lack { after, req, again });
+}
+
+/// Gives back what is due: an older relay has not answered, or a member who may hand in what this one may not has come since.
+pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+    let is_due = engine.link.gives_back_at().is_some_and(|at| at <= work.mono());
+    let after = engine.link.lack.as_ref().filter(|_| is_due).map(|lack| lack.after);
+    if let Some(after) = after {
+        give_back(engine, work, after);
+    }
+}
+
+/// The relay has an entry back, and perhaps more of them by now.
+pub(super) fn taken(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    ok: &RosterOk,
+) -> Result<(), StoreError> {
+    // One that does not move on is asked again later, not for ever at once.
+    if engine.link.lack.as_ref().is_none_or(|lack| ok.head.seq <= lack.after) {
+        return Ok(());
+    }
+    roster::catch_up(engine, work, &ok.head)
+}
+
+/// The relay refused an entry that was given back. Unless its chain went another way, it is tried again.
+pub(super) fn refused(
+    engine: &mut DaemonEngine,
+    work: &mut Work<'_, '_>,
+    nack: &Nack,
+) -> Result<(), StoreError> {
+    let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) else { return Ok(()) };
+    if nack.code != Code::RosterConflict {
+        return Ok(());
+    }
+    over(engine);
+    roster::contradicted(engine, work, after.saturating_add(1))
+}
+
+/// The relay lacks nothing, or nothing that can be given back.
+pub(super) fn over(engine: &mut DaemonEngine) {
+    engine.link.lack = None;
+    // It is told as long as it is so.
+    engine.link.last_error = engine.link.last_error.filter(|error| error.words != BEHIND);
+}
+
+/// Between two tries to give the same entry back.
+const AGAIN_MS: u64 = 60_000;

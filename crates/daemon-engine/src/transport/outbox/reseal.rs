@@ -1,0 +1,93 @@
+//! Seals again what a wrong clock dated, once the relay has confirmed the clock.
+//! Spec: §5
+//!
+//! An envelope keeps its id, so it arrives once even if the first copy was taken. It gets new times and a fresh ephemeral key.
+
+use messaging_core::code::Failure;
+use messaging_core::delegation::{DelegationGrant, GrantRequest, extend_chain};
+use messaging_core::envelope::Checked;
+use messaging_core::ids::Ulid;
+use messaging_core::limits::{CLOCK_SKEW_MS, FRAME_BYTES};
+use messaging_core::seal::reopen;
+use messaging_core::time::Ms;
+use messaging_core::{jcs, json};
+use messaging_store::StoreError;
+use serde_json::Value;
+
+use crate::engine::DaemonEngine;
+use crate::realm::Target;
+use crate::store::outbox::{self, SealKeys};
+use crate::store::tasks;
+use crate::transport::outbound::{self, Letter, Sealed};
+use crate::turn::work::Work;
+
+/// Seals the misdated rows again. All rows after the first are included, because updates of a task are ordered by their dates.
+pub(super) fn misdated(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    let now = work.wall();
+    let rows = outbox::since_misdated(work.tx, now.plus(CLOCK_SKEW_MS))?;
+    // A millisecond apart, and all before whatever is sent next.
+    let mut at = now.minus(rows.len() as u64);
+    for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
+        let old = outbox::envelope(work.tx, row.seq)?.zip(outbox::seal_keys(work.tx, row.seq)?);
+        match old.and_then(|(text, keys)| again(engine, work, &text, &keys, at).ok()) {
+            Some((Sealed { id, ts, exp, envelope, keys, .. }, chain)) => {
+                outbox::replace(work.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
+                if let Some((task, summary)) = chain {
+                    tasks::set_chain(work.tx, &task, &summary)?;
+                }
+            }
+            // It goes as it is, and the relay decides.
+            None => outbox::set_misdated(work.tx, row.seq, false)?,
+        }
+        at = at.plus(1);
+    }
+    Ok(())
+}
+
+/// The same envelope dated `at`; for a task request, also the task and the summary of its new chain.
+fn again(
+    engine: &DaemonEngine,
+    work: &mut Work<'_, '_>,
+    text: &str,
+    keys: &SealKeys,
+    at: Ms,
+) -> Result<(Sealed, Option<(Ulid, Value)>), Failure> {
+    let old = Checked::read(json::parse(text.as_bytes(), FRAME_BYTES)?)?;
+    let mut payload = reopen(&old, keys.ephemeral, &keys.recipient)?;
+    let chain =
+        payload.get_mut("delegation").map(|chain| sign_again(engine, chain, at)).transpose()?;
+    let envelope = old.envelope();
+    let sealed = envelope.sealed().ok_or(Failure::invalid("enc"))?;
+    let device = engine.realm.device(&sealed.to.device).ok_or(Failure::invalid("to"))?;
+    let letter = Letter {
+        kind: sealed.kind,
+        from_agent: envelope.from.agent.as_ref(),
+        to: &Target::of(device, sealed.to.agent.clone()),
+        reply_to: sealed.reply_to,
+        payload: &payload,
+        at,
+    };
+    Ok((outbound::seal_as(engine, work, &letter, Some(envelope.id))?, chain))
+}
+
+/// Replaces the last grant of a chain, which this device dated too.
+fn sign_again(engine: &DaemonEngine, chain: &mut Value, at: Ms) -> Result<(Ulid, Value), Failure> {
+    let invalid = Failure::invalid("delegation");
+    let mut earlier = chain.as_array().ok_or(invalid)?.clone();
+    let own: DelegationGrant = json::decode(&earlier.pop().ok_or(invalid)?).map_err(|_| invalid)?;
+    let request = GrantRequest {
+        realm: own.realm,
+        task: own.task,
+        from: &own.from,
+        to: &own.to,
+        ts: at,
+        exp: None,
+        max_depth: Some(own.max_depth),
+        scope: own.scope.as_ref().map(|scope| scope.to_vec()),
+    };
+    let earlier = (!earlier.is_empty()).then_some(Value::Array(earlier));
+    let (key, view) = (&engine.ready()?.keys.identity.signing, engine.realm.view().ok_or(invalid)?);
+    let (signed, summary) = extend_chain(earlier.as_ref(), &request, key, &*view, at)?;
+    *chain = signed;
+    Ok((own.task, jcs::to_value(&summary)?))
+}

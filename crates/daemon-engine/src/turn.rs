@@ -1,0 +1,9 @@
+//! Layer 0: the turn that every function is lent, and the engine's inputs and effects.
+//!
+//! Owns the open calls, the clock check and the store's health. Uses only the store and the configuration.
+
+pub(crate) mod calls;
+pub(crate) mod clock;
+pub(crate) mod input;
+pub(crate) mod trouble;
+pub(crate) mod work;

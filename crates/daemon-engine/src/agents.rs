@@ -3,8 +3,8 @@
 //! Owns `presence`, `wakes` and `waiters`.
 
 pub(crate) mod addresses;
+pub(crate) mod agent_history;
 pub(crate) mod archive;
-pub(crate) mod dealings;
 pub(crate) mod news;
 pub(crate) mod presence;
 pub(crate) mod stages;

@@ -2,7 +2,7 @@
 //!
 //! Owns `ipc`. Sends nothing to the relay.
 
-pub(crate) mod ancestry;
+pub(crate) mod causal_budget;
 pub(crate) mod ipc;
 pub(crate) mod sessions;
 pub(crate) mod subscriptions;

@@ -28,7 +28,7 @@ use crate::people::chats::Pace;
 use crate::people::consent::{self, Consent};
 use crate::process::lifecycle::{self, Lifecycle};
 use crate::process::snapshot::{self, Snapshot};
-use crate::process::status::{self, Busy};
+use crate::process::status::{self, HealthCache};
 use crate::process::timers::{self, Timers};
 use crate::realm::Realm;
 use crate::realm::home::Home;
@@ -39,9 +39,9 @@ use crate::transport::link::{self, Link};
 use crate::transport::outbox::{self, Outbox};
 use crate::turn::calls::Calls;
 use crate::turn::clock::Clock;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, In, Out, SaveTokens};
-use crate::turn::trouble::Trouble;
-use crate::turn::work::Work;
+use crate::turn::store_health::StoreHealth;
 
 /// What the shell knows when it starts the engine.
 pub struct Boot {
@@ -118,10 +118,10 @@ pub struct DaemonEngine {
     pub(crate) snapshot: Snapshot,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) timers: Timers,
-    pub(crate) busy: Busy,
+    pub(crate) health_cache: HealthCache,
     pub(crate) wakes: Wakes,
     pub(crate) waiters: Waiters,
-    trouble: Trouble,
+    store_health: StoreHealth,
 }
 
 /// What stays the same for the life of the process.
@@ -197,10 +197,10 @@ impl DaemonEngine {
             snapshot: Snapshot::default(),
             lifecycle: Lifecycle::new(boot.unknown_keys),
             timers: Timers::new(now.mono),
-            busy: Busy::default(),
+            health_cache: HealthCache::default(),
             wakes: Wakes::default(),
             waiters: Waiters::default(),
-            trouble: Trouble::default(),
+            store_health: StoreHealth::default(),
         })
     }
 
@@ -212,7 +212,7 @@ impl DaemonEngine {
 
     /// Whether something in the store cannot be read.
     pub(crate) fn is_damaged(&self) -> bool {
-        self.trouble.is_damaged()
+        self.store_health.is_damaged()
     }
 
     /// Whether this process was up at a time that an envelope of this machine names.
@@ -228,7 +228,7 @@ impl DaemonEngine {
     /// Reads again what memory holds of the store.
     fn reload(&mut self, view: &View<'_>, now: Ms) -> Result<(), StoreError> {
         self.home.machine = kv::machine(view)?;
-        self.consent.look();
+        self.consent.mark_due();
         if self.home.machine.is_some() || self.config.realm.is_some() {
             self.realm.reload(view, now)?;
         } else {
@@ -237,66 +237,66 @@ impl DaemonEngine {
         Ok(())
     }
 
-    fn take(&mut self, work: &mut Work<'_, '_>, input: In) -> Result<(), StoreError> {
+    fn dispatch(&mut self, cx: &mut Ctx<'_, '_>, input: In) -> Result<(), StoreError> {
         match input {
             In::Start | In::Tick => Ok(()),
-            In::Answered { id, answer } => key_directory::answered(self, work, id, answer),
+            In::Answered { id, answer } => key_directory::answered(self, cx, id, answer),
             In::IpcOpened { conn, tier, lineage } => {
-                ipc::opened(self, work, conn, tier, lineage);
+                ipc::opened(self, cx, conn, tier, lineage);
                 Ok(())
             }
-            In::IpcRequest { conn, request } => handlers::request(self, work, conn, request),
-            In::IpcClosed { conn } => ipc::closed(self, work, conn),
+            In::IpcRequest { conn, request } => handlers::request(self, cx, conn, request),
+            In::IpcClosed { conn } => ipc::closed(self, cx, conn),
             In::LinkUp { link } => {
-                link::up(self, work, link);
+                link::up(self, cx, link);
                 Ok(())
             }
-            In::LinkFrame { link, text } => link::frame(self, work, link, &text),
-            In::LinkDown { link, close, why } => link::down(self, work, link, close, why),
+            In::LinkFrame { link, text } => link::frame(self, cx, link, &text),
+            In::LinkDown { link, close, why } => link::down(self, cx, link, close, why),
             In::Saved { token, ok } => {
-                rotation::saved(self, work, token, ok);
-                snapshot::saved(self, work, token, ok);
-                key_directory::saved(self, work, token, ok)?;
-                flows::saved(self, work, token, ok)
+                rotation::saved(self, cx, token, ok);
+                snapshot::saved(self, cx, token, ok);
+                key_directory::saved(self, cx, token, ok)?;
+                flows::saved(self, cx, token, ok)
             }
             In::Woken { call, end } => {
-                wake::ended(self, work, call, end);
+                wake::ended(self, cx, call, end);
                 Ok(())
             }
             In::Woke => {
-                work.log(LogEvent::DaemonWoke {});
-                lifecycle::woke(self, work);
+                cx.log(LogEvent::DaemonWoke {});
+                lifecycle::woke(self, cx);
                 Ok(())
             }
             In::Snapshotted { token, copied } => {
-                snapshot::taken(self, work, token, copied);
+                snapshot::taken(self, cx, token, copied);
                 Ok(())
             }
-            In::Stop => lifecycle::stop(self, work),
+            In::Stop => lifecycle::stop(self, cx),
         }
     }
 
     /// Does everything that is due.
-    fn tend(&mut self, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-        if self.lifecycle.tend(work, self.outbox.in_flight()) {
-            lifecycle::finish(self, work);
+    fn run_due(&mut self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+        if self.lifecycle.run_due(cx, self.outbox.in_flight()) {
+            lifecycle::finish(self, cx);
             return Ok(());
         }
         if self.is_stopping() {
             return Ok(());
         }
-        timers::tend(self, work)?;
-        snapshot::tend(self, work);
-        flows::tend(self, work)?;
-        key_directory::tend(self, work)?;
-        link::tend(self, work)?;
-        inbound::tend(self, work)?;
-        rotation::tend(self, work)?;
-        appends::tend(self, work)?;
-        consent::signers::tend(self, work)?;
-        outbox::flush(self, work)?;
-        waiters::tend(self, work)?;
-        presence::tend(self, work)
+        timers::run_due(self, cx)?;
+        snapshot::run_due(self, cx);
+        flows::run_due(self, cx)?;
+        key_directory::run_due(self, cx)?;
+        link::run_due(self, cx)?;
+        inbound::run_due(self, cx)?;
+        rotation::run_due(self, cx)?;
+        appends::run_due(self, cx)?;
+        consent::signers::run_due(self, cx)?;
+        outbox::flush(self, cx)?;
+        waiters::run_due(self, cx)?;
+        presence::run_due(self, cx)
     }
 }
 
@@ -366,40 +366,40 @@ impl Machine for DaemonEngine {
             self.calls.taken((*conn, request.id.clone()));
         }
         // Of a damaged store a person still hears, and its process still stops.
-        let is_calm = self.trouble.is_damaged()
+        let is_calm = self.store_health.is_damaged()
             && (is_about_the_process(&input) || (self.is_stopping() && is_tick));
-        let mut work = Work::new(turn, out);
-        if self.clock.observe(work.now) && !self.is_stopping() {
-            link::redial_now(self, &mut work);
+        let mut cx = Ctx::new(turn, out);
+        if self.clock.observe(cx.now) && !self.is_stopping() {
+            link::redial_now(self, &mut cx);
         }
         if is_calm {
-            self.take(&mut work, input)?;
-            if self.lifecycle.tend(&work, self.outbox.in_flight()) {
-                lifecycle::finish(self, &mut work);
+            self.dispatch(&mut cx, input)?;
+            if self.lifecycle.run_due(&cx, self.outbox.in_flight()) {
+                lifecycle::finish(self, &mut cx);
             }
-            self.calls.answered(work.into_answered());
+            self.calls.answered(cx.into_answered());
             return Ok(());
         }
-        if self.trouble.is_stale() {
-            self.reload(work.tx, work.now.wall)?;
-            self.trouble.reloaded();
+        if self.store_health.is_stale() {
+            self.reload(cx.tx, cx.now.wall)?;
+            self.store_health.reloaded();
         }
         // Also later, when the first input's writes failed.
         if may_write {
-            lifecycle::start_once(self, &mut work)?;
+            lifecycle::start_once(self, &mut cx)?;
         }
-        self.take(&mut work, input)?;
+        self.dispatch(&mut cx, input)?;
         // While the store fails, timers rest: what is due would only fail again at once.
-        if may_write && (!is_tick || self.trouble.may_try(work.mono())) {
-            self.tend(&mut work)?;
-            status::refresh(self, &work)?;
+        if may_write && (!is_tick || self.store_health.may_try(cx.mono())) {
+            self.run_due(&mut cx)?;
+            status::refresh(self, &cx)?;
         }
-        self.calls.answered(work.into_answered());
+        self.calls.answered(cx.into_answered());
         Ok(())
     }
 
     fn refused(&mut self, ticket: Ticket, error: StoreError, now: Now, out: &mut Effects<Out>) {
-        if self.trouble.failed(error, now.mono) {
+        if self.store_health.failed(error, now.mono) {
             out.push(Out::Log(LogEvent::StoreFailing { error: error.name() }));
         }
         match ticket {
@@ -417,11 +417,12 @@ impl Machine for DaemonEngine {
             Ticket::Other => {}
         }
         // What this input said on the link was never sent: the conversation starts again from the store.
-        if let Some(link) = self.link.drop_for_store(self.trouble.next_try(now.mono), now.wall) {
+        if let Some(link) = self.link.drop_for_store(self.store_health.next_try(now.mono), now.wall)
+        {
             out.push(Out::LinkClose { link });
         }
         link::forget_link(self);
-        self.busy.doubt();
+        self.health_cache.doubt();
         flows::store_failed(self);
         self.rotation.store_failed();
         self.key_directory.store_failed();
@@ -441,7 +442,7 @@ impl Machine for DaemonEngine {
         match settled.outcome {
             Outcome::Committed(commit) => {
                 self.calls.committed();
-                if commit.changed > 0 && self.trouble.recovered() {
+                if commit.changed > 0 && self.store_health.recovered() {
                     out.push(Out::Log(LogEvent::StoreRecovered {}));
                 }
                 if self.timers.take_swept() {
@@ -449,7 +450,7 @@ impl Machine for DaemonEngine {
                 }
             }
             Outcome::Failed(_) => {
-                self.trouble.doubt();
+                self.store_health.doubt();
                 for (conn, id) in self.calls.lost() {
                     out.push(ipc::internal(conn, &id));
                 }
@@ -458,11 +459,11 @@ impl Machine for DaemonEngine {
         let committed = matches!(settled.outcome, Outcome::Committed(_));
         wake::settle(self, &settled.rows, settled.now, committed, out);
         // Should it fail, the next input tries again.
-        if self.trouble.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
-            self.trouble.reloaded();
+        if self.store_health.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
+            self.store_health.reloaded();
         }
         // Only now: of an input that was refused, memory held what no commit has.
-        if !self.trouble.is_stale()
+        if !self.store_health.is_stale()
             && let Some(directory) = self.realm.directory_mut()
         {
             directory.unsaved = false;
@@ -470,7 +471,7 @@ impl Machine for DaemonEngine {
     }
 
     fn deadline(&self) -> Option<Mono> {
-        let rest = self.trouble.rest_until();
+        let rest = self.store_health.rest_until();
         if self.is_stopping() {
             // Nothing else is done any more, however long it is due.
             return self.lifecycle.deadline().map(|at| at.max(rest));

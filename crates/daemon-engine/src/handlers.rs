@@ -49,8 +49,8 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::realm::host::Access;
 use crate::store::sessions::SessionRow;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::ConnId;
-use crate::turn::work::{Halt, Step, Work};
 
 pub(crate) use dispatch::again;
 use dispatch::dispatch;
@@ -73,7 +73,7 @@ impl Call {
     }
 
     /// The session of a call that is scoped to one.
-    fn session(&self) -> Step<&SessionRow> {
+    fn session(&self) -> CallResult<&SessionRow> {
         // The table says which methods have one; a row that says otherwise answers as for an unknown key.
         self.session.as_ref().ok_or_else(no_session)
     }
@@ -88,7 +88,7 @@ pub(crate) enum Answer<R> {
 }
 
 /// The outcome of a handler.
-pub(crate) type Handled<R> = Step<Answer<R>>;
+pub(crate) type Handled<R> = CallResult<Answer<R>>;
 
 /// The refusal of a parameter that has the right shape and the wrong meaning.
 fn field(field: &'static str, words: &'static str) -> Halt {
@@ -108,12 +108,12 @@ fn no_session() -> Halt {
 /// A client asks.
 pub(crate) fn request(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     conn: ConnId,
     request: Request,
 ) -> Result<(), StoreError> {
     match engine.ipc.tier(conn) {
-        Some(tier) => dispatch(engine, work, conn, tier, request),
+        Some(tier) => dispatch(engine, cx, conn, tier, request),
         // Its goodbye came first.
         None => Ok(()),
     }

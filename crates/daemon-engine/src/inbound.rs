@@ -4,12 +4,12 @@
 //! A delivery that cannot be judged yet, because the roster is behind or the sender's budget is spent, waits here in order
 //! of arrival, unacknowledged. What does not fit is let go: the relay sends it again.
 
-mod file;
-mod judge;
+mod deliver;
 mod line;
 mod needs;
 mod release;
 mod task;
+mod verify;
 mod waiting;
 
 use messaging_core::code::Code;
@@ -27,11 +27,11 @@ use crate::people::consent;
 use crate::realm::Need;
 use crate::store::evidence;
 use crate::transport::link;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
-use judge::{Outcome, Via};
 use needs::Needs;
 pub(crate) use release::{Released, release};
+use verify::{Outcome, Via};
 use waiting::{Waiting, WaitingRoom};
 
 /// What waits to be judged.
@@ -57,11 +57,11 @@ impl Inbound {
 /// An envelope came from the relay.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     deliver: Deliver,
 ) -> Result<(), StoreError> {
     let Some(glance) = Glance::of(&deliver.env) else {
-        engine.link.report(work, "the relay delivered an envelope without an id");
+        engine.link.report(cx, "the relay delivered an envelope without an id");
         return Ok(());
     };
     let waiting = Waiting::new(deliver.env, glance);
@@ -75,7 +75,7 @@ pub(crate) fn arrived(
         return Ok(());
     }
     if let Some(waiting) = room.queue_behind_budget(waiting) {
-        take(engine, work, waiting, Patience::MayWait)?;
+        take(engine, cx, waiting, Patience::MayWait)?;
     }
     Ok(())
 }
@@ -83,50 +83,50 @@ pub(crate) fn arrived(
 /// An envelope that this machine sealed to itself: judged like any other, without a relay to ask.
 pub(crate) fn local(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: Checked,
 ) -> Result<(), StoreError> {
-    judge::judge(engine, work, checked, Via::Local).map(drop)
+    verify::judge(engine, cx, checked, Via::Local).map(drop)
 }
 
 /// The roster has more, or the link is ready: what waited for it is judged.
-pub(crate) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
-    take_all(engine, work, Patience::MayWait)
+    take_all(engine, cx, Patience::MayWait)
 }
 
 /// The directory was asked for what an envelope needs: those that waited are judged.
 pub(crate) fn learned(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     need: Need,
     outcome: Result<(), Code>,
 ) -> Result<(), StoreError> {
-    engine.inbound.needs.ended(need, outcome, work.mono());
-    resume(engine, work)
+    engine.inbound.needs.ended(need, outcome, cx.mono());
+    resume(engine, cx)
 }
 
 /// The entries up to `asked` were asked for, and came or did not: what waited for them is judged for good.
 pub(crate) fn synced(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     asked: u64,
 ) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
-    take_all(engine, work, Patience::EndsAt(asked))
+    take_all(engine, cx, Patience::EndsAt(asked))
 }
 
 fn take_all(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     patience: Patience,
 ) -> Result<(), StoreError> {
     // The entries may have removed a device of the person: what it kept out is still kept out of what waited for them.
-    consent::signers::tend(engine, work)?;
+    consent::signers::run_due(engine, cx)?;
     for waiting in engine.inbound.room.leave_roster() {
         if !engine.link.is_ready() {
             break;
@@ -134,25 +134,25 @@ fn take_all(
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
             engine.inbound.room.wait_for_roster(waiting);
         } else if let Some(waiting) = engine.inbound.room.queue_behind_budget(waiting) {
-            take(engine, work, waiting, patience)?;
+            take(engine, cx, waiting, patience)?;
         }
     }
     Ok(())
 }
 
 /// Judges what waited for a budget that has room again.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.is_ready() {
         return Ok(());
     }
     // This very input may have removed a device of the person: what it kept out is still kept out.
-    consent::signers::tend(engine, work)?;
-    while let Some(waiting) = engine.inbound.room.leave_budget(work.mono()) {
+    consent::signers::run_due(engine, cx)?;
+    while let Some(waiting) = engine.inbound.room.leave_budget(cx.mono()) {
         if engine.inbound.room.must_queue_behind_roster(&waiting) {
             // An earlier one of this sender went there when its turn came.
             engine.inbound.room.wait_for_roster(waiting);
         } else {
-            take(engine, work, waiting, Patience::MayWait)?;
+            take(engine, cx, waiting, Patience::MayWait)?;
         }
     }
     Ok(())
@@ -169,33 +169,33 @@ enum Patience {
 /// Judges one delivery, and tells the relay when it is done with.
 fn take(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     waiting: Waiting,
     patience: Patience,
 ) -> Result<(), StoreError> {
     let Waiting { env, glance, .. } = waiting;
-    match judge::arrived(engine, work, env, &glance)? {
-        Outcome::Done => acknowledge(engine, work, &glance),
+    match verify::arrived(engine, cx, env, &glance)? {
+        Outcome::Done => acknowledge(engine, cx, &glance),
         Outcome::Unacked => {}
         // The relay accepts the next `hello` once the clock is right, and then delivers it again.
-        Outcome::Mistimed => link::redial_now(engine, work),
+        Outcome::Mistimed => link::redial_now(engine, cx),
         Outcome::Deferred { env, budget, until } => {
             if let Some(device) = glance.device {
-                log_deferred(work, device, &env);
+                log_deferred(cx, device, &env);
                 engine.inbound.room.wait_for_budget(Waiting::new(env, glance), budget, until);
             }
         }
         Outcome::Lacks { env, need } => {
             engine.inbound.room.wait_for_roster(Waiting::new(env, glance));
-            key_directory::learn(engine, work, need)?;
+            key_directory::learn(engine, cx, need)?;
         }
         Outcome::Behind { env, signer, seq } => match patience {
-            Patience::EndsAt(asked) if seq <= asked => withhold(engine, work, &env, signer, seq)?,
+            Patience::EndsAt(asked) if seq <= asked => withhold(engine, cx, &env, signer, seq)?,
             // Its proof is kept already; the relay sends it again.
-            _ if engine.realm.just_asked_for(&signer, work.mono()) => {}
+            _ if engine.realm.just_asked_for(&signer, cx.mono()) => {}
             Patience::EndsAt(_) | Patience::MayWait => {
                 engine.inbound.room.wait_for_roster(Waiting::new(env, glance));
-                link::sync_to(engine, work, seq);
+                link::sync_to(engine, cx, seq);
             }
         },
     }
@@ -207,24 +207,24 @@ fn take(
 /// Spec: §5 "Roster head check" `ahead`
 fn withhold(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     env: &Value,
     signer: MachineId,
     seq: u64,
 ) -> Result<(), StoreError> {
-    evidence::keep(work.tx, evidence::Kind::Ahead, work.wall(), &env.to_string())?;
-    engine.realm.pause_for(signer, seq, work.mono());
-    engine.link.report(work, "the relay withholds roster entries that a member has seen");
+    evidence::keep(cx.tx, evidence::Kind::Ahead, cx.wall(), &env.to_string())?;
+    engine.realm.pause_for(signer, seq, cx.mono());
+    engine.link.report(cx, "the relay withholds roster entries that a member has seen");
     Ok(())
 }
 
-fn acknowledge(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, glance: &Glance) {
-    engine.link.send(work, text::recv_ack(&glance.id, glance.device.as_ref()));
+fn acknowledge(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, glance: &Glance) {
+    engine.link.send(cx, text::recv_ack(&glance.id, glance.device.as_ref()));
 }
 
-fn log_deferred(work: &mut Work<'_, '_>, device: MachineId, env: &Value) {
+fn log_deferred(cx: &mut Ctx<'_, '_>, device: MachineId, env: &Value) {
     let kind = env.get("type").and_then(Value::as_str);
-    work.log(LogEvent::InboundDeferred { device, r#type: type_word(kind) });
+    cx.log(LogEvent::InboundDeferred { device, r#type: type_word(kind) });
 }
 
 /// A type as our own word.

@@ -1,6 +1,6 @@
 //! Layer 8: start, stop, periodic work, status and backups of the daemon process.
 //!
-//! Owns `lifecycle`, `timers`, `busy` and `snapshot`.
+//! Owns `lifecycle`, `timers`, `health_cache` and `snapshot`.
 
 pub(crate) mod lifecycle;
 pub(crate) mod snapshot;

@@ -27,13 +27,13 @@ use messaging_ipc::error::BY_ID;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
 
-use crate::turn::work::Halt;
+use crate::turn::ctx::Halt;
 
-pub(crate) use history::{Change, Event, Stay, last_changes};
+pub(crate) use history::{Change, DeviceSpan, Event, last_changes};
 pub(crate) use team::{CUT_OFF, Divergence, Entered, adopt, enter, raise_divergence};
 
 pub(crate) use directory::{Directory, Need, ONLINE_MS, note_contact, note_presence};
-pub(crate) use recipient::Target;
+pub(crate) use recipient::Recipient;
 use team::Team;
 
 /// A current device, as the realm has verified it.
@@ -370,7 +370,7 @@ impl Realm {
     }
 
     /// Every device that ever was in the realm, as far as this machine knows, by its id. Cost: one walk over the history.
-    pub(crate) fn stays(&self) -> BTreeMap<MachineId, Stay> {
+    pub(crate) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
         match &self.authority {
             Authority::None => BTreeMap::new(),
             Authority::Team(team) => team.stays(),
@@ -379,7 +379,7 @@ impl Realm {
     }
 
     /// The devices that a person has and had, by their ids. Cost: that of [`stays`](Self::stays).
-    pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<Stay> {
+    pub(crate) fn stays_of(&self, person: &PersonId) -> Vec<DeviceSpan> {
         self.stays().into_values().filter(|stay| stay.person == *person).collect()
     }
 

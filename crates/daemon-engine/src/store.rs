@@ -4,14 +4,14 @@
 //! A row type holds what its table's text columns mean; a text that is none of our values reads as a damaged store.
 //! JSON columns hold wire JSON.
 
-pub(crate) mod ancestry;
+pub(crate) mod agent_history;
 pub(crate) mod archive;
 pub(crate) mod cards;
+pub(crate) mod causal_budget;
 pub(crate) mod channels;
 mod columns;
 pub(crate) mod contacts;
 pub(crate) mod copies;
-pub(crate) mod dealings;
 pub(crate) mod evidence;
 pub(crate) mod grants;
 pub(crate) mod held;

@@ -4,6 +4,6 @@
 
 pub(crate) mod calls;
 pub(crate) mod clock;
+pub(crate) mod ctx;
 pub(crate) mod input;
-pub(crate) mod trouble;
-pub(crate) mod work;
+pub(crate) mod store_health;

@@ -2,6 +2,7 @@
 
 mod conformance;
 mod files;
+mod layers;
 mod length;
 mod spec_line;
 mod words;
@@ -25,9 +26,6 @@ pub(crate) fn check() -> Outcome {
     }
     length::check(&files, &excuses, &mut faults);
     conformance::check(&files, &mut faults);
-    if faults.is_empty() {
-        Ok(format!("{} files, nothing to mend", files.len()))
-    } else {
-        Err(faults)
-    }
+    layers::check(&files, &mut faults);
+    if faults.is_empty() { Ok(format!("{} files, no problems", files.len())) } else { Err(faults) }
 }

@@ -13,10 +13,10 @@ use messaging_store::{StoreError, View};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
-use crate::realm::{self, Device, Target};
+use crate::realm::{self, Device, Recipient};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// A session of a current member, as its machine tells it.
 #[derive(Clone, Debug)]
@@ -33,7 +33,7 @@ pub(crate) struct Known<'e> {
 /// Where an address leads.
 #[derive(Clone, Debug)]
 pub(crate) struct Found<'e> {
-    pub(crate) target: Target,
+    pub(crate) target: Recipient,
     /// The session, when a presence lists it. A machine answers for the others itself.
     pub(crate) known: Option<Known<'e>>,
 }
@@ -54,7 +54,7 @@ impl Known<'_> {
     pub(crate) fn wakes(
         &self,
         engine: &DaemonEngine,
-        work: &Work<'_, '_>,
+        cx: &Ctx<'_, '_>,
         chain: &[PersonId],
     ) -> Result<bool, StoreError> {
         let (Some((_, own)), true) = (engine.own(), self.session.wake_trusted) else {
@@ -64,9 +64,8 @@ impl Known<'_> {
         if own == *theirs {
             return Ok(true);
         }
-        let card = cards::says(engine, work.tx, theirs, work.wall())?;
-        let trusts =
-            card.and_then(|(can, _)| can.trusted_until).is_some_and(|end| work.wall() < end);
+        let card = cards::says(engine, cx.tx, theirs, cx.wall())?;
+        let trusts = card.and_then(|(can, _)| can.trusted_until).is_some_and(|end| cx.wall() < end);
         Ok(trusts && chain.iter().all(|person| *person == own || person == theirs))
     }
 
@@ -181,7 +180,7 @@ pub(crate) fn resolve<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
     address: &Address,
-) -> Step<Found<'e>> {
+) -> CallResult<Found<'e>> {
     let mut matches = named(engine, view, &address.person, &address.session)?;
     matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
     // A machine that lists a name twice has one such session all the same.
@@ -194,7 +193,7 @@ pub(crate) fn resolve<'e>(
         return Err(Halt::refused(Code::AmbiguousAddress, words));
     }
     if let Some(known) = matches.pop() {
-        let target = Target::of(known.device, Some(known.session.agent.clone()));
+        let target = Recipient::of(known.device, Some(known.session.agent.clone()));
         return Ok(Found { target, known: Some(known) });
     }
     let unknown =
@@ -209,7 +208,7 @@ pub(crate) fn resolve<'e>(
                 // This machine knows its own sessions: it need not ask itself.
                 (Some(device), _) if engine.is_me(&device.machine) => Err(unknown),
                 (Some(device), _) => {
-                    let target = Target::of(device, Some(address.session.clone()));
+                    let target = Recipient::of(device, Some(address.session.clone()));
                     Ok(Found { target, known: None })
                 }
                 (None, _) => Err(nobody(engine, &address.person)),
@@ -224,7 +223,7 @@ pub(crate) fn resolve<'e>(
 pub(crate) fn listed_at<'e>(
     engine: &'e DaemonEngine,
     view: &View<'_>,
-    to: &Target,
+    to: &Recipient,
 ) -> Result<Option<Known<'e>>, StoreError> {
     let Some(name) = &to.agent else { return Ok(None) };
     let mut known = named(engine, view, &to.person, name)?;

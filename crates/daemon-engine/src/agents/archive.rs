@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::people::chats::{self, Names};
-use crate::store::archive::{self, ALL, Filter, MAIL, Place, Table};
+use crate::store::archive::{self, ALL, Cursor, Filter, MAIL, Table};
 use crate::store::{channels, inbox, lines, sent, sent_text};
 
 /// What a call is about; none when that can be nothing, as with a channel that is not held.
@@ -52,7 +52,7 @@ pub(crate) fn search(
     view: &View<'_>,
     query: &str,
     filter: &Filter<'_>,
-    mut from: Option<Place>,
+    mut from: Option<Cursor>,
     limit: usize,
 ) -> Result<MailHits, StoreError> {
     let words: Vec<String> = query.split_whitespace().map(str::to_lowercase).collect();
@@ -86,7 +86,7 @@ pub(crate) fn search(
 pub(crate) fn page(
     view: &View<'_>,
     filter: &Filter<'_>,
-    mut from: Option<Place>,
+    mut from: Option<Cursor>,
     limit: usize,
 ) -> Result<HeldPage, StoreError> {
     let places = archive::places(view, ALL, filter, false, from.as_ref(), limit)?;
@@ -109,7 +109,7 @@ pub(crate) fn page(
 }
 
 /// What stands at a place, whole; none when it was swept meanwhile.
-fn held(view: &View<'_>, names: &mut Names, place: &Place) -> Result<Option<Held>, StoreError> {
+fn held(view: &View<'_>, names: &mut Names, place: &Cursor) -> Result<Option<Held>, StoreError> {
     if place.table == Table::Lines {
         let Some(row) = lines::get(view, &place.id)? else { return Ok(None) };
         let room = names.room(view, &row.room)?;
@@ -120,18 +120,18 @@ fn held(view: &View<'_>, names: &mut Names, place: &Place) -> Result<Option<Held
 
 /// One message of an agent with its content, received or else sent.
 pub(crate) fn message(view: &View<'_>, id: Ulid) -> Result<Option<HeldMail>, StoreError> {
-    let at = |table| whole(view, &Place { at: Ms(0), id, table });
+    let at = |table| whole(view, &Cursor { at: Ms(0), id, table });
     at(Table::Inbox)?.map_or_else(|| at(Table::Sent), |mail| Ok(Some(mail)))
 }
 
-fn whole(view: &View<'_>, place: &Place) -> Result<Option<HeldMail>, StoreError> {
+fn whole(view: &View<'_>, place: &Cursor) -> Result<Option<HeldMail>, StoreError> {
     let Some((mut mail, message)) = load(view, place)? else { return Ok(None) };
     mail.message = message.as_ref().map(view::object).transpose()?;
     Ok(Some(mail))
 }
 
 /// A message and what it says, if that is kept; none when it was swept meanwhile.
-fn load(view: &View<'_>, place: &Place) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
+fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
     match place.table {
         Table::Inbox => {
             let Some(row) = inbox::by_id(view, &place.id)? else { return Ok(None) };
@@ -206,13 +206,13 @@ fn excerpt(text: &str, words: &[String]) -> Option<String> {
 }
 
 /// A place as callers carry it.
-fn cursor(place: Option<&Place>) -> Option<String> {
+fn cursor(place: Option<&Cursor>) -> Option<String> {
     let text = serde_json::to_vec(place?).ok()?;
     Some(b64::encode(&text))
 }
 
 /// The place that a caller brings back; none when it is none.
-pub(crate) fn place(cursor: &str) -> Option<Place> {
+pub(crate) fn place(cursor: &str) -> Option<Cursor> {
     json::decode(&json::parse(&b64::decode(cursor).ok()?, CURSOR_BYTES).ok()?).ok()
 }
 
@@ -257,7 +257,7 @@ mod tests {
     fn a_cursor_comes_back_and_nothing_else_is_one() {
         let id = Ulid::parse("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
         for table in [Table::Inbox, Table::Sent, Table::Lines] {
-            let at = Place { at: Ms(5), id, table };
+            let at = Cursor { at: Ms(5), id, table };
             assert_eq!(place(&cursor(Some(&at)).unwrap()), Some(at));
         }
         let twice = format!(r#"{{"at":5,"at":6,"id":"{id}","table":"s"}}"#);

@@ -32,20 +32,20 @@ use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Records a task's new state, which its session did not cause, if the agent has to act on it.
-pub(crate) fn task_changed(work: &mut Work<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
+pub(crate) fn task_changed(cx: &mut Ctx<'_, '_>, row: &TaskRow) -> Result<(), StoreError> {
     let kind = match row.role {
         TaskRole::Requester if is_under_way(row.state) => return Ok(()),
         TaskRole::Requester => Kind::Requested,
         TaskRole::Executor if !row.state.is_terminal() => return Ok(()),
         // A request that the agent has not seen says by itself that its task has ended.
-        TaskRole::Executor if inbox::is_unseen(work.tx, &row.request_id)? => return Ok(()),
+        TaskRole::Executor if inbox::is_unseen(cx.tx, &row.request_id)? => return Ok(()),
         TaskRole::Executor => Kind::Executed,
     };
-    work.stir(row.session);
-    news::add(work.tx, row.session, kind, row.id)
+    cx.stir(row.session);
+    news::add(cx.tx, row.session, kind, row.id)
 }
 
 const fn is_under_way(state: TaskState) -> bool {
@@ -53,13 +53,13 @@ const fn is_under_way(state: TaskState) -> bool {
 }
 
 /// Records that a sent envelope was refused or expired.
-pub(crate) fn undelivered(work: &mut Work<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
+pub(crate) fn undelivered(cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
     let role = match row.r#type {
         SealedType::TaskStatus | SealedType::TaskArtifact => TaskRole::Executor,
         _ => TaskRole::Requester,
     };
     let task = match &row.task_id {
-        Some(id) => tasks::get(work.tx, id, role)?,
+        Some(id) => tasks::get(cx.tx, id, role)?,
         None => None,
     };
     // An undelivered request ends its task, and that is the news.
@@ -67,45 +67,45 @@ pub(crate) fn undelivered(work: &mut Work<'_, '_>, row: &SentRow) -> Result<(), 
         return Ok(());
     }
     let Some(session) = row.session.or(task.map(|task| task.session)) else { return Ok(()) };
-    work.stir(session);
-    news::add(work.tx, session, Kind::Undelivered, row.id)
+    cx.stir(session);
+    news::add(cx.tx, session, Kind::Undelivered, row.id)
 }
 
 /// Records a new chat message for the sessions that were given its channel, except its author.
 pub(crate) fn line_filed(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     line: &LineRow,
 ) -> Result<(), StoreError> {
     let RoomKey::Channel(id) = &line.room else { return Ok(()) };
-    let Some(channel) = channels::local_name(work.tx, id)? else { return Ok(()) };
+    let Some(channel) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let author = line.agent.as_ref().filter(|_| engine.is_me(&line.device));
-    for session in sessions::in_channel(work.tx, &channel)? {
+    for session in sessions::in_channel(cx.tx, &channel)? {
         if author != Some(&session.name) {
-            news::add(work.tx, session.id, Kind::Line, line.id)?;
+            news::add(cx.tx, session.id, Kind::Line, line.id)?;
         }
     }
     Ok(())
 }
 
 /// Records that somebody refused a chat message, for the agent that wrote it.
-pub(crate) fn line_refused(work: &mut Work<'_, '_>, line: &LineRow) -> Result<(), StoreError> {
+pub(crate) fn line_refused(cx: &mut Ctx<'_, '_>, line: &LineRow) -> Result<(), StoreError> {
     let Some(agent) = &line.agent else { return Ok(()) };
-    let Some(session) = sessions::by_name(work.tx, agent)? else { return Ok(()) };
-    news::add(work.tx, session.id, Kind::Undelivered, line.id)
+    let Some(session) = sessions::by_name(cx.tx, agent)? else { return Ok(()) };
+    news::add(cx.tx, session.id, Kind::Undelivered, line.id)
 }
 
 /// The first `limit` entries of a session's news, the most urgent first.
 pub(crate) fn list(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     session: SessionId,
     audience: Audience<'_>,
     limit: usize,
 ) -> Result<Vec<NewsEntry>, StoreError> {
-    let mut entries = items(engine, work.tx, session, audience, limit)?;
-    for row in news::waiting(work.tx, session)? {
-        let entry = entry(engine, work.tx, &row, work.wall())?;
+    let mut entries = items(engine, cx.tx, session, audience, limit)?;
+    for row in news::waiting(cx.tx, session)? {
+        let entry = entry(engine, cx.tx, &row, cx.wall())?;
         entries.extend(entry.filter(|entry| is_for(audience, entry)));
     }
     entries.sort_by_key(|entry| match entry {

@@ -22,7 +22,7 @@ use crate::engine::DaemonEngine;
 use crate::realm;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// When the next presence is due.
 #[derive(Debug, Default)]
@@ -69,25 +69,25 @@ impl Presence {
 }
 
 /// Sends a presence when one is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if engine.presence.deadline().is_some_and(|at| at <= work.mono()) {
-        return say(engine, work);
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.presence.deadline().is_some_and(|at| at <= cx.mono()) {
+        return say(engine, cx);
     }
     Ok(())
 }
 
 /// Sends a presence, if anything may be sent. Its number is stored before it goes.
-pub(crate) fn say(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
     engine.presence.changed = false;
-    engine.presence.last_sent = Some(work.mono());
+    engine.presence.last_sent = Some(cx.mono());
     // A store that was rolled back must not fall silent behind its own past: the clock lifts the number over it.
-    let seq = kv::number(work.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(work.wall().0);
-    kv::set(work.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
-    let rows = sessions::open(work.tx)?;
-    let id = work.ulid();
+    let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
+    kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
+    let rows = sessions::open(cx.tx)?;
+    let id = cx.ulid();
     let Ok(ready) = engine.ready() else { return Ok(()) };
     let Some((realm, anchor)) = ready.realm.id().zip(ready.realm.anchor()) else {
         return Ok(());
@@ -106,7 +106,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<
     }
     .fit();
     let from = End { person: ready.me.person.clone(), device: ready.me.machine, agent: None };
-    let ts = work.wall();
+    let ts = cx.wall();
     let request = PresenceRequest {
         id,
         realm: *realm,
@@ -118,7 +118,7 @@ pub(crate) fn say(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<
     };
     // What was fitted always has the right size; one that had not would not be sent.
     if let Ok(envelope) = seal::presence(&request, &ready.keys.identity.signing) {
-        engine.link.send(work, text::presence(envelope.text.as_str()));
+        engine.link.send(cx, text::presence(envelope.text.as_str()));
     }
     Ok(())
 }
@@ -164,7 +164,7 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
 /// Errors inside: `too_large`.
 pub(crate) fn received(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     verified: &Verified<'_>,
 ) -> Result<Result<(), Code>, StoreError> {
     let envelope = verified.envelope();
@@ -176,29 +176,29 @@ pub(crate) fn received(
     let device = &envelope.from.device;
     if engine.home.machine.as_ref() == Some(device) {
         // Our own comes back only from a copy of this home, or from before this home was restored.
-        let last = kv::number(work.tx, kv::PRESENCE_SEQ)?;
+        let last = kv::number(cx.tx, kv::PRESENCE_SEQ)?;
         if body.seq.0 > last && engine.was_up(envelope.ts) {
-            engine.link.heard_twin(work);
+            engine.link.heard_twin(cx);
         }
         return Ok(Ok(()));
     }
     let is_labelled = engine.realm.device(device).is_some_and(|member| member.label == body.label);
-    let last = presence::last_seq(work.tx, device)?;
+    let last = presence::last_seq(cx.tx, device)?;
     if !is_labelled || last.is_some_and(|last| body.seq.0 <= last) {
         return Ok(Ok(()));
     }
-    store(work, envelope.ts, &envelope.from, body)?;
-    realm::note_presence(engine, work, envelope.from.device);
+    store(cx, envelope.ts, &envelope.from, body)?;
+    realm::note_presence(engine, cx, envelope.from.device);
     Ok(Ok(()))
 }
 
 fn store(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     ts: Ms,
     from: &End,
     body: &PresencePayload,
 ) -> Result<(), StoreError> {
     let text = serde_json::to_string(body).map_err(|_| StoreError::Other)?;
-    let received_at = work.wall();
-    presence::put(work.tx, &from.device, &from.person, body.seq.0, ts, &text, received_at)
+    let received_at = cx.wall();
+    presence::put(cx.tx, &from.device, &from.person, body.seq.0, ts, &text, received_at)
 }

@@ -22,7 +22,7 @@ use messaging_ipc::line::LINE_BYTES;
 use serde_json::{Map, Value, json};
 
 use crate::store::tasks::{Contents, TaskRow};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// The start of a request's text. Spec: §8.2
 pub(crate) fn title<'a>(texts: impl Iterator<Item = &'a str>) -> String {
@@ -55,14 +55,8 @@ fn status_message(id: Ulid, row: &TaskRow, parts: Value) -> Value {
 }
 
 /// The status that this daemon writes by itself: a state and a fixed text.
-fn own_status(
-    work: &mut Work<'_, '_>,
-    row: &TaskRow,
-    state: TaskState,
-    text: &str,
-    at: Ms,
-) -> Value {
-    let message = status_message(work.ulid(), row, json!([{"text": text}]));
+fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str, at: Ms) -> Value {
+    let message = status_message(cx.ulid(), row, json!([{"text": text}]));
     status(state, Some(message), at)
 }
 

@@ -26,8 +26,8 @@ use crate::events::LogEvent;
 use crate::people::consent;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::{self, SessionId, SessionRow};
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 pub use crate::config::WakeCommand;
 pub use crate::turn::input::{WakeEnd, WakeHost, WakeId};
@@ -143,7 +143,7 @@ impl Line {
 /// disk. Nothing of a person whose lines are muted wakes anybody.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     row: &InboxRow,
     session: &SessionRow,
 ) -> Result<(), StoreError> {
@@ -152,7 +152,7 @@ pub(crate) fn arrived(
     if asks
         && !engine.ipc.holds(session)
         && host_of(engine, session).is_some()
-        && !is_muted(engine, work, &row.from_person)?
+        && !is_muted(engine, cx, &row.from_person)?
     {
         engine.wakes.fresh.push((session.id, row.id));
     }
@@ -162,26 +162,21 @@ pub(crate) fn arrived(
 /// Whether the person's chat is muted. Nothing that a muted person sends wakes an agent.
 pub(crate) fn is_muted(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
-    let (_, policy) = consent::policy(engine, work.tx, &own, person, work.wall())?;
+    let (_, policy) = consent::policy(engine, cx.tx, &own, person, cx.wall())?;
     Ok(policy.chat == EffectiveChat::Muted)
 }
 
 /// An attempt has ended.
-pub(crate) fn ended(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: WakeId,
-    end: WakeEnd,
-) {
-    let now = work.mono();
+pub(crate) fn ended(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, call: WakeId, end: WakeEnd) {
+    let now = cx.mono();
     let lines = &mut engine.wakes.lines;
     let Some(line) = lines.values_mut().find(|line| line.is_on(call)) else { return };
     let Some(mut made) = line.call.take() else { return };
-    work.log(LogEvent::WakeCall { outcome: end.as_str(), ids: made.ids.len() as u64 });
+    cx.log(LogEvent::WakeCall { outcome: end.as_str(), ids: made.ids.len() as u64 });
     line.rest_until = now.plus(line.rest_ms);
     if end.is_passing()
         && let Some(wait) = RETRIES_MS.get(made.tries.saturating_sub(1))

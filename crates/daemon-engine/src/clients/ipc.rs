@@ -20,8 +20,8 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
-use crate::turn::work::Work;
 
 /// The connections.
 #[derive(Debug, Default)]
@@ -85,18 +85,18 @@ impl Reply {
     }
 
     /// Answers with a result.
-    pub(crate) fn result(&self, work: &mut Work<'_, '_>, result: &impl Serialize) {
-        self.send(work, result_line(&self.id, result));
+    pub(crate) fn result(&self, cx: &mut Ctx<'_, '_>, result: &impl Serialize) {
+        self.send(cx, result_line(&self.id, result));
     }
 
     /// Answers with a refusal.
-    pub(crate) fn refuse(&self, work: &mut Work<'_, '_>, refusal: Refusal) {
-        work.log(LogEvent::IpcError { method: self.method, code: refusal.as_code() });
-        self.send(work, error_line(Some(&self.id), refusal.into()));
+    pub(crate) fn refuse(&self, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
+        cx.log(LogEvent::IpcError { method: self.method, code: refusal.as_code() });
+        self.send(cx, error_line(Some(&self.id), refusal.into()));
     }
 
-    fn send(&self, work: &mut Work<'_, '_>, line: Vec<u8>) {
-        work.answer((self.conn, self.id.clone()), line);
+    fn send(&self, cx: &mut Ctx<'_, '_>, line: Vec<u8>) {
+        cx.answer((self.conn, self.id.clone()), line);
     }
 }
 
@@ -260,7 +260,7 @@ impl Ipc {
 /// A client connected.
 pub(crate) fn opened(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     conn: ConnId,
     tier: Tier,
     lineage: Lineage,
@@ -274,13 +274,13 @@ pub(crate) fn opened(
         agents: false,
     };
     engine.ipc.connections.insert(conn, connection);
-    work.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
+    cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }
 
 /// A client is gone: sessions that nobody else holds are kept.
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     conn: ConnId,
 ) -> Result<(), StoreError> {
     engine.calls.closed(conn);
@@ -288,12 +288,12 @@ pub(crate) fn closed(
         engine.presence.changed();
     }
     let Some(connection) = engine.ipc.connections.remove(&conn) else { return Ok(()) };
-    work.log(LogEvent::IpcClose { conn: conn.0 });
+    cx.log(LogEvent::IpcClose { conn: conn.0 });
     for (key_hash, held) in connection.held {
-        let row = rows::get(work.tx, held.session)?.filter(|row| row.key_hash == key_hash);
+        let row = rows::get(cx.tx, held.session)?.filter(|row| row.key_hash == key_hash);
         if let Some(row) = row
             && !engine.ipc.holds(&row)
-            && sessions::keep(work, &row)?
+            && sessions::keep(cx, &row)?
         {
             engine.presence.changed();
         }

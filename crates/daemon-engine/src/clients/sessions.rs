@@ -14,13 +14,13 @@ use messaging_store::{StoreError, View};
 use serde_json::Value;
 
 use crate::agents::news::offers::{self, Selection};
-use crate::clients::ancestry;
+use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::host;
 use crate::store::sessions::{self, SessionId, SessionRow, Tenure};
 use crate::store::{inbox, news};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What a client asks a session to be.
 #[derive(Clone, Debug)]
@@ -56,18 +56,18 @@ pub(crate) struct Registered {
 }
 
 /// The hash under which a key is stored.
-pub(crate) fn key_hash(key: &SessionKey) -> Step<String> {
+pub(crate) fn key_hash(key: &SessionKey) -> CallResult<String> {
     Ok(jcs::canonical(&Value::from(key.as_str()))?.hash().as_str().to_owned())
 }
 
 /// Registers a session: a known key takes up its own again, a new one gets a name.
 ///
 /// Errors: `rate_limited` past 200 sessions, and when every suffix is taken; under a host what its tickets do not allow.
-pub(crate) fn register(work: &mut Work<'_, '_>, mut wish: Wish) -> Step<Registered> {
-    let now = work.wall();
-    let known = sessions::by_key(work.tx, &wish.key_hash)?;
+pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Registered> {
+    let now = cx.wall();
+    let known = sessions::by_key(cx.tx, &wish.key_hash)?;
     if let Some(tenure) = &wish.tenure {
-        host::check_key(work, known.as_ref(), &wish.name, tenure)?;
+        host::check_key(cx, known.as_ref(), &wish.name, tenure)?;
     }
     if let Some(known) = &known {
         wish.folder = wish.folder.or_else(|| known.folder.clone());
@@ -75,7 +75,7 @@ pub(crate) fn register(work: &mut Work<'_, '_>, mut wish: Wish) -> Step<Register
     }
     if let Some(open) = known.as_ref().filter(|row| row.closed_at.is_none()) {
         if wish.hooks == Some(false) {
-            forget_conversation(work, open)?;
+            forget_conversation(cx, open)?;
         }
         wish.hooks = wish.hooks.or(Some(open.hooks));
         let since = if open.state == wish.state { open.since } else { now };
@@ -87,45 +87,45 @@ pub(crate) fn register(work: &mut Work<'_, '_>, mut wish: Wish) -> Step<Register
             tenure.until = tenure.until.max(held.until);
         }
         if row != *open {
-            sessions::update(work.tx, &row)?;
-            work.stir(id);
+            sessions::update(cx.tx, &row)?;
+            cx.stir(id);
         }
         // Nobody else sees how long it is registered.
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
         return Ok(Registered { row, taken_over: false, changed });
     }
     let (name, predecessor) = match &wish.tenure {
-        Some(tenure) => (wish.name.clone(), host::predecessor(work, &wish.name, tenure)?),
-        None => name_for(work.tx, &wish)?,
+        Some(tenure) => (wish.name.clone(), host::predecessor(cx, &wish.name, tenure)?),
+        None => name_for(cx.tx, &wish)?,
     };
-    if predecessor.is_none() && sessions::count_open(work.tx)? >= MAX_SESSIONS {
+    if predecessor.is_none() && sessions::count_open(cx.tx)? >= MAX_SESSIONS {
         return Err(Halt::refused(Code::RateLimited, "this machine holds 200 sessions"));
     }
     if let Some(old) = &predecessor {
-        forget_conversation(work, old)?;
+        forget_conversation(cx, old)?;
         // First the name becomes free: it is unique among sessions that have not ended.
-        close(work, old)?;
+        close(cx, old)?;
     }
     let mut row = row_of(wish, name, now);
     match known {
         // The key of a session that ended comes back: it is the same session again.
         Some(ended) => {
             row.id = ended.id;
-            sessions::update(work.tx, &row)?;
+            sessions::update(cx.tx, &row)?;
         }
-        None => row.id = sessions::insert(work.tx, &row)?,
+        None => row.id = sessions::insert(cx.tx, &row)?,
     }
     // Somebody started a client.
-    ancestry::acted(work, row.id)?;
+    causal_budget::acted(cx, row.id)?;
     let (name, agent) = (row.name.clone(), row.agent.clone());
     match &predecessor {
         Some(old) => {
-            sessions::hand_over(work.tx, old.id, row.id, now.minus(KEPT_MS))?;
-            news::clear(work.tx, old.id)?;
-            sessions::forget_bare(work.tx, old.id)?;
-            work.log(LogEvent::SessionTakenOver { name, agent });
+            sessions::hand_over(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;
+            news::clear(cx.tx, old.id)?;
+            sessions::forget_bare(cx.tx, old.id)?;
+            cx.log(LogEvent::SessionTakenOver { name, agent });
         }
-        None => work.log(LogEvent::SessionRegistered { name, agent }),
+        None => cx.log(LogEvent::SessionRegistered { name, agent }),
     }
     Ok(Registered { row, taken_over: predecessor.is_some(), changed: true })
 }
@@ -157,7 +157,7 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
 /// The name a new session gets, and the kept session whose place it takes.
 ///
 /// A kept session that named a folder is taken over only from that folder, under its exact name.
-fn name_for(view: &View<'_>, wish: &Wish) -> Step<(SessionName, Option<SessionRow>)> {
+fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<SessionRow>)> {
     let Wish { name: wished, agent, folder, .. } = wish;
     if let Some(folder) = folder
         && let Some(kept) = sessions::kept_in(view, folder, wished, agent)?
@@ -183,7 +183,7 @@ fn name_for(view: &View<'_>, wish: &Wish) -> Step<(SessionName, Option<SessionRo
 }
 
 /// The name with `-number`, cut in front so that it stays a name.
-fn suffixed(base: &SessionName, number: u32) -> Step<SessionName> {
+fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     let suffix = format!("-{number}");
     let room = NAME_CHARS.saturating_sub(suffix.len());
     // Names are ASCII.
@@ -193,11 +193,11 @@ fn suffixed(base: &SessionName, number: u32) -> Step<SessionName> {
 
 /// The last connection of a session is gone, or it said goodbye: it is kept for a day. A terminal's session goes on
 /// without a connection. Returns whether it is kept from now on.
-pub(crate) fn keep(work: &mut Work<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
+pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
     if row.is_cli() || row.kept_at.is_some() || row.closed_at.is_some() {
         return Ok(false);
     }
-    let now = work.wall();
+    let now = cx.wall();
     let kept = SessionRow {
         kept_at: Some(now),
         state: Activity::Idle,
@@ -206,65 +206,65 @@ pub(crate) fn keep(work: &mut Work<'_, '_>, row: &SessionRow) -> Result<bool, St
         hooks: false,
         ..row.clone()
     };
-    forget_conversation(work, row)?;
-    sessions::update(work.tx, &kept)?;
-    work.log(LogEvent::SessionKept { name: row.name.clone(), agent: row.agent.clone() });
+    forget_conversation(cx, row)?;
+    sessions::update(cx.tx, &kept)?;
+    cx.log(LogEvent::SessionKept { name: row.name.clone(), agent: row.agent.clone() });
     Ok(true)
 }
 
 /// Makes news again of what a session's conversation may not have seen, or saw only a pointer to.
-fn forget_conversation(work: &mut Work<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    offers::retract(work, row.id, Selection::default())?;
-    inbox::forget_pointers(work.tx, row.id)
+fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+    offers::retract(cx, row.id, Selection::default())?;
+    inbox::forget_pointers(cx.tx, row.id)
 }
 
 /// A session says goodbye: it is kept, and a terminal's ends.
-pub(crate) fn unregister(work: &mut Work<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     if !row.is_cli() {
-        return keep(work, row).map(drop);
+        return keep(cx, row).map(drop);
     }
-    close(work, row)?;
-    news::clear(work.tx, row.id)?;
-    sessions::forget_bare(work.tx, row.id)
+    close(cx, row)?;
+    news::clear(cx.tx, row.id)?;
+    sessions::forget_bare(cx.tx, row.id)
 }
 
 /// Ends a session: its name is free, its host forgotten, and what it did not read belongs to nobody.
-fn close(work: &mut Work<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    let ended = SessionRow { closed_at: Some(work.wall()), host: None, ..row.clone() };
-    sessions::update(work.tx, &ended)
+fn close(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+    let ended = SessionRow { closed_at: Some(cx.wall()), host: None, ..row.clone() };
+    sessions::update(cx.tx, &ended)
 }
 
 /// Keeps every live session at a start: nobody holds a key yet, and the day begins now.
-pub(crate) fn keep_all(work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    sessions::keep_live(work.tx, work.now.wall)?;
+pub(crate) fn keep_all(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    sessions::keep_live(cx.tx, cx.now.wall)?;
     Ok(())
 }
 
 /// Ends sessions whose day is over, and keeps live ones that no connection holds, because their goodbye could not be written,
 /// and those whose tickets are over.
-pub(crate) fn sweep(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.wall();
+pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.wall();
     let mut changed = false;
-    for row in sessions::open(work.tx)? {
+    for row in sessions::open(cx.tx)? {
         match row.kept_at {
             // The clock was ahead when it was kept: its day begins now.
             Some(kept_at) if kept_at > now => {
-                sessions::update(work.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
+                sessions::update(cx.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
             }
             Some(kept_at) if kept_at.plus(KEPT_MS) <= now && engine.clock.may_expire() => {
-                forget_conversation(work, &row)?;
-                close(work, &row)?;
-                news::clear(work.tx, row.id)?;
-                work.log(LogEvent::SessionExpired { name: row.name, agent: row.agent });
+                forget_conversation(cx, &row)?;
+                close(cx, &row)?;
+                news::clear(cx.tx, row.id)?;
+                cx.log(LogEvent::SessionExpired { name: row.name, agent: row.agent });
                 changed = true;
             }
             None if row.has_lapsed(now) => {
                 engine.ipc.lapse(&row);
-                keep(work, &row)?;
+                keep(cx, &row)?;
                 changed = true;
             }
             None if !row.is_cli() && !engine.ipc.holds(&row) => {
-                keep(work, &row)?;
+                keep(cx, &row)?;
                 changed = true;
             }
             _ => {}

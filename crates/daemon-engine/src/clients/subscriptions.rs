@@ -17,30 +17,30 @@ use crate::store::inbox::InboxRow;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::TaskRow;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 /// An item was filed for a session.
 pub(crate) fn inbox(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &InboxRow,
 ) -> Result<(), StoreError> {
-    agent(engine, work, &row.session_name);
+    agent(engine, cx, &row.session_name);
     let item = views::item(row);
-    tell(engine, work, row.session, |key| Event::Inbox { key, item: item.clone() });
+    tell(engine, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
     Ok(())
 }
 
 /// A message that a session sent reached its present stage.
 pub(crate) fn delivery(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &SentRow,
 ) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     let at = row.history.last().map_or(Ms(0), |step| step.at);
-    tell(engine, work, session, |key| Event::Delivery {
+    tell(engine, cx, session, |key| Event::Delivery {
         key,
         envelope_id: row.id,
         stage: row.stage,
@@ -53,25 +53,25 @@ pub(crate) fn delivery(
 /// A task came to be or changed; `caller` is the session whose own call did it.
 pub(crate) fn task(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     update: Option<TaskChange>,
     caller: Option<SessionId>,
 ) -> Result<(), StoreError> {
     let origin = if caller == Some(row.session) { Origin::Local } else { Origin::Peer };
     if origin == Origin::Peer && matches!(update, Some(TaskChange::Status { .. })) {
-        news::task_changed(work, row)?;
+        news::task_changed(cx, row)?;
         let asks = matches!(row.state, TaskState::InputRequired | TaskState::AuthRequired);
-        if asks && sessions::get(work.tx, row.session)?.is_some_and(|session| session.is_cli()) {
-            notices::question(engine, work, row)?;
+        if asks && sessions::get(cx.tx, row.session)?.is_some_and(|session| session.is_cli()) {
+            notices::question(engine, cx, row)?;
         }
     }
-    agent(engine, work, &row.session_name);
+    agent(engine, cx, &row.session_name);
     if engine.ipc.subscribers(row.session).next().is_none() {
         return Ok(());
     }
-    let record = view::record(work.tx, row)?;
-    tell(engine, work, row.session, |key| Event::Task {
+    let record = view::record(cx.tx, row)?;
+    tell(engine, cx, row.session, |key| Event::Task {
         key,
         origin,
         task: record.clone(),
@@ -81,28 +81,28 @@ pub(crate) fn task(
 }
 
 /// Tells those who watch the person's agents that one of them sent or received something.
-pub(crate) fn agent(engine: &DaemonEngine, work: &mut Work<'_, '_>, agent: &SessionName) {
+pub(crate) fn agent(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
     for conn in engine.ipc.agent_followers() {
         let line = Event::Agent { agent: agent.clone() }.line();
-        work.wish(Out::IpcSend { conn, line, answers: false });
+        cx.emit(Out::IpcSend { conn, line, answers: false });
     }
 }
 
 /// Something changed in a conversation of the person.
-pub(crate) fn conv(engine: &DaemonEngine, work: &mut Work<'_, '_>, event: &Event) {
+pub(crate) fn conv(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, event: &Event) {
     for conn in engine.ipc.conv_followers() {
-        work.wish(Out::IpcSend { conn, line: event.line(), answers: false });
+        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
     }
 }
 
 fn tell(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: SessionId,
     event: impl Fn(SessionKey) -> Event,
 ) {
     for (conn, key) in engine.ipc.subscribers(session) {
         let line = event(key.clone()).line();
-        work.wish(Out::IpcSend { conn, line, answers: false });
+        cx.emit(Out::IpcSend { conn, line, answers: false });
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn peer(
 
 /// Every step of a delivery.
 pub(crate) fn history(row: &SentRow) -> Vec<StageAt> {
-    let step = |step: &crate::store::sent::Step| StageAt {
+    let step = |step: &crate::store::sent::StageChange| StageAt {
         stage: step.stage,
         code: step.code,
         at: step.at,

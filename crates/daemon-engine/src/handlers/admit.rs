@@ -13,51 +13,51 @@ use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Pr
 use super::team::{admin, admit_nobody_while_restored, member, roster};
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
-use crate::membership::flows::{self, Errand};
+use crate::membership::flows::{self, AppendPurpose};
 use crate::pairing::Place;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Makes the keys that a team will be founded with, or gives those that wait.
 pub(super) fn prepare(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<Prepared> {
-    Ok(now_or_later(flows::prepare(engine, work, call.reply.clone())?))
+    Ok(now_or_later(flows::prepare(engine, cx, call.reply.clone())?))
 }
 
 /// Makes the keys that an admin may admit, or gives those that wait for the same place.
 pub(super) fn pair(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Pair,
 ) -> Handled<Paired> {
     let Pair { relay, team, person, label } = params;
     let place = Place { relay, team, person, label };
-    Ok(now_or_later(flows::pair(engine, work, call.reply.clone(), place)?))
+    Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 
 /// Takes the place of the keys that wait, once an admin has given it.
 pub(super) fn claim(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Wait,
 ) -> Handled<Claimed> {
-    flows::claim(engine, work, call.reply.clone(), params.wait_ms.value())?;
+    flows::claim(engine, cx, call.reply.clone(), params.wait_ms.value())?;
     Ok(Answer::Later)
 }
 
 /// Drops the keys that wait.
 pub(super) fn pair_cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<PairCancelled> {
-    Ok(now_or_later(flows::cancel(engine, work, call.reply.clone())?))
+    Ok(now_or_later(flows::cancel(engine, cx, call.reply.clone())?))
 }
 
 fn now_or_later<R>(done: Option<R>) -> Answer<R> {
@@ -67,7 +67,7 @@ fn now_or_later<R>(done: Option<R>) -> Answer<R> {
 /// Admits exactly these keys, as a member.
 pub(super) fn add(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Add,
 ) -> Handled<OneMember> {
@@ -76,13 +76,13 @@ pub(super) fn add(
     let Add { machine, enc, person, label } = params;
     let member = RosterMember { machine, enc, person, label, role: Role::Member };
     check_new(roster(engine)?, &member)?;
-    let errand = Errand::Add { reply: call.reply.clone(), machine };
-    flows::append(engine, work, Op::MemberAdd { member }, errand);
+    let errand = AppendPurpose::Add { reply: call.reply.clone(), machine };
+    flows::append(engine, cx, Op::MemberAdd { member }, errand);
     Ok(Answer::Later)
 }
 
 /// What the roster would refuse, in words for the admin.
-fn check_new(roster: &Roster, new: &RosterMember) -> Step<()> {
+fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     let is_taken = |held: &RosterMember| held.person == new.person && held.label == new.label;
     let words = if roster.was_removed(&new.machine) {
         "that machine was removed from the team, which is for good"
@@ -99,7 +99,7 @@ fn check_new(roster: &Roster, new: &RosterMember) -> Step<()> {
 /// Replaces a machine's encryption key by one whose private half nobody has, until that machine publishes its own.
 pub(super) fn rekey(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: OneMachine,
 ) -> Handled<Prepared> {
@@ -110,8 +110,9 @@ pub(super) fn rekey(
     admin(engine)?;
     member(engine, &machine)?;
     // The private half ends here.
-    let enc = *Identity::generate(work.rng).enc.public();
-    let errand = Errand::Rekey { reply: call.reply.clone(), result: Prepared { machine, enc } };
-    flows::append(engine, work, Op::MemberRekey { machine, enc }, errand);
+    let enc = *Identity::generate(cx.rng).enc.public();
+    let errand =
+        AppendPurpose::Rekey { reply: call.reply.clone(), result: Prepared { machine, enc } };
+    flows::append(engine, cx, Op::MemberRekey { machine, enc }, errand);
     Ok(Answer::Later)
 }

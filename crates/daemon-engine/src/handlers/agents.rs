@@ -15,23 +15,23 @@ use messaging_ipc::scalars::Conversation;
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, field};
-use crate::agents::{archive, dealings};
+use crate::agents::{agent_history, archive};
 use crate::engine::DaemonEngine;
-use crate::store::dealings::{self as rows, Part};
+use crate::store::agent_history::{self as rows, Part};
 use crate::store::inbox;
 use crate::store::sessions::{self, SessionRow};
-use crate::turn::work::{Halt, Work};
+use crate::turn::ctx::{Ctx, Halt};
 
 /// Every session of this machine, the most recently busy first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Agents> {
     let mut agents = Vec::new();
-    for row in sessions::open(work.tx)? {
-        agents.push(view(work.tx, &row, engine.waiters.has(row.id))?);
+    for row in sessions::open(cx.tx)? {
+        agents.push(view(cx.tx, &row, engine.waiters.has(row.id))?);
     }
     agents.sort_by(|a, b| (Reverse(a.last_at), &a.agent).cmp(&(Reverse(b.last_at), &b.agent)));
     Ok(Answer::Now(Agents { agents }))
@@ -59,17 +59,17 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
 /// With whom one agent dealt, or a page of what it dealt with one of them.
 pub(super) fn read(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ReadAgent,
 ) -> Handled<AgentRead> {
     let unknown = || Halt::refused(Code::NotFound, "this machine has no such agent");
-    let session = sessions::by_name(work.tx, &params.agent)?.ok_or_else(unknown)?.id;
+    let session = sessions::by_name(cx.tx, &params.agent)?.ok_or_else(unknown)?.id;
     let Some(conversation) = params.conversation else {
         if params.before.is_some() {
             return Err(field("before", "it goes with a conversation"));
         }
-        let conversations = rows::peers(work.tx, session, params.limit.as_usize())?
+        let conversations = rows::peers(cx.tx, session, params.limit.as_usize())?
             .into_iter()
             .map(|peer| AgentConversation {
                 conversation: Conversation::Agent { person: peer.person, agent: peer.agent },
@@ -87,25 +87,25 @@ pub(super) fn read(
         Some(place) => Part::Before(place.at, &place.id),
     };
     let limit = params.limit.as_usize();
-    let (entries, more) = dealings::page(work.tx, session, (person, agent), part, limit)?;
+    let (entries, more) = agent_history::page(cx.tx, session, (person, agent), part, limit)?;
     Ok(Answer::Now(AgentRead::Entries { conversation, entries, more }))
 }
 
 /// One message of an agent, whole. Its stage does not change.
 pub(super) fn message(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OneMessage,
 ) -> Handled<HeldMail> {
     let unknown = || Halt::refused(Code::NotFound, "this device has no such message");
-    archive::message(work.tx, params.id)?.map(Answer::Now).ok_or_else(unknown)
+    archive::message(cx.tx, params.id)?.map(Answer::Now).ok_or_else(unknown)
 }
 
 /// Sends this connection an `agent` event whenever a session sends or receives something.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<Done> {

@@ -9,12 +9,12 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::cards;
 use crate::realm::nobody;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Asks a person's devices for their card, at most once a day.
 pub(super) fn get(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OnePerson,
 ) -> Handled<CardAsked> {
@@ -26,6 +26,6 @@ pub(super) fn get(
     if !engine.realm.has(&params.person) {
         return Err(nobody());
     }
-    let sent = cards::ask(engine, work, &params.person)?;
+    let sent = cards::ask(engine, cx, &params.person)?;
     Ok(Answer::Now(CardAsked { sent }))
 }

@@ -13,68 +13,68 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::rooms::RoomKey;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Founds a channel.
 pub(super) fn create(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Create,
 ) -> Handled<ChannelChanged> {
-    key_directory::check(engine, work, &params.persons)?;
-    let room = chats::create(engine, work, params.name, &params.persons)?;
-    changed(work, &room)
+    key_directory::check(engine, cx, &params.persons)?;
+    let room = chats::create(engine, cx, params.name, &params.persons)?;
+    changed(cx, &room)
 }
 
 /// Invites persons.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Members,
 ) -> Handled<ChannelChanged> {
-    check(engine, work, params.name.clone(), &params.persons)?;
-    let room = chats::invite(engine, work, &params.name, &params.persons)?;
-    changed(work, &room)
+    check(engine, cx, params.name.clone(), &params.persons)?;
+    let room = chats::invite(engine, cx, &params.name, &params.persons)?;
+    changed(cx, &room)
 }
 
 /// Removes persons.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Members,
 ) -> Handled<ChannelChanged> {
-    check(engine, work, params.name.clone(), &[])?;
-    let room = chats::remove(engine, work, &params.name, &params.persons)?;
-    changed(work, &room)
+    check(engine, cx, params.name.clone(), &[])?;
+    let room = chats::remove(engine, cx, &params.name, &params.persons)?;
+    changed(cx, &room)
 }
 
 /// Leaves a channel.
 pub(super) fn leave(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OneChannel,
 ) -> Handled<Done> {
-    check(engine, work, params.name.clone(), &[])?;
-    chats::leave(engine, work, &params.name)?;
+    check(engine, cx, params.name.clone(), &[])?;
+    chats::leave(engine, cx, &params.name)?;
     Ok(Answer::Now(Done::OK))
 }
 
 /// Whether what is held of a channel's members, and of others, is new enough to tell them something.
 fn check(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     name: ChannelName,
     others: &[PersonId],
-) -> Step<()> {
-    let members = chats::addressees(work.tx, &Room::Channel(name))?;
-    key_directory::check(engine, work, members.iter().chain(others))
+) -> CallResult<()> {
+    let members = chats::addressees(cx.tx, &Room::Channel(name))?;
+    key_directory::check(engine, cx, members.iter().chain(others))
 }
 
-fn changed(work: &Work<'_, '_>, room: &RoomKey) -> Handled<ChannelChanged> {
-    let channel = chats::conversation(work.tx, room)?.ok_or(Halt::Store(StoreError::Other))?;
+fn changed(cx: &Ctx<'_, '_>, room: &RoomKey) -> Handled<ChannelChanged> {
+    let channel = chats::conversation(cx.tx, room)?.ok_or(Halt::Store(StoreError::Other))?;
     Ok(Answer::Now(ChannelChanged { channel }))
 }

@@ -13,33 +13,33 @@ use crate::membership::key_directory;
 use crate::people::consent::requests;
 use crate::people::notices;
 use crate::store::suggestions;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Asks whoever has this very address. What an agent suggested is followed with it.
 pub(super) fn request(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ContactRequest,
 ) -> Handled<ContactRequested> {
     check(engine, &params.email)?;
     if let Some(id) = &params.suggestion
-        && suggestions::get(work.tx, id)?.is_none()
+        && suggestions::get(cx.tx, id)?.is_none()
     {
         return Err(not_found("no such suggestion waits for you"));
     }
     // Before the directory hears of whom the person means.
-    call.refuse_secrets(work)?;
+    call.refuse_secrets(cx)?;
     let mut found = reachable(engine, &params.email)?;
     let Some(person) = found.pop() else { return Err(not_found(NOBODY)) };
     if !found.is_empty() {
         return Err(Halt::refused(Code::AmbiguousAddress, "several persons have that address"));
     }
-    key_directory::check(engine, work, [&person])?;
-    let id = requests::send(engine, work, &person, params.text.as_str())?;
+    key_directory::check(engine, cx, [&person])?;
+    let id = requests::send(engine, cx, &person, params.text.as_str())?;
     if let Some(suggestion) = &params.suggestion {
-        suggestions::delete(work.tx, suggestion)?;
-        notices::answered(work, suggestion)?;
+        suggestions::delete(cx.tx, suggestion)?;
+        notices::answered(cx, suggestion)?;
     }
     Ok(Answer::Now(ContactRequested { id, conversation: Room::Dm(person.clone()), person }))
 }
@@ -47,7 +47,7 @@ pub(super) fn request(
 /// Whether the same call would find one person. Nobody hears of it but the directory.
 pub(super) fn request_preview(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     _: &Call,
     params: ContactPreview,
 ) -> Handled<ContactFound> {
@@ -57,7 +57,7 @@ pub(super) fn request_preview(
 }
 
 /// Errors: `invalid_request` in a team, and for one's own address.
-fn check(engine: &DaemonEngine, email: &Email) -> Step<()> {
+fn check(engine: &DaemonEngine, email: &Email) -> CallResult<()> {
     let own = &engine.ready()?.me.person;
     if engine.realm.directory().is_none() {
         let words = "everybody in a team may write to each other already";
@@ -71,7 +71,7 @@ fn check(engine: &DaemonEngine, email: &Email) -> Step<()> {
 }
 
 /// Who has this address and a device that can be written to. Somebody who may not be found is like nobody.
-fn reachable(engine: &DaemonEngine, email: &Email) -> Step<Vec<PersonId>> {
+fn reachable(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
     let own = engine.ready()?.me.person.clone();
     let mut found = key_directory::addressed(engine, email.as_core())?;
     if found.contains(&own) {

@@ -22,26 +22,26 @@ use crate::people::chats;
 use crate::people::consent::cards;
 use crate::realm::{Profile, last_changes};
 use crate::store::sessions;
+use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::Tier as Socket;
-use crate::turn::work::{Step, Work};
 
 /// Everyone this machine knows: agents' sessions, and what the other persons among them accept.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<Contacts> {
     let ready = engine.ready()?;
-    let mut known = addresses::all(engine, work.tx)?;
+    let mut known = addresses::all(engine, cx.tx)?;
     known.sort_by_cached_key(|session| (!session.own, session.address()));
     known.truncate(MAX_ENTRIES);
-    let conversations = chats::conversations(work.tx, MAX_CONVERSATIONS)?;
+    let conversations = chats::conversations(cx.tx, MAX_CONVERSATIONS)?;
     let written: BTreeSet<&str> = conversations
         .iter()
         .filter_map(|room| room.person.as_ref().map(PersonId::as_str))
         .collect();
-    let carded = cards::persons(engine, work.tx)?;
+    let carded = cards::persons(engine, cx.tx)?;
     let carded: BTreeSet<&str> = carded.iter().map(PersonId::as_str).collect();
     let named =
         |person: &&PersonId| written.contains(person.as_str()) || carded.contains(person.as_str());
@@ -53,14 +53,14 @@ pub(super) fn list(
     let changes = last_changes(stays.values());
     let reach = others
         .into_iter()
-        .map(|person| reach(engine, work, person, &changes))
-        .collect::<Step<_>>()?;
+        .map(|person| reach(engine, cx, person, &changes))
+        .collect::<CallResult<_>>()?;
     let mut entries = Vec::new();
     for session in &known {
-        entries.push(entry(engine, session, session.wakes(engine, work, &[])?));
+        entries.push(entry(engine, session, session.wakes(engine, cx, &[])?));
     }
     if engine.ipc.tier(call.conn()) == Some(Socket::Admin) {
-        add_folders(work.tx, &mut entries)?;
+        add_folders(cx.tx, &mut entries)?;
     }
     let entries = fitting(entries.into_iter());
     Ok(Answer::Now(Contacts { entries, conversations, reach }))
@@ -131,14 +131,14 @@ fn entry(engine: &DaemonEngine, known: &Known<'_>, wakes: bool) -> DirectoryEntr
 /// granted something is not known here: outside of their organisation everybody counts as a stranger.
 pub(super) fn reach(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     person: &PersonId,
     changes: &BTreeMap<&PersonId, Ms>,
-) -> Step<Reach> {
+) -> CallResult<Reach> {
     let own = engine.ready()?.me.person.clone();
-    let now = work.wall();
+    let now = cx.wall();
     let recent = |at: &Ms| now.since(*at) < CHANGE_SHOWN_MS;
-    let (can, source, at) = match cards::says(engine, work.tx, person, now)? {
+    let (can, source, at) = match cards::says(engine, cx.tx, person, now)? {
         Some((can, at)) => (can, ReachSource::Card, Some(at)),
         None => {
             let relation = engine.realm.relation(&own, person, false);

@@ -11,33 +11,33 @@ use messaging_ipc::shapes::{ChatLine, ConversationView};
 use messaging_store::StoreError;
 
 use super::{Answer, Call, Handled, field};
-use crate::agents::dealings;
+use crate::agents::agent_history;
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, Names};
 use crate::realm::host::Access;
-use crate::store::dealings::Part;
+use crate::store::agent_history::Part;
 use crate::store::kv;
 use crate::store::lines::{self, Paging};
 use crate::store::rooms::{self, RoomKey};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::Out;
-use crate::turn::work::{Halt, Step, Work};
 
 /// One page of a conversation, oldest first. Nothing is marked, and nobody hears of it.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Read,
 ) -> Handled<ConvPage> {
     match &params.conversation {
-        Conversation::Agent { person, agent } => with_agent(work, call, &params, (person, agent)),
-        Conversation::Room(room) => lines_of(engine, work, room, &params),
+        Conversation::Agent { person, agent } => with_agent(cx, call, &params, (person, agent)),
+        Conversation::Room(room) => lines_of(engine, cx, room, &params),
     }
 }
 
 /// What the session exchanged with another agent.
 fn with_agent(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     call: &Call,
     params: &Read,
     peer: (&PersonId, &SessionName),
@@ -51,7 +51,7 @@ fn with_agent(
         _ => return Err(field("before", "an entry's time and id")),
     };
     let limit = params.limit.map_or(ENTRIES, |limit| limit.as_usize());
-    let (entries, more) = dealings::page(work.tx, session, peer, part, limit)?;
+    let (entries, more) = agent_history::page(cx.tx, session, peer, part, limit)?;
     let conversation = params.conversation.clone();
     Ok(Answer::Now(ConvPage::Agent { conversation, entries, more }))
 }
@@ -59,13 +59,13 @@ fn with_agent(
 /// The lines of a direct conversation or a channel.
 fn lines_of(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     room: &Room,
     params: &Read,
 ) -> Handled<ConvPage> {
-    let key = chats::known(engine, work.tx, room)?;
+    let key = chats::known(engine, cx.tx, room)?;
     let thread = match &params.thread {
-        Some(line) => Some(lines::thread_of(work.tx, &key, line)?.ok_or_else(no_thread)?),
+        Some(line) => Some(lines::thread_of(cx.tx, &key, line)?.ok_or_else(no_thread)?),
         None => None,
     };
     let paging = match (&params.before, &params.after) {
@@ -76,9 +76,9 @@ fn lines_of(
     let limit = params.limit.map_or(LINES, |limit| limit.as_usize());
     // One more tells whether there is more.
     let asked = u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1);
-    let rows = lines::page(work.tx, &key, thread.as_ref(), paging, asked)?;
+    let rows = lines::page(cx.tx, &key, thread.as_ref(), paging, asked)?;
     let mut shown: Vec<_> = rows.into_iter().map(|row| chats::line(row, room.clone())).collect();
-    shown.iter_mut().try_for_each(|line| chats::explain(work, line))?;
+    shown.iter_mut().try_for_each(|line| chats::explain(cx, line))?;
     let mut shown = shown.into_iter();
     let (lines, more) = match paging {
         Paging::After(_) => fitting(shown.by_ref(), limit),
@@ -117,11 +117,11 @@ fn no_thread() -> Halt {
 /// The conversations, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListConversations,
 ) -> Handled<Conversations> {
-    let mut conversations = chats::conversations(work.tx, params.limit.as_usize())?;
+    let mut conversations = chats::conversations(cx.tx, params.limit.as_usize())?;
     if let Access::Host { .. } = call.access {
         conversations = conversations.into_iter().map(counts).collect();
     }
@@ -148,54 +148,54 @@ fn counts(view: ConversationView) -> ConversationView {
 /// Moves a conversation's cursor forward, and never past the newest number here.
 pub(super) fn mark_read(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: MarkRead,
 ) -> Handled<ReadState> {
-    let key = chats::known(engine, work.tx, &params.conversation)?;
-    let newest = kv::number(work.tx, kv::CHAT_SEQ)?;
+    let key = chats::known(engine, cx.tx, &params.conversation)?;
+    let newest = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let up_to = params.up_to.min(newest);
-    if up_to > rooms::read_up_to(work.tx, &key)? {
-        rooms::mark_read(work.tx, &key, up_to)?;
+    if up_to > rooms::read_up_to(cx.tx, &key)? {
+        rooms::mark_read(cx.tx, &key, up_to)?;
     }
-    let read_up_to = rooms::read_up_to(work.tx, &key)?;
-    let unread = rooms::unread(work.tx, &key, read_up_to)?;
+    let read_up_to = rooms::read_up_to(cx.tx, &key)?;
+    let unread = rooms::unread(cx.tx, &key, read_up_to)?;
     Ok(Answer::Now(ReadState { read_up_to, unread }))
 }
 
 /// Sends this connection what changed since a number, then every change.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Subscribe,
 ) -> Handled<ConvSubscribed> {
-    let seq = kv::number(work.tx, kv::CHAT_SEQ)?;
+    let seq = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let missed = match params.since {
-        Some(since) => missed(work, since, seq)?,
+        Some(since) => missed(cx, since, seq)?,
         None => Some(Vec::new()),
     };
     let gap = missed.is_none();
     for event in missed.unwrap_or_default() {
-        work.wish(Out::IpcSend { conn: call.conn(), line: event.line(), answers: false });
+        cx.emit(Out::IpcSend { conn: call.conn(), line: event.line(), answers: false });
     }
     engine.ipc.follow_conv(call.conn());
     Ok(Answer::Now(ConvSubscribed { seq, gap }))
 }
 
 /// What changed after a number; none when events alone cannot tell it.
-fn missed(work: &Work<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>>, StoreError> {
-    if since > newest || since < kv::number(work.tx, kv::CHAT_DELETED_SEQ)? {
+fn missed(cx: &Ctx<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Event>>, StoreError> {
+    if since > newest || since < kv::number(cx.tx, kv::CHAT_DELETED_SEQ)? {
         return Ok(None);
     }
-    let changed = lines::changed_after(work.tx, since, REPLAYED + 1)?;
+    let changed = lines::changed_after(cx.tx, since, REPLAYED + 1)?;
     if changed.len() > REPLAYED as usize {
         return Ok(None);
     }
     let mut names = Names::default();
     let mut events = Vec::new();
     for row in &changed {
-        events.extend(chats::event(&mut names, work, row)?);
+        events.extend(chats::event(&mut names, cx, row)?);
     }
     Ok(Some(events))
 }
@@ -204,12 +204,12 @@ fn missed(work: &Work<'_, '_>, since: u64, newest: u64) -> Result<Option<Vec<Eve
 ///
 /// Errors: `not_found`.
 pub(super) fn thread(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     room: &RoomKey,
     line: Option<&Ulid>,
-) -> Step<Option<Ulid>> {
+) -> CallResult<Option<Ulid>> {
     match line {
-        Some(line) => lines::thread_of(work.tx, room, line)?.ok_or_else(no_thread).map(Some),
+        Some(line) => lines::thread_of(cx.tx, room, line)?.ok_or_else(no_thread).map(Some),
         None => Ok(None),
     }
 }

@@ -12,23 +12,23 @@ use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::process::{lifecycle, snapshot as copies, status};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What the daemon is and how it stands.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<DaemonStatus> {
-    let twin_since = engine.link.twin_since(work.mono());
-    Ok(Answer::Now(DaemonStatus { twin_since, ..status::daemon(engine, work.wall()) }))
+    let twin_since = engine.link.twin_since(cx.mono());
+    Ok(Answer::Now(DaemonStatus { twin_since, ..status::daemon(engine, cx.wall()) }))
 }
 
 /// The same in short, from memory alone.
 pub(super) fn health(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<DaemonHealth> {
@@ -38,26 +38,26 @@ pub(super) fn health(
 /// Answers, then stops.
 pub(super) fn stop(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Stopping> {
     let pid = engine.facts.pid;
-    lifecycle::stop(engine, work)?;
+    lifecycle::stop(engine, cx)?;
     Ok(Answer::Now(Stopping { ok: True, pid }))
 }
 
 /// Takes a copy of the home, or lets it go.
 pub(super) fn snapshot(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Snapshot,
 ) -> Handled<Snapshotted> {
     let reply = call.reply.clone();
     match params.done {
-        None => copies::take(engine, work, reply)?,
-        Some(True) if copies::done(engine, work, reply)? => {}
+        None => copies::take(engine, cx, reply)?,
+        Some(True) if copies::done(engine, cx, reply)? => {}
         Some(True) => return Ok(Answer::Now(Snapshotted::Released { released: false })),
     }
     Ok(Answer::Later)
@@ -66,11 +66,11 @@ pub(super) fn snapshot(
 /// The machine woke: what waited for time is done now, and nobody needs to wake it.
 pub(super) fn woke(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Done> {
-    lifecycle::woke(engine, work);
-    key_directory::disarm(engine, work)?;
+    lifecycle::woke(engine, cx);
+    key_directory::disarm(engine, cx)?;
     Ok(Answer::Now(Done::OK))
 }

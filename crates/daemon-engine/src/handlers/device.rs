@@ -16,9 +16,9 @@ use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, Act, Purpose};
 use crate::process::status;
-use crate::realm::{ONLINE_MS, Stay};
+use crate::realm::{DeviceSpan, ONLINE_MS};
 use crate::store::presence;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 pub(super) use link::{approve, approve_preview, link};
 pub(super) use login::{login, login_cancel, login_status};
@@ -27,17 +27,17 @@ pub(super) use remove::{remove, remove_preview};
 /// This device in its realm.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<DeviceStatus> {
-    Ok(Answer::Now(status::device(engine, work.wall())))
+    Ok(Answer::Now(status::device(engine, cx.wall())))
 }
 
 /// Binds this device with a token of the account service, or has it vouched for again.
 pub(super) fn bind(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Bind,
 ) -> Handled<Bound> {
@@ -45,14 +45,14 @@ pub(super) fn bind(
     let token = params.token.expose().to_owned();
     let (label, kind) = engine.named(params.label, params.kind);
     let act = Act::Bind { token, label, kind };
-    key_directory::begin(engine, work, act, Purpose::Bind(call.reply.clone()))??;
+    key_directory::begin(engine, cx, act, Purpose::Bind(call.reply.clone()))??;
     Ok(Answer::Later)
 }
 
 /// This person's devices: current ones first, then removed ones, newest first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Devices> {
@@ -62,17 +62,17 @@ pub(super) fn list(
         None => (0, stay.since.0),
         Some(removal) => (1, u64::MAX - removal.at.0),
     });
-    let since = work.wall().minus(ONLINE_MS);
+    let since = cx.wall().minus(ONLINE_MS);
     let mut devices = Vec::new();
     for stay in &stays {
-        let away = presence::is_away(work.tx, &stay.machine, since)?;
+        let away = presence::is_away(cx.tx, &stay.machine, since)?;
         devices.push(DeviceView { away: away.then_some(True), ..view(engine, stay) });
     }
     Ok(Answer::Now(Devices { devices }))
 }
 
 /// A device as its person sees it.
-pub(super) fn view(engine: &DaemonEngine, stay: &Stay) -> DeviceView {
+pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
     let own = engine.is_me(&stay.machine);
     let current = stay.removed.is_none();
     DeviceView {
@@ -92,7 +92,7 @@ pub(super) fn view(engine: &DaemonEngine, stay: &Stay) -> DeviceView {
 }
 
 /// Refuses what a person does at a device of their own.
-fn refuse_host(engine: &DaemonEngine) -> Step<()> {
+fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Err(Halt::refused(Code::InvalidState, "this device's host binds it"));
     }

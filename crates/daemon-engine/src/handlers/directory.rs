@@ -9,28 +9,28 @@ use messaging_ipc::results::directory::Directory;
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 pub(super) use erase::{erase, erase_preview};
 
 /// Shows the directory that a relay serves. Nothing is written.
 pub(super) fn find(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Find,
 ) -> Handled<Directory> {
-    key_directory::joining::ask(engine, work, call.reply.clone(), params.url, None)?;
+    key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, None)?;
     Ok(Answer::Later)
 }
 
 /// Pins the directory that was shown: this home is in that realm from then on.
 pub(super) fn join(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Join,
 ) -> Handled<Directory> {
-    key_directory::joining::ask(engine, work, call.reply.clone(), params.url, Some(params.realm))?;
+    key_directory::joining::ask(engine, cx, call.reply.clone(), params.url, Some(params.realm))?;
     Ok(Answer::Later)
 }

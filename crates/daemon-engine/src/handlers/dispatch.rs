@@ -20,20 +20,20 @@ use super::{
 use crate::clients::ipc::Reply;
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
-use crate::membership::key_directory::{self, Aside};
+use crate::membership::key_directory::{self, ParkedCall};
 use crate::membership::rotation;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::realm::host::{Access, LAPSED};
 use crate::store::sessions::{self as rows, SessionRow};
+use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 use crate::turn::input::{ConnId, Tier};
-use crate::turn::work::{Halt, Step, Work, judged};
 
 /// Answers one request, now or later. Step 5, the host's grant, is asked between the tier and the parameters.
 ///
 /// Errors: a failed read or write, which undoes whatever the call did.
 pub(crate) fn dispatch(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     conn: ConnId,
     tier: Tier,
     request: Request,
@@ -44,18 +44,18 @@ pub(crate) fn dispatch(
     let method = match admit(engine, conn, tier, method) {
         Ok(method) => method,
         Err(refusal) => {
-            reply.refuse(work, refusal);
+            reply.refuse(cx, refusal);
             return Ok(());
         }
     };
     let access = match &mut engine.supervisor {
         None => Ok(Access::Whole),
-        Some(host) => judged(host.admit(work, conn, method, params.as_ref(), grant.as_ref()))?,
+        Some(host) => split_refusal(host.admit(cx, conn, method, params.as_ref(), grant.as_ref()))?,
     };
     match access {
-        Ok(access) => route(engine, work, method, reply, access, params.as_ref()),
+        Ok(access) => route(engine, cx, method, reply, access, params.as_ref()),
         Err(refusal) => {
-            reply.refuse(work, refusal);
+            reply.refuse(cx, refusal);
             Ok(())
         }
     }
@@ -64,14 +64,14 @@ pub(crate) fn dispatch(
 /// Makes a call again that waited for a person to be read.
 pub(crate) fn again(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: Aside,
+    cx: &mut Ctx<'_, '_>,
+    call: ParkedCall,
 ) -> Result<(), StoreError> {
-    let Aside { reply, method, access, params } = call;
+    let ParkedCall { reply, method, access, params } = call;
     if engine.ipc.tier(reply.conn).is_none() {
         return Ok(());
     }
-    route(engine, work, method, reply, access, params.as_ref())
+    route(engine, cx, method, reply, access, params.as_ref())
 }
 
 /// Steps 2 to 4: what is refused before the parameters are read.
@@ -101,7 +101,7 @@ macro_rules! routes {
         $params:ty => $result:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {
         fn route(
             engine: &mut DaemonEngine,
-            work: &mut Work<'_, '_>,
+            cx: &mut Ctx<'_, '_>,
             method: Method,
             reply: Reply,
             access: Access,
@@ -109,7 +109,7 @@ macro_rules! routes {
         ) -> Result<(), StoreError> {
             match method {
                 $(Method::$variant => {
-                    run::<call::$variant>(engine, work, reply, access, params, $module::$handler)
+                    run::<call::$variant>(engine, cx, reply, access, params, $module::$handler)
                 })*
             }
         }
@@ -120,20 +120,20 @@ for_each_method!(routes);
 /// A method's handler.
 type Handler<C> = fn(
     &mut DaemonEngine,
-    &mut Work<'_, '_>,
+    &mut Ctx<'_, '_>,
     &Call,
     <C as Typed>::Params,
 ) -> Handled<<C as Typed>::Result>;
 
 fn run<C: Typed>(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     access: Access,
     params: Option<&Value>,
     handler: Handler<C>,
 ) -> Result<(), StoreError> {
-    let handled = match prepare::<C>(engine, work, reply.conn, params) {
+    let handled = match prepare::<C>(engine, cx, reply.conn, params) {
         Ok((typed, session)) => {
             let found = if engine.config.refuse_secrets {
                 screen::screen(C::METHOD, params)
@@ -143,25 +143,25 @@ fn run<C: Typed>(
             match found {
                 Ok(credential) => {
                     let call = Call { reply: reply.clone(), session, access, credential };
-                    handler(engine, work, &call, typed)
+                    handler(engine, cx, &call, typed)
                 }
                 Err(failure) => Err(failure.into()),
             }
         }
         Err(fault) => Err(fault),
     };
-    let aside = |reply| Aside { reply, method: C::METHOD, access, params: params.cloned() };
+    let aside = |reply| ParkedCall { reply, method: C::METHOD, access, params: params.cloned() };
     match handled {
-        Ok(Answer::Now(result)) => reply.result(work, &result),
+        Ok(Answer::Now(result)) => reply.result(cx, &result),
         Ok(Answer::Later) => {}
-        Err(Halt::Refused(refusal)) => reply.refuse(work, refusal),
-        Err(Halt::Read(persons, bound)) => {
-            return key_directory::park(engine, work, aside(reply), (persons, bound));
+        Err(Halt::Refused(refusal)) => reply.refuse(cx, refusal),
+        Err(Halt::NeedsLookup(persons, bound)) => {
+            return key_directory::park(engine, cx, aside(reply), (persons, bound));
         }
-        Err(Halt::Find(query)) => {
-            return key_directory::park_to_find(engine, work, aside(reply), query);
+        Err(Halt::NeedsSearch(query)) => {
+            return key_directory::park_to_find(engine, cx, aside(reply), query);
         }
-        Err(Halt::Keys) => {
+        Err(Halt::NeedsKeys) => {
             key_directory::keys::park(engine, aside(reply));
         }
         Err(Halt::Store(error)) => return Err(error),
@@ -172,10 +172,10 @@ fn run<C: Typed>(
 /// Steps 6 to 10: parameters, realm, key, identity.
 fn prepare<C: Typed>(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     conn: ConnId,
     params: Option<&Value>,
-) -> Step<(C::Params, Option<SessionRow>)> {
+) -> CallResult<(C::Params, Option<SessionRow>)> {
     let row = C::METHOD.row();
     let params: C::Params = params::decode(params).map_err(Refusal::Params)?;
     let in_directory = engine.realm.directory().is_some();
@@ -191,7 +191,7 @@ fn prepare<C: Typed>(
     }
     let session = match (row.key, params.key()) {
         (KeyScope::Free, _) | (KeyScope::KeyIfGiven, None) => None,
-        (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => Some(held(engine, work, conn, key)?),
+        (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => Some(held(engine, cx, conn, key)?),
         (KeyScope::Key, None) => return Err(no_session()),
     };
     if C::METHOD == Method::IdentityRotateEnc {
@@ -200,7 +200,7 @@ fn prepare<C: Typed>(
     }
     let must_be_member = match row.caller {
         Caller::Anyone => false,
-        Caller::Kept => engine.standing() == Standing::Outside,
+        Caller::Kept => engine.standing() == MemberStatus::Outside,
         Caller::Device => true,
     };
     if must_be_member {
@@ -212,14 +212,14 @@ fn prepare<C: Typed>(
 /// The open session whose key this connection registered.
 fn held(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     conn: ConnId,
     key: &SessionKey,
-) -> Step<SessionRow> {
+) -> CallResult<SessionRow> {
     let hash = sessions::key_hash(key)?;
     let id = engine.ipc.session(conn, &hash).ok_or_else(no_session)?;
-    let row = rows::get(work.tx, id)?.filter(|row| row.key_hash == hash);
-    if row.as_ref().is_some_and(|row| row.has_lapsed(work.wall())) {
+    let row = rows::get(cx.tx, id)?.filter(|row| row.key_hash == hash);
+    if row.as_ref().is_some_and(|row| row.has_lapsed(cx.wall())) {
         return Err(Halt::refused(Code::TicketInvalid, LAPSED));
     }
     row.filter(|row| row.closed_at.is_none()).ok_or_else(no_session)

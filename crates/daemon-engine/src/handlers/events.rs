@@ -6,12 +6,12 @@ use messaging_ipc::results::Done;
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Sends the session's events to this connection from now on. Nothing is replayed.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     call: &Call,
     _: KeyOnly,
 ) -> Handled<Done> {

@@ -14,24 +14,24 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{grants, views};
 use crate::store::{channels, grants as rows};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// The grants, newest first, and what lapsed.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ListGrants,
 ) -> Handled<Grants> {
-    let only = params.subject.map(|named| subject(work.tx, named)).transpose()?;
+    let only = params.subject.map(|named| subject(cx.tx, named)).transpose()?;
     let wanted = |subject: &Subject| only.as_ref().is_none_or(|only| only == subject);
     let mut grants = Vec::new();
-    for grant in rows::all(work.tx)?.iter().filter(|grant| wanted(&grant.subject)) {
-        grants.push(views::grant(work.tx, grant)?);
+    for grant in rows::all(cx.tx)?.iter().filter(|grant| wanted(&grant.subject)) {
+        grants.push(views::grant(cx.tx, grant)?);
     }
     let mut review = Vec::new();
-    for lapsed in rows::reviews(work.tx)?.iter().filter(|lapsed| wanted(&lapsed.subject)) {
-        review.push(views::lapsed(work.tx, lapsed, work.wall())?);
+    for lapsed in rows::reviews(cx.tx)?.iter().filter(|lapsed| wanted(&lapsed.subject)) {
+        review.push(views::lapsed(cx.tx, lapsed, cx.wall())?);
     }
     Ok(Answer::Now(Grants { grants, review }))
 }
@@ -39,32 +39,36 @@ pub(super) fn list(
 /// Signs the whole grant for a subject: a level that is left out is the default, none at all a clear.
 pub(super) fn set(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: SetGrant,
 ) -> Handled<GrantSet> {
-    let (subject, levels) = said(engine, work, params)?;
-    let grant = grants::prepare(engine, work, &subject, levels)?;
-    grants::keep(engine, work, &grant)?;
-    Ok(Answer::Now(GrantSet { grant: views::grant(work.tx, &grant)? }))
+    let (subject, levels) = said(engine, cx, params)?;
+    let grant = grants::prepare(engine, cx, &subject, levels)?;
+    grants::keep(engine, cx, &grant)?;
+    Ok(Answer::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
 }
 
 /// Says in one sentence what the same call would mean, after the same checks.
 pub(super) fn set_preview(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: SetGrant,
 ) -> Handled<GrantPreview> {
-    let (subject, levels) = said(engine, work, params)?;
-    let grant = grants::prepare(engine, work, &subject, levels)?;
-    let sentence = views::sentence(engine, work.tx, &grant, work.wall())?;
+    let (subject, levels) = said(engine, cx, params)?;
+    let grant = grants::prepare(engine, cx, &subject, levels)?;
+    let sentence = views::sentence(engine, cx.tx, &grant, cx.wall())?;
     Ok(Answer::Now(GrantPreview { sentence }))
 }
 
 /// What a call says, its trust as the end it means.
-fn said(engine: &DaemonEngine, work: &Work<'_, '_>, params: SetGrant) -> Step<(Subject, Levels)> {
-    let trusted_until = until(&params, work.wall())?;
+fn said(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    params: SetGrant,
+) -> CallResult<(Subject, Levels)> {
+    let trusted_until = until(&params, cx.wall())?;
     let levels = Levels {
         chat: params.chat,
         agent_mail: params.agent_mail,
@@ -72,7 +76,7 @@ fn said(engine: &DaemonEngine, work: &Work<'_, '_>, params: SetGrant) -> Step<(S
         trusted_until,
         discoverable: params.discoverable,
     };
-    let subject = subject(work.tx, params.subject)?;
+    let subject = subject(cx.tx, params.subject)?;
     fits(engine, &subject, &levels)?;
     if let Subject::Person(person) = &subject {
         key_directory::meet(engine, person)?;
@@ -81,7 +85,7 @@ fn said(engine: &DaemonEngine, work: &Work<'_, '_>, params: SetGrant) -> Step<(S
 }
 
 /// Whether what is said can be said about a subject, in words for who said it. The grant's own rules say the same.
-fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> Step<()> {
+fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
     match subject {
         Subject::Channel(_) if levels.chat.is_some() => {
             Err(field("chat", "lines are muted or refused by person, not by channel"))
@@ -103,7 +107,7 @@ fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> Step<()> {
     }
 }
 
-fn until(params: &SetGrant, now: Ms) -> Step<Option<Ms>> {
+fn until(params: &SetGrant, now: Ms) -> CallResult<Option<Ms>> {
     if params.trust == Some(false) && params.trusted_until.is_some() {
         return Err(field("trust", "no trust has no end"));
     }
@@ -119,7 +123,7 @@ fn until(params: &SetGrant, now: Ms) -> Step<Option<Ms>> {
 }
 
 /// The subject that a call names; a channel by its local name.
-fn subject(view: &View<'_>, named: Named) -> Step<Subject> {
+fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
     match (named.person, named.channel) {
         (Some(person), _) => Ok(Subject::Person(person)),
         (None, Some(name)) => {

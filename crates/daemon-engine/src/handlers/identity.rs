@@ -9,17 +9,17 @@ use messaging_ipc::results::identity::Rotated;
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 pub(super) use replace::{replace, replace_preview};
 
 /// Replaces this machine's encryption key now.
 pub(super) fn rotate_enc(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<Rotated> {
-    rotation::ask(engine, call.reply.clone(), work.mono())?;
+    rotation::ask(engine, call.reply.clone(), cx.mono())?;
     Ok(Answer::Later)
 }

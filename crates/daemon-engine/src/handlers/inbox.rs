@@ -16,12 +16,12 @@ use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// One page, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListItems,
 ) -> Handled<InboxPage> {
@@ -29,12 +29,12 @@ pub(super) fn list(
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
     // One more than asked for says whether there are more.
-    let mut rows = inbox::page(work.tx, session, params.unread_only, before, limit + 1)?;
+    let mut rows = inbox::page(cx.tx, session, params.unread_only, before, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
     Ok(Answer::Now(InboxPage {
         items: rows.iter().map(views::item).collect(),
-        unread: inbox::unread(work.tx, session)?,
+        unread: inbox::unread(cx.tx, session)?,
         more,
     }))
 }
@@ -42,26 +42,26 @@ pub(super) fn list(
 /// Looks at an item; nothing changes and nobody hears of it.
 pub(super) fn get(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: GetItem,
 ) -> Handled<InboxEntry> {
-    let row = own(work.tx, call.session()?, &params.id)?.ok_or_else(unknown)?;
-    let message = if params.message { Some(message(work.tx, &row)?) } else { None };
+    let row = own(cx.tx, call.session()?, &params.id)?.ok_or_else(unknown)?;
+    let message = if params.message { Some(message(cx.tx, &row)?) } else { None };
     Ok(Answer::Now(InboxEntry { item: views::item(&row), message }))
 }
 
 /// Takes items to a stage. One unknown id, and nothing changes; a stage that was reached already is no news.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Ack,
 ) -> Handled<Acked> {
     let session = call.session()?;
     let mut rows = Vec::new();
     for id in params.ids.iter() {
-        rows.push(own(work.tx, session, id)?.ok_or_else(unknown)?);
+        rows.push(own(cx.tx, session, id)?.ok_or_else(unknown)?);
     }
     let stage = match params.stage {
         AckStage::HandedToAgent => ReceiptStage::HandedToAgent,
@@ -70,8 +70,8 @@ pub(super) fn ack(
     let mut acked = Vec::new();
     for row in rows {
         // An id that was named twice has moved by now, and does not move again.
-        let row = own(work.tx, session, &row.id)?.unwrap_or(row);
-        if receipts::advance(engine, work, session, &row, stage)? {
+        let row = own(cx.tx, session, &row.id)?.unwrap_or(row);
+        if receipts::advance(engine, cx, session, &row, stage)? {
             acked.push(row.id);
         }
     }
@@ -88,7 +88,7 @@ pub(super) fn own(
 }
 
 /// The A2A message of an item, with its provenance.
-pub(super) fn message(view: &View<'_>, row: &InboxRow) -> Step<A2aObject> {
+pub(super) fn message(view: &View<'_>, row: &InboxRow) -> CallResult<A2aObject> {
     match inbox::message(view, row.seq)? {
         Some(Value::Object(members)) => Ok(A2aObject::new(members)),
         _ => Err(StoreError::Corrupt.into()),

@@ -13,32 +13,32 @@ use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::{sent, sent_text};
 use crate::transport::{outbox, receipts};
-use crate::turn::work::{Halt, Work};
+use crate::turn::ctx::{Ctx, Halt};
 
 /// Reads one item: a received one is read from now on, a sent one tells how far it got.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ReadItem,
 ) -> Handled<ItemRead> {
     let session = call.session()?;
-    if let Some(row) = inbox::own(work.tx, session, &params.id)? {
-        let message = inbox::message(work.tx, &row)?;
-        receipts::advance(engine, work, session, &row, ReceiptStage::Read)?;
-        let row = inbox::own(work.tx, session, &params.id)?.unwrap_or(row);
+    if let Some(row) = inbox::own(cx.tx, session, &params.id)? {
+        let message = inbox::message(cx.tx, &row)?;
+        receipts::advance(engine, cx, session, &row, ReceiptStage::Read)?;
+        let row = inbox::own(cx.tx, session, &params.id)?.unwrap_or(row);
         return Ok(Answer::Now(ItemRead::Received { item: views::item(&row), message }));
     }
-    let row = sent::get(work.tx, &params.id)?.filter(|row| row.session == Some(session.id));
+    let row = sent::get(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
     match row.as_ref().and_then(|row| Some((row, row.to_agent.as_ref()?))) {
         Some((row, agent)) => Ok(Answer::Now(ItemRead::Sent {
             envelope_id: row.id,
             to: SessionAddress::new(&row.to_person, agent, &row.to_label).to_string(),
             stage: row.stage,
             code: row.code,
-            waiting: outbox::waiting(work, &row.id)?,
+            waiting: outbox::waiting(cx, &row.id)?,
             history: views::history(row),
-            message: match sent_text::get(work.tx, &row.id)? {
+            message: match sent_text::get(cx.tx, &row.id)? {
                 Some(message) => Some(view::object(&message)?),
                 None => None,
             },

@@ -7,13 +7,13 @@ use messaging_ipc::results::archive::{HeldPage, MailHits};
 use super::{Answer, Call, Handled, field};
 use crate::agents::archive;
 use crate::engine::DaemonEngine;
-use crate::store::archive::Place;
-use crate::turn::work::{Step, Work};
+use crate::store::archive::Cursor;
+use crate::turn::ctx::{CallResult, Ctx};
 
 /// Finds mail that agents of this machine got or sent.
 pub(super) fn search(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: SearchMail,
 ) -> Handled<MailHits> {
@@ -22,31 +22,31 @@ pub(super) fn search(
         return Err(field("query", "at least one word"));
     }
     // A channel holds lines, which `search` finds.
-    let filter = archive::filter(work.tx, params.with.as_ref(), params.since)?;
+    let filter = archive::filter(cx.tx, params.with.as_ref(), params.since)?;
     let Some(filter) = filter.filter(|filter| filter.channel.is_none()) else {
         return Ok(Answer::Now(MailHits { hits: Vec::new(), cursor: None }));
     };
     let limit = params.limit.as_usize();
-    let hits = archive::search(work.tx, params.query.as_str(), &filter, from, limit)?;
+    let hits = archive::search(cx.tx, params.query.as_str(), &filter, from, limit)?;
     Ok(Answer::Now(hits))
 }
 
 /// Reads everything, mail and lines, page by page.
 pub(super) fn export(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ExportMail,
 ) -> Handled<HeldPage> {
     let from = from(params.cursor.as_ref().map(|cursor| cursor.as_str()))?;
-    let Some(filter) = archive::filter(work.tx, params.with.as_ref(), params.since)? else {
+    let Some(filter) = archive::filter(cx.tx, params.with.as_ref(), params.since)? else {
         return Ok(Answer::Now(HeldPage { entries: Vec::new(), cursor: None }));
     };
-    let page = archive::page(work.tx, &filter, from, params.limit.as_usize())?;
+    let page = archive::page(cx.tx, &filter, from, params.limit.as_usize())?;
     Ok(Answer::Now(page))
 }
 
-fn from(cursor: Option<&str>) -> Step<Option<Place>> {
+fn from(cursor: Option<&str>) -> CallResult<Option<Cursor>> {
     let wrong = || field("cursor", "it names no place in the mail");
     cursor.map(|cursor| archive::place(cursor).ok_or_else(wrong)).transpose()
 }

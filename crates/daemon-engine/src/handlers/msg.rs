@@ -21,15 +21,15 @@ use super::repeat::Repeat;
 use super::{Answer, Call, Handled, field};
 use crate::agents::addresses::{self, Found, Known};
 use crate::agents::tasks::{executor, follow_ups, requester};
-use crate::clients::ancestry::{self, Ties};
+use crate::clients::causal_budget::{self, CausalLinks};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::realm::Target as Destination;
+use crate::realm::Recipient;
 use crate::store::news;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::transport::outbound;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 use answered::Answered;
 use draft::Draft;
@@ -39,7 +39,7 @@ pub(super) use line::check_size;
 /// Sends one message.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Send,
 ) -> Handled<Sent> {
@@ -48,23 +48,23 @@ pub(super) fn send(
         Target::Agent(address) => address,
         Target::Person(person) => {
             let room = Room::Dm(person.clone());
-            return line::send(engine, work, call, &room, &params);
+            return line::send(engine, cx, call, &room, &params);
         }
         Target::Channel(name) => {
             let room = Room::Channel(name.clone());
-            return line::send(engine, work, call, &room, &params);
+            return line::send(engine, cx, call, &room, &params);
         }
     };
     if params.request.is_some() {
         return Err(field("request", "it goes with a line to one's own person"));
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
-    let about = about(work, session, &params, kind)?;
-    let answered = Answered::find(work, session, params.reply_to.as_ref())?;
-    call.refuse_secrets(work)?;
+    let about = about(cx, session, &params, kind)?;
+    let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
+    call.refuse_secrets(cx)?;
     let key = params.idempotency_key.as_ref();
     let repeat = Repeat::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
-    if let Some(first) = repeat.first(work)? {
+    if let Some(first) = repeat.first(cx)? {
         return Ok(Answer::Now(first));
     }
     // After the repeats: the task may have ended since the first call, whose answer was lost.
@@ -73,35 +73,35 @@ pub(super) fn send(
         About::Task(task) => &task.peer_person,
         About::Nothing | About::NewTask { .. } => &address.person,
     };
-    key_directory::check(engine, work, [addressee])?;
+    key_directory::check(engine, cx, [addressee])?;
     let pinned =
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
     let (to, expect) =
-        whither(engine, work, (address, pinned), &about, params.wake.unwrap_or(true))?;
+        resolve_recipient(engine, cx, (address, pinned), &about, params.wake.unwrap_or(true))?;
     let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
-    let place = ancestry::place(engine, work, session, &to, &ties)?;
-    let letter = Draft::new(work, session, &to, &params, &about, answered, place);
+    let place = causal_budget::place(engine, cx, session, &to, &ties)?;
+    let letter = Draft::new(cx, session, &to, &params, &about, answered, place);
     let row = match about {
         About::Nothing => {
-            let prepared = outbound::prepare(engine, work, &letter.mail(&letter.payload()))?;
-            outbound::send(engine, work, prepared)?
+            let prepared = outbound::prepare(engine, cx, &letter.mail(&letter.payload()))?;
+            outbound::send(engine, cx, prepared)?
         }
         About::Task(task) => {
             let message = letter.message();
-            let room = follow_ups::Sent::prepare(work, task, &message)?;
-            let prepared = outbound::prepare(engine, work, &letter.mail(&letter.payload()))?;
-            room.write(work)?;
-            outbound::send(engine, work, prepared)?
+            let room = follow_ups::Sent::prepare(cx, task, &message)?;
+            let prepared = outbound::prepare(engine, cx, &letter.mail(&letter.payload()))?;
+            room.write(cx)?;
+            outbound::send(engine, cx, prepared)?
         }
-        About::NewTask { parent } => request::send(engine, work, &letter, parent.as_ref())?,
+        About::NewTask { parent } => request::send(engine, cx, &letter, parent.as_ref())?,
     };
     if row.stage.is_final() {
         // The result says so, which makes it no news.
-        news::forget(work.tx, session.id, &row.id)?;
-        news::forget(work.tx, session.id, row.task_id.as_ref().unwrap_or(&row.id))?;
+        news::forget(cx.tx, session.id, &row.id)?;
+        news::forget(cx.tx, session.id, row.task_id.as_ref().unwrap_or(&row.id))?;
     }
-    crate::clients::subscriptions::agent(engine, work, &session.name);
+    crate::clients::subscriptions::agent(engine, cx, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
     let result = Sent {
@@ -116,7 +116,7 @@ pub(super) fn send(
             expect: expect.filter(|_| !row.stage.is_final()),
         }],
     };
-    repeat.remember(work, &result)?;
+    repeat.remember(cx, &result)?;
     Ok(Answer::Now(result))
 }
 
@@ -132,7 +132,7 @@ enum About {
 
 impl About {
     /// Errors: `invalid_state` when the task that it goes on with, or acts on behalf of, has ended.
-    fn check_open(&self) -> Step<()> {
+    fn check_open(&self) -> CallResult<()> {
         let (task, words) = match self {
             Self::Nothing | Self::NewTask { parent: None } => return Ok(()),
             Self::Task(task) => (task, "the task has ended"),
@@ -149,11 +149,11 @@ impl About {
 
 /// The rules between `kind`, `taskId` and `onBehalfOf`.
 fn about(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     session: &SessionRow,
     params: &Send,
     kind: TaskOrMessage,
-) -> Step<About> {
+) -> CallResult<About> {
     match (kind, &params.on_behalf_of, &params.task_id) {
         (TaskOrMessage::Message, Some(_), _) => Err(field("onBehalfOf", "it goes with kind task")),
         (TaskOrMessage::Task, _, Some(_)) => {
@@ -161,11 +161,11 @@ fn about(
         }
         (TaskOrMessage::Message, None, None) => Ok(About::Nothing),
         (TaskOrMessage::Message, None, Some(task)) => {
-            requester::owned(work, session, task).map(About::Task)
+            requester::owned(cx, session, task).map(About::Task)
         }
         (TaskOrMessage::Task, None, None) => Ok(About::NewTask { parent: None }),
         (TaskOrMessage::Task, Some(parent), None) => {
-            let executed = executor::of(work, &parent.task_id)?;
+            let executed = executor::of(cx, &parent.task_id)?;
             let parent = executed.filter(|row| row.session == session.id).ok_or_else(|| {
                 Halt::refused(Code::NotFound, "onBehalfOf names no task that this session executes")
             })?;
@@ -175,8 +175,8 @@ fn about(
 }
 
 /// What a message says of its own descent.
-fn ties<'a>(params: &'a Send, about: &'a About) -> Ties<'a> {
-    Ties {
+fn ties<'a>(params: &'a Send, about: &'a About) -> CausalLinks<'a> {
+    CausalLinks {
         task: match about {
             About::Nothing => None,
             About::Task(row) => Some(row),
@@ -188,27 +188,25 @@ fn ties<'a>(params: &'a Send, about: &'a About) -> Ties<'a> {
 }
 
 /// Where a message goes, and when it will likely be seen there. What goes on with a task goes to its executor, known or not.
-fn whither(
+fn resolve_recipient(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
-    (address, pinned): (&Address, Option<Destination>),
+    cx: &Ctx<'_, '_>,
+    (address, pinned): (&Address, Option<Recipient>),
     about: &About,
     hint: bool,
-) -> Step<(Destination, Option<Expect>)> {
+) -> CallResult<(Recipient, Option<Expect>)> {
     let chain = match about {
         About::NewTask { parent: Some(parent) } => chain_persons(parent),
         _ => Vec::new(),
     };
-    let expect = |known: Option<&Known<'_>>| -> Step<Option<Expect>> {
+    let expect = |known: Option<&Known<'_>>| -> CallResult<Option<Expect>> {
         let Some(known) = known else { return Ok(None) };
-        Ok(Some(known.expect(hint && known.wakes(engine, work, &chain)?)))
+        Ok(Some(known.expect(hint && known.wakes(engine, cx, &chain)?)))
     };
     let About::Task(task) = about else {
         let found = match pinned {
-            Some(target) => {
-                Found { known: addresses::listed_at(engine, work.tx, &target)?, target }
-            }
-            None => addresses::resolve(engine, work.tx, address)?,
+            Some(target) => Found { known: addresses::listed_at(engine, cx.tx, &target)?, target },
+            None => addresses::resolve(engine, cx.tx, address)?,
         };
         let known = found.known.as_ref();
         // Its machine would refuse it too, but only after the sender was told that it is on its way.
@@ -224,13 +222,13 @@ fn whither(
     if !is_executor {
         return Err(field("to", "the task is executed by another agent"));
     }
-    let to = Destination {
+    let to = Recipient {
         person: task.peer_person.clone(),
         device: task.peer_device,
         label: task.peer_label.clone(),
         agent: Some(task.peer_agent.clone()),
     };
-    let known = addresses::listed_at(engine, work.tx, &to)?;
+    let known = addresses::listed_at(engine, cx.tx, &to)?;
     let expect = expect(known.as_ref())?;
     Ok((to, expect))
 }

@@ -16,12 +16,12 @@ use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, Audience};
 use crate::store::{news as rows, sessions as session_rows};
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Lists the session's news, and changes nothing.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListNews,
 ) -> Handled<NewsPage> {
@@ -32,9 +32,9 @@ pub(super) fn list(
         None => Audience::All,
     };
     Ok(Answer::Now(NewsPage {
-        entries: news::list(engine, work, session, audience, params.limit.as_usize())?,
-        items: inbox::count_unseen(work.tx, session, audience)?,
-        mark: rows::mark(work.tx)?,
+        entries: news::list(engine, cx, session, audience, params.limit.as_usize())?,
+        items: inbox::count_unseen(cx.tx, session, audience)?,
+        mark: rows::mark(cx.tx)?,
         has_waiter: engine.waiters.has(session),
     }))
 }
@@ -42,7 +42,7 @@ pub(super) fn list(
 /// Takes entries off the news.
 pub(super) fn ack(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: AckNews,
 ) -> Handled<NewsMark> {
@@ -50,35 +50,35 @@ pub(super) fn ack(
     let has =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
     for id in params.ids.iter() {
-        let Some(item) = own(work.tx, session, id)? else { continue };
+        let Some(item) = own(cx.tx, session, id)? else { continue };
         if has(&params.pointers, id) {
-            inbox::set_pointed(work.tx, id, true)?;
+            inbox::set_pointed(cx.tx, id, true)?;
             if session.hooks {
-                offers::item(work, &item, None)?;
+                offers::item(cx, &item, None)?;
             }
         } else {
             let is_read = has(&params.read, id);
             let stage = if is_read { ReceiptStage::Read } else { ReceiptStage::HandedToAgent };
-            receipts::advance(engine, work, session, &item, stage)?;
+            receipts::advance(engine, cx, session, &item, stage)?;
         }
     }
-    offers::entries(engine, work, session, &params.ids, params.as_of)?;
-    Ok(Answer::Now(NewsMark { mark: rows::mark(work.tx)? }))
+    offers::entries(engine, cx, session, &params.ids, params.as_of)?;
+    Ok(Answer::Now(NewsMark { mark: rows::mark(cx.tx)? }))
 }
 
 /// Confirms or retracts offers.
 pub(super) fn settle(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: SettleNews,
 ) -> Handled<Done> {
     let session = call.session()?.id;
     let selection = offers::Selection { up_to: params.up_to, peer: params.peer.as_ref() };
     if params.sent {
-        offers::confirm(engine, work, session, selection)?;
+        offers::confirm(engine, cx, session, selection)?;
     } else {
-        offers::retract(work, session, selection)?;
+        offers::retract(cx, session, selection)?;
     }
     Ok(Answer::Now(Done::OK))
 }
@@ -86,13 +86,13 @@ pub(super) fn settle(
 /// Answers when the session should be woken. Knowing its key is the permission.
 pub(super) fn wait(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: WaitForNews,
 ) -> Handled<Waited> {
-    let Some(session) = session_rows::by_key(work.tx, &sessions::key_hash(&params.key)?)? else {
+    let Some(session) = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)? else {
         return Ok(Answer::Now(Waited::Gone));
     };
-    engine.waiters.add(work, session.id, call.reply.clone(), params.peer_turns);
+    engine.waiters.add(cx, session.id, call.reply.clone(), params.peer_turns);
     Ok(Answer::Later)
 }

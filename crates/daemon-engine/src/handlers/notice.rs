@@ -10,27 +10,27 @@ use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::realm::host::Access;
 use crate::store::notices as rows;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 /// Sends this connection the notices that were not seen, then each new one.
 pub(super) fn subscribe(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Subscribe,
 ) -> Handled<NoticeSubscribed> {
     // An id that is not here was forgotten: everything since then may be new.
     let after = match &params.after {
-        Some(id) => rows::seq_of(work.tx, id.as_str())?.unwrap_or(0),
+        Some(id) => rows::seq_of(cx.tx, id.as_str())?.unwrap_or(0),
         None => 0,
     };
-    let waiting = rows::after(work.tx, after, REPLAYED)?;
+    let waiting = rows::after(cx.tx, after, REPLAYED)?;
     let replayed = waiting.len() as u64;
     for row in waiting {
-        let notice = notices::view(engine, work.tx, row, params.lines)?;
+        let notice = notices::view(engine, cx.tx, row, params.lines)?;
         let line = Event::Notice { notice }.line();
-        work.wish(Out::IpcSend { conn: call.conn(), line, answers: false });
+        cx.emit(Out::IpcSend { conn: call.conn(), line, answers: false });
     }
     let until = match call.access {
         Access::Whole => None,
@@ -43,28 +43,28 @@ pub(super) fn subscribe(
 /// The notices that were not seen, and the counts.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ListNotices,
 ) -> Handled<Notices> {
     let limit = u32::try_from(params.limit.value()).unwrap_or(u32::MAX);
-    let rows = rows::newest(work.tx, limit)?;
-    let view = |row| notices::view(engine, work.tx, row, params.lines);
+    let rows = rows::newest(cx.tx, limit)?;
+    let view = |row| notices::view(engine, cx.tx, row, params.lines);
     let listed = rows.into_iter().map(view).collect::<Result<Vec<_>, _>>()?;
-    Ok(Answer::Now(Notices { notices: listed, counts: notices::counts(work.tx, work.wall())? }))
+    Ok(Answer::Now(Notices { notices: listed, counts: notices::counts(cx.tx, cx.wall())? }))
 }
 
 /// Marks notices seen. A request that one was about still waits.
 pub(super) fn ack(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: AckNotices,
 ) -> Handled<NoticesAcked> {
-    let at = work.wall();
+    let at = cx.wall();
     let mut acked = 0;
     for id in params.ids.iter() {
-        if rows::ack(work.tx, id.as_str(), at)? {
+        if rows::ack(cx.tx, id.as_str(), at)? {
             acked += 1;
         }
     }

@@ -20,20 +20,20 @@ use super::{Answer, Call, Handled, contacts, device};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{counts, policy, views};
-use crate::realm::{Profile, Stay, last_changes, nobody};
+use crate::realm::{DeviceSpan, Profile, last_changes, nobody};
 use crate::store::{grants, presence};
-use crate::turn::work::{Query, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Query};
 
 /// Persons whose name begins so. In a directory also by their handle and their address, beyond one's organisation by the whole
 /// address alone.
 pub(super) fn search(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Search,
 ) -> Handled<People> {
     let limit = params.limit.as_usize();
-    let mut people = matching(engine, work, &params.query, (!params.local).then_some(limit))?;
+    let mut people = matching(engine, cx, &params.query, (!params.local).then_some(limit))?;
     people.more |= people.persons.len() > limit;
     people.persons.truncate(limit);
     Ok(Answer::Now(people))
@@ -42,14 +42,13 @@ pub(super) fn search(
 /// The search that agents may use. It finds no stranger, and never asks the directory who has an email. Spec: §11
 pub(super) fn find_contacts(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: FindContacts,
 ) -> Handled<FoundContacts> {
     let limit = params.limit.as_usize();
     let asks = !params.local && matches!(params.query, PeopleQuery::Name(_));
-    let People { mut persons, more } =
-        matching(engine, work, &params.query, asks.then_some(limit))?;
+    let People { mut persons, more } = matching(engine, cx, &params.query, asks.then_some(limit))?;
     persons.retain(|one| one.relation != Relation::Stranger);
     let more = more || persons.len() > limit;
     persons.truncate(limit);
@@ -57,18 +56,18 @@ pub(super) fn find_contacts(
     let changes = last_changes(stays.values());
     let others = persons.iter().filter(|one| one.relation != Relation::Own);
     let reach = others
-        .map(|one| contacts::reach(engine, work, &one.person, &changes))
-        .collect::<Step<_>>()?;
+        .map(|one| contacts::reach(engine, cx, &one.person, &changes))
+        .collect::<CallResult<_>>()?;
     Ok(Answer::Now(FoundContacts { persons, reach, more }))
 }
 
 /// Everybody who matches a query, best first. A directory is asked for `ask_for` persons; with `None` it is not asked.
 fn matching(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     query: &PeopleQuery,
     ask_for: Option<usize>,
-) -> Step<People> {
+) -> CallResult<People> {
     let own = engine.ready()?.me.person.clone();
     let (found, more) = if engine.realm.directory().is_some() {
         found(engine, query, ask_for)?
@@ -77,7 +76,7 @@ fn matching(
     };
     let mut persons = Vec::new();
     for found in &found {
-        persons.push(person(engine, work, &own, found)?);
+        persons.push(person(engine, cx, &own, found)?);
     }
     let asked = match query {
         PeopleQuery::Email(email) => email.as_str().to_owned(),
@@ -107,7 +106,7 @@ fn found(
     engine: &DaemonEngine,
     query: &PeopleQuery,
     ask_for: Option<usize>,
-) -> Step<(BTreeSet<PersonId>, bool)> {
+) -> CallResult<(BTreeSet<PersonId>, bool)> {
     let (theirs, start) = match (query, ask_for) {
         (PeopleQuery::Email(email), None) => (Vec::new(), email.as_str()),
         (PeopleQuery::Name(start), None) => (Vec::new(), start.as_str()),
@@ -148,7 +147,7 @@ fn begins(profile: &Profile, start: &str) -> bool {
 /// One person, who is read first when nothing is known of them.
 pub(super) fn get(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OnePerson,
 ) -> Handled<PersonDetail> {
@@ -162,24 +161,24 @@ pub(super) fn get(
     }
     let is_own = found == own;
     stays.sort_by_key(|stay| (stay.since, stay.machine));
-    let (now, mut devices) = (work.wall(), Vec::new());
+    let (now, mut devices) = (cx.wall(), Vec::new());
     for stay in stays.iter().filter(|stay| stay.removed.is_none()) {
         let mut view = device::view(engine, stay);
         let is_away = if engine.is_me(&stay.machine) {
             crate::agents::presence::is_away(engine)
         } else {
-            presence::is_away(work.tx, &stay.machine, now.minus(ONLINE_MS))?
+            presence::is_away(cx.tx, &stay.machine, now.minus(ONLINE_MS))?
         };
         view.away = is_away.then_some(True);
         devices.push(view);
     }
     let last = last_changes(&stays);
-    let reach = (!is_own).then(|| contacts::reach(engine, work, &found, &last)).transpose()?;
+    let reach = (!is_own).then(|| contacts::reach(engine, cx, &found, &last)).transpose()?;
     let detail = PersonDetail {
-        person: person(engine, work, &own, &found)?,
+        person: person(engine, cx, &own, &found)?,
         devices,
         reach,
-        grant: granted(engine, work, &own, &found)?,
+        grant: granted(engine, cx, &own, &found)?,
         device_changes: (!is_own).then(|| changes(&stays, now)),
     };
     Ok(Answer::Now(detail))
@@ -188,18 +187,18 @@ pub(super) fn get(
 /// The grant about a person that counts.
 fn granted(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     own: &PersonId,
     person: &PersonId,
 ) -> Result<Option<GrantView>, StoreError> {
-    let held = grants::get(work.tx, &Subject::Person(person.clone()))?;
+    let held = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let held = held.filter(|grant| counts(engine, own, grant));
-    held.map(|grant| views::grant(work.tx, &grant)).transpose()
+    held.map(|grant| views::grant(cx.tx, &grant)).transpose()
 }
 
 fn person(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     own: &PersonId,
     found: &PersonId,
 ) -> Result<Person, StoreError> {
@@ -211,7 +210,7 @@ fn person(
         handle,
         email,
         org,
-        relation: match policy(engine, work.tx, own, found, work.wall())?.0 {
+        relation: match policy(engine, cx.tx, own, found, cx.wall())?.0 {
             core::Relation::Own => Relation::Own,
             core::Relation::Org => Relation::Org,
             core::Relation::Contact => Relation::Contact,
@@ -222,8 +221,8 @@ fn person(
 }
 
 /// How a person's devices changed lately, newest first, as the realm's history tells it.
-fn changes(stays: &[Stay], now: Ms) -> Vec<DeviceChangeView> {
-    let view = |stay: &Stay, change, at| DeviceChangeView {
+fn changes(stays: &[DeviceSpan], now: Ms) -> Vec<DeviceChangeView> {
+    let view = |stay: &DeviceSpan, change, at| DeviceChangeView {
         change,
         device: stay.machine,
         label: stay.label.clone(),

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::field;
 use crate::store::idempotency::{self, Used};
-use crate::turn::work::{Step, Work};
+use crate::turn::ctx::{CallResult, Ctx};
 
 /// A call with its key, when it has one.
 pub(super) struct Repeat<'a> {
@@ -30,7 +30,7 @@ impl<'a> Repeat<'a> {
         key: Option<&'a Printable<1, 128>>,
         parameter: &'static str,
         asked: &Value,
-    ) -> Step<Self> {
+    ) -> CallResult<Self> {
         let hash = jcs::canonical(asked)?.hash().to_string();
         Ok(Self { scope, key, parameter, hash })
     }
@@ -38,9 +38,9 @@ impl<'a> Repeat<'a> {
     /// The result of the first call with this key.
     ///
     /// Errors: `invalid_request` when it asked for something else.
-    pub(super) fn first<T: DeserializeOwned>(&self, work: &Work<'_, '_>) -> Step<Option<T>> {
+    pub(super) fn first<T: DeserializeOwned>(&self, cx: &Ctx<'_, '_>) -> CallResult<Option<T>> {
         let Some(key) = self.key else { return Ok(None) };
-        match idempotency::get(work.tx, self.scope, key.as_str(), work.wall())? {
+        match idempotency::get(cx.tx, self.scope, key.as_str(), cx.wall())? {
             None => Ok(None),
             Some(used) if used.hash == self.hash => {
                 let result = serde_json::from_str(&used.result).map_err(|_| StoreError::Corrupt)?;
@@ -53,13 +53,13 @@ impl<'a> Repeat<'a> {
     /// Keeps the result for repeats.
     pub(super) fn remember(
         self,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         result: &impl Serialize,
     ) -> Result<(), StoreError> {
         let Some(key) = self.key else { return Ok(()) };
         let result = serde_json::to_string(result).map_err(|_| StoreError::Other)?;
-        let until = work.wall().plus(TTL_MS);
+        let until = cx.wall().plus(TTL_MS);
         let used = Used { hash: self.hash, result };
-        idempotency::put(work.tx, self.scope, key.as_str(), &used, until)
+        idempotency::put(cx.tx, self.scope, key.as_str(), &used, until)
     }
 }

@@ -10,53 +10,53 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::consent::{answers, views};
 use crate::store::{contacts, held, suggestions};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What waits for the person: asks oldest first, then who wants to write to them, then suggestions.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Requests> {
     let mut requests = Vec::new();
-    for row in held::open(work.tx, None, work.wall())? {
+    for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
         match views::held(engine, row) {
             Some(request) => requests.push(request),
-            None => work.log(LogEvent::HeldDamaged { device }),
+            None => cx.log(LogEvent::HeldDamaged { device }),
         }
     }
-    for row in contacts::open(work.tx, work.wall())? {
+    for row in contacts::open(cx.tx, cx.wall())? {
         let device = row.device;
-        match views::contact(engine, work.tx, row)? {
+        match views::contact(engine, cx.tx, row)? {
             Some(request) => requests.push(request),
-            None => work.log(LogEvent::HeldDamaged { device }),
+            None => cx.log(LogEvent::HeldDamaged { device }),
         }
     }
-    requests.extend(suggestions::all(work.tx)?.into_iter().map(views::suggestion));
+    requests.extend(suggestions::all(cx.tx)?.into_iter().map(views::suggestion));
     Ok(Answer::Now(Requests { requests }))
 }
 
 /// Carries the person's answer out.
 pub(super) fn answer(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: AnswerRequest,
 ) -> Handled<Answered> {
-    let answered = answers::answer(engine, work, &params.id, params.answer, params.all)?;
+    let answered = answers::answer(engine, cx, &params.id, params.answer, params.all)?;
     Ok(Answer::Now(Answered { answered }))
 }
 
 /// Says in one sentence what the same call would mean.
 pub(super) fn answer_preview(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: AnswerRequest,
 ) -> Handled<AnswerPreview> {
     let AnswerRequest { id, answer, all } = params;
-    let about = answers::find(work.tx, &id, answer, all, work.wall())?;
+    let about = answers::find(cx.tx, &id, answer, all, cx.wall())?;
     Ok(Answer::Now(views::preview(engine, &id, about, answer)?))
 }

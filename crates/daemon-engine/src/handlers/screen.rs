@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::Call;
 use crate::events::LogEvent;
-use crate::turn::work::{Step, Work};
+use crate::turn::ctx::{CallResult, Ctx};
 
 /// The methods that send what their caller wrote.
 const SENDING: [Method; 6] = [
@@ -36,10 +36,10 @@ impl Call {
     /// anything is looked up or stored for good.
     ///
     /// Errors: `secret_refused`.
-    pub(super) fn refuse_secrets(&self, work: &mut Work<'_, '_>) -> Step<()> {
+    pub(super) fn refuse_secrets(&self, cx: &mut Ctx<'_, '_>) -> CallResult<()> {
         let Some(found) = &self.credential else { return Ok(()) };
         let kind = found.kind.as_str();
-        work.log(LogEvent::SecretRefused { method: self.reply.method, kind });
+        cx.log(LogEvent::SecretRefused { method: self.reply.method, kind });
         Err(Refusal::secret(found.field.clone(), kind, found.to_string()).into())
     }
 }

@@ -9,17 +9,17 @@ use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, Names};
 use crate::store::lines::{self, Looks, Terms};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Finds lines, newest first.
 pub(super) fn search(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Search,
 ) -> Handled<Hits> {
     let room = match &params.conversation {
-        Some(room) => Some(chats::known(engine, work.tx, room)?),
+        Some(room) => Some(chats::known(engine, cx.tx, room)?),
         None => None,
     };
     let Some(terms) = Terms::of(&chats::fold(params.query.as_str())) else {
@@ -27,11 +27,11 @@ pub(super) fn search(
     };
     let limit = params.limit.as_usize();
     let most = limit.saturating_add(1);
-    let (rows, left) = lines::find(work.tx, &terms, room.as_ref(), most, Looks::ONE_CALL)?;
+    let (rows, left) = lines::find(cx.tx, &terms, room.as_ref(), most, Looks::ONE_CALL)?;
     let mut names = Names::default();
     let mut found = Vec::new();
     for row in rows {
-        if let Some(conversation) = names.room(work.tx, &row.room)? {
+        if let Some(conversation) = names.room(cx.tx, &row.room)? {
             found.push(chats::line(row, conversation));
         }
     }

@@ -13,12 +13,12 @@ use crate::engine::DaemonEngine;
 use crate::store::sent::{self, SentRow};
 use crate::store::sent_text;
 use crate::transport::outbox;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// One page, newest first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListSent,
 ) -> Handled<SentPage> {
@@ -26,12 +26,12 @@ pub(super) fn list(
     let limit = params.limit.as_usize();
     let before = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
     // One more than asked for says whether there are more.
-    let mut rows = sent::page(work.tx, session, params.unanswered, before, limit + 1)?;
+    let mut rows = sent::page(cx.tx, session, params.unanswered, before, limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
     let mut items = Vec::with_capacity(rows.len());
     for row in rows {
-        items.extend(item(work, row)?);
+        items.extend(item(cx, row)?);
     }
     Ok(Answer::Now(SentPage { items, more }))
 }
@@ -39,18 +39,18 @@ pub(super) fn list(
 /// `outbox.status`: whether the relay has answered a message or a line, and whether it put it off.
 pub(super) fn outbox_status(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: OneSent,
 ) -> Handled<OutboxState> {
-    let pending = outbox::is_pending(engine, work, &params.id)?;
-    Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(work, &params.id)? }))
+    let pending = outbox::is_pending(engine, cx, &params.id)?;
+    Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(cx, &params.id)? }))
 }
 
 /// A message to an agent as its sender sees it.
-fn item(work: &Work<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
+fn item(cx: &Ctx<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreError> {
     let Some(agent) = &row.to_agent else { return Ok(None) };
-    let preview = sent_text::get(work.tx, &row.id)?.map(|message| views::preview(&message));
+    let preview = sent_text::get(cx.tx, &row.id)?.map(|message| views::preview(&message));
     Ok(Some(SentItem {
         id: row.id,
         to: SessionAddress::new(&row.to_person, agent, &row.to_label),
@@ -61,7 +61,7 @@ fn item(work: &Work<'_, '_>, row: SentRow) -> Result<Option<SentItem>, StoreErro
         preview: preview.map(PeerText::new),
         stage: row.stage,
         code: row.code,
-        waiting: outbox::waiting(work, &row.id)?,
+        waiting: outbox::waiting(cx, &row.id)?,
         stage_at: row.history.last().map_or(row.ts, |step| step.at),
         at: row.ts,
         exp: row.exp,

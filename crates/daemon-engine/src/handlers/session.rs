@@ -14,11 +14,11 @@ use messaging_ipc::shapes::{SessionState, SessionTier};
 use serde_json::Value;
 
 use super::{Answer, Call, Handled, field};
-use crate::clients::ancestry;
+use crate::clients::causal_budget;
 use crate::clients::sessions::{self, Wish};
 use crate::engine::DaemonEngine;
 use crate::store::{inbox, sessions as rows};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What a terminal's mailbox registers as.
 const CLI: &str = "cli";
@@ -26,12 +26,12 @@ const CLI: &str = "cli";
 /// Registers a session; this connection holds its key from now on.
 pub(super) fn register(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Register,
 ) -> Handled<Registered> {
     let ticket = match &engine.supervisor {
-        Some(host) => Some(host.ticket(work, &params)?),
+        Some(host) => Some(host.ticket(cx, &params)?),
         None if params.ticket.is_some() => {
             return Err(field("ticket", "tickets exist under a Jelly host only"));
         }
@@ -50,10 +50,10 @@ pub(super) fn register(
     if let Some((name, tenure)) = ticket {
         (wish.name, wish.tenure) = (name, Some(tenure));
     }
-    let registered = sessions::register(work, wish)?;
+    let registered = sessions::register(cx, wish)?;
     let row = registered.row;
     engine.ipc.hold(call.conn(), key.clone(), &row);
-    if hooks == Some(false) && engine.waiters.dismiss(work, row.id) {
+    if hooks == Some(false) && engine.waiters.dismiss(cx, row.id) {
         engine.presence.changed();
     }
     if let Some(beside) = beside {
@@ -65,7 +65,7 @@ pub(super) fn register(
     Ok(Answer::Now(Registered {
         key,
         address: address(engine, &row.name),
-        unread: inbox::unread(work.tx, row.id)?,
+        unread: inbox::unread(cx.tx, row.id)?,
         name: row.name,
         taken_over: registered.taken_over,
     }))
@@ -74,7 +74,7 @@ pub(super) fn register(
 /// Changes what a session shows. Whoever reports on a session is at work there: its messages are on a new beginning.
 pub(super) fn update(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Update,
 ) -> Handled<Done> {
@@ -84,7 +84,7 @@ pub(super) fn update(
         && state != row.state
     {
         row.state = state;
-        row.since = work.wall();
+        row.since = cx.wall();
     }
     if let Some(tier) = params.tier {
         row.tier = reach(tier);
@@ -93,30 +93,30 @@ pub(super) fn update(
     row.branch = changed(params.branch, row.branch);
     row.doing = changed(params.doing, row.doing);
     if row != *before {
-        rows::update(work.tx, &row)?;
-        work.stir(row.id);
+        rows::update(cx.tx, &row)?;
+        cx.stir(row.id);
         engine.presence.changed();
     }
-    ancestry::acted(work, row.id)?;
+    causal_budget::acted(cx, row.id)?;
     Ok(Answer::Now(Done::OK))
 }
 
 /// Says goodbye: the session is kept, a terminal's ends, and every connection loses the key.
 pub(super) fn unregister(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: KeyOnly,
 ) -> Handled<Done> {
     let row = call.session()?;
-    sessions::unregister(work, row)?;
+    sessions::unregister(cx, row)?;
     engine.ipc.release(row);
     engine.presence.changed();
     Ok(Answer::Now(Done::OK))
 }
 
 /// The rules of a host that its type does not hold.
-fn check_host(host: &Host) -> Step<()> {
+fn check_host(host: &Host) -> CallResult<()> {
     if host.pid <= 1 {
         return Err(field("host.pid", "a process id above 1"));
     }
@@ -127,7 +127,7 @@ fn check_host(host: &Host) -> Step<()> {
     Ok(())
 }
 
-fn wish(params: Register) -> Step<Wish> {
+fn wish(params: Register) -> CallResult<Wish> {
     let is_cli = params.agent.as_str() == CLI;
     let name = match params.name {
         Some(name) => name,
@@ -160,7 +160,7 @@ fn wish(params: Register) -> Step<Wish> {
     })
 }
 
-fn stored_host(host: &Host) -> Step<Value> {
+fn stored_host(host: &Host) -> CallResult<Value> {
     serde_json::to_value(host).map_err(|_| Halt::refused(Code::Internal, "host"))
 }
 

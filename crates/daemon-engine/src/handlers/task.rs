@@ -18,22 +18,22 @@ use crate::agents::tasks::executor::{self, Artifact, By, Report};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
-use crate::store::tasks::{self, Filter, Place, TaskRow};
-use crate::turn::work::{Halt, Step, Work};
+use crate::store::tasks::{self, Cursor, Filter, TaskRow};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// One task of a session; of two roles, the executor's unless the other is asked for.
 pub(super) fn get(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Get,
 ) -> Handled<OneTask> {
     let session = call.session()?.id;
     let both = [TaskRole::Executor, TaskRole::Requester];
     for role in both.into_iter().filter(|role| params.role.is_none_or(|asked| asked == *role)) {
-        let row = tasks::get(work.tx, &params.task_id, role)?;
+        let row = tasks::get(cx.tx, &params.task_id, role)?;
         if let Some(row) = row.filter(|row| row.session == session) {
-            return Ok(Answer::Now(OneTask { task: view::record(work.tx, &row)? }));
+            return Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }));
         }
     }
     Err(unknown())
@@ -42,7 +42,7 @@ pub(super) fn get(
 /// A page of a session's tasks, most recently updated first.
 pub(super) fn list(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ListTasks,
 ) -> Handled<TaskPage> {
@@ -54,13 +54,13 @@ pub(super) fn list(
         peer: params.peer.as_ref(),
         updated_after: params.updated_after,
     };
-    page(work, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
+    page(cx, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
 }
 
 /// A page of the tasks of every session, for the person.
 pub(super) fn list_all(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ListAll,
 ) -> Handled<TaskPage> {
@@ -72,54 +72,54 @@ pub(super) fn list_all(
         peer: params.peer.as_ref(),
         updated_after: None,
     };
-    page(work, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
+    page(cx, &filter, params.cursor.as_ref().map(Str::as_str), params.limit.as_usize())
 }
 
 /// One task of any session, for the person.
 pub(super) fn get_any(
     _: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: GetAny,
 ) -> Handled<OneTask> {
-    Ok(Answer::Now(OneTask { task: view::record(work.tx, &any(work, &params.task_id)?)? }))
+    Ok(Answer::Now(OneTask { task: view::record(cx.tx, &any(cx, &params.task_id)?)? }))
 }
 
 /// The person cancels a task of any session: as its requester, or else as its executor. Spec: §6.2
 pub(super) fn cancel_any(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: CancelAny,
 ) -> Handled<Cancelled> {
-    let row = any(work, &params.task_id)?;
-    call.refuse_secrets(work)?;
+    let row = any(cx, &params.task_id)?;
+    call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(Str::as_str);
     let (row, sent) = match row.role {
-        TaskRole::Requester => requester::cancel(engine, work, None, row, reason)?,
+        TaskRole::Requester => requester::cancel(engine, cx, None, row, reason)?,
         TaskRole::Executor => {
             let is_open = !row.state.is_terminal();
-            executor::cancel(engine, work, row, reason.or(Some(endings::BY_PERSON)))?;
-            (any(work, &params.task_id)?, is_open)
+            executor::cancel(engine, cx, row, reason.or(Some(endings::BY_PERSON)))?;
+            (any(cx, &params.task_id)?, is_open)
         }
     };
-    Ok(Answer::Now(Cancelled { task: view::record(work.tx, &row)?, sent }))
+    Ok(Answer::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
 }
 
-fn any(work: &Work<'_, '_>, id: &Ulid) -> Step<TaskRow> {
-    tasks::find(work.tx, id)?
+fn any(cx: &Ctx<'_, '_>, id: &Ulid) -> CallResult<TaskRow> {
+    tasks::find(cx.tx, id)?
         .ok_or_else(|| Halt::refused(Code::NotFound, "this device has no such task"))
 }
 
 fn page(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     filter: &Filter<'_>,
     after: Option<&str>,
     limit: usize,
 ) -> Handled<TaskPage> {
     let after = after.map(place).transpose()?;
     // One more than asked for says whether there are more.
-    let mut rows = tasks::page(work.tx, filter, after.as_ref(), limit + 1)?;
+    let mut rows = tasks::page(cx.tx, filter, after.as_ref(), limit + 1)?;
     let more = rows.len() > limit;
     rows.truncate(limit);
     let next_cursor = match rows.last() {
@@ -128,7 +128,7 @@ fn page(
     };
     Ok(Answer::Now(TaskPage {
         tasks: rows.iter().map(view::item).collect::<Result<_, _>>()?,
-        total: tasks::count(work.tx, filter)?,
+        total: tasks::count(cx.tx, filter)?,
         next_cursor,
     }))
 }
@@ -136,49 +136,49 @@ fn page(
 /// The executor reports.
 pub(super) fn update(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Update,
 ) -> Handled<OneTask> {
     let session = call.session()?;
-    let row = executed(work, session, &params.task_id)?;
+    let row = executed(cx, session, &params.task_id)?;
     executor::check(&row, params.state, params.artifact.is_some())?;
-    call.refuse_secrets(work)?;
+    call.refuse_secrets(cx)?;
     let state = params.state.map(|state| (state, params.message.map(|parts| json!(parts))));
     let artifact = params.artifact.map(|artifact| Artifact {
-        value: self::artifact(work, artifact),
+        value: self::artifact(cx, artifact),
         append: params.append,
         last_chunk: params.last_chunk,
     });
     let metadata = params.metadata.map(|metadata| metadata.into_members());
     let report = Report { state, artifact, metadata };
     let by = By { agent: Some(&session.name), caller: Some(session.id) };
-    let row = executor::report(engine, work, row, report, by)?;
-    Ok(Answer::Now(OneTask { task: view::record(work.tx, &row)? }))
+    let row = executor::report(engine, cx, row, report, by)?;
+    Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }))
 }
 
 /// The requester gives up. The record follows the executor's word, as ever.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Cancel,
 ) -> Handled<Cancelled> {
     let session = call.session()?;
-    let row = requester::owned(work, session, &params.task_id)?;
-    call.refuse_secrets(work)?;
+    let row = requester::owned(cx, session, &params.task_id)?;
+    call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(|reason| reason.as_str());
-    let (row, sent) = requester::cancel(engine, work, Some(session.id), row, reason)?;
-    Ok(Answer::Now(Cancelled { task: view::record(work.tx, &row)?, sent }))
+    let (row, sent) = requester::cancel(engine, cx, Some(session.id), row, reason)?;
+    Ok(Answer::Now(Cancelled { task: view::record(cx.tx, &row)?, sent }))
 }
 
 /// The record of a task that a session executes.
 ///
 /// Errors: `not_found` for a task that is not known here, `invalid_state` for one of another session.
-fn executed(work: &Work<'_, '_>, session: &SessionRow, task: &Ulid) -> Step<TaskRow> {
-    match executor::of(work, task)? {
+fn executed(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
+    match executor::of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
-        None if requester::of(work, task)?.is_none() => Err(unknown()),
+        None if requester::of(cx, task)?.is_none() => Err(unknown()),
         _ => {
             let words = "only the session that executes the task may do that";
             Err(Halt::refused(Code::InvalidState, words))
@@ -187,10 +187,10 @@ fn executed(work: &Work<'_, '_>, session: &SessionRow, task: &Ulid) -> Step<Task
 }
 
 /// The A2A artifact of a call.
-fn artifact(work: &mut Work<'_, '_>, params: ArtifactParam) -> Value {
+fn artifact(cx: &mut Ctx<'_, '_>, params: ArtifactParam) -> Value {
     let id = match &params.artifact_id {
         Some(id) => id.as_str().to_owned(),
-        None => work.ulid().to_string(),
+        None => cx.ulid().to_string(),
     };
     let mut artifact = Map::new();
     artifact.insert("artifactId".into(), id.into());
@@ -211,12 +211,12 @@ fn artifact(work: &mut Work<'_, '_>, params: ArtifactParam) -> Value {
 }
 
 fn cursor(last: &TaskRow) -> Result<String, StoreError> {
-    let place = Place { updated_at: last.updated_at, id: last.id, role: last.role };
+    let place = Cursor { updated_at: last.updated_at, id: last.id, role: last.role };
     let text = serde_json::to_vec(&place).map_err(|_| StoreError::Other)?;
     Ok(b64::encode(&text))
 }
 
-fn place(cursor: &str) -> Step<Place> {
+fn place(cursor: &str) -> CallResult<Cursor> {
     let bytes = b64::decode(cursor).ok();
     bytes
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())

@@ -22,68 +22,68 @@ use messaging_ipc::shapes::{InviteView, Member};
 
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
-use crate::membership::flows::{self, Errand};
-use crate::turn::work::{Halt, Step, Work};
+use crate::membership::flows::{self, AppendPurpose};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 pub(super) use super::admit::{add, claim, pair, pair_cancel, prepare, rekey};
 
 /// Founds a team: this machine is its first admin.
 pub(super) fn create(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Create,
 ) -> Handled<Created> {
-    flows::found(engine, work, call.reply.clone(), &params)?;
+    flows::found(engine, cx, call.reply.clone(), &params)?;
     Ok(Answer::Later)
 }
 
 /// Creates a team of this device alone, without a relay.
 pub(super) fn create_personal(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: CreatePersonal,
 ) -> Handled<Created> {
-    flows::create_personal(engine, work, call.reply.clone(), &params)?;
+    flows::create_personal(engine, cx, call.reply.clone(), &params)?;
     Ok(Answer::Later)
 }
 
 /// Puts the team on a relay, or follows its relay to a new address.
 pub(super) fn set_relay(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: SetRelay,
 ) -> Handled<RelaySet> {
-    flows::set_relay(engine, work, call.reply.clone(), params.relay)?;
+    flows::set_relay(engine, cx, call.reply.clone(), params.relay)?;
     Ok(Answer::Later)
 }
 
 /// Joins a team by a ticket.
 pub(super) fn join(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Join,
 ) -> Handled<Joined> {
     let ticket = InviteTicket::decode(params.ticket.expose())
         .map_err(|_| field("ticket", "it is no invite ticket"))?;
-    flows::join(engine, work, call.reply.clone(), ticket, &params.label)?;
+    flows::join(engine, cx, call.reply.clone(), ticket, &params.label)?;
     Ok(Answer::Later)
 }
 
 /// Opens an invite; its ticket is in the answer and nowhere else.
 pub(super) fn invite(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Invite,
 ) -> Handled<Invited> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
     let relay = relay(engine)?;
-    let new = invite::create(&params.person, params.ttl_ms.value(), work.wall(), work.rng)?;
+    let new = invite::create(&params.person, params.ttl_ms.value(), cx.wall(), cx.rng)?;
     let roster = roster(engine)?;
     let team = *roster.team_id().ok_or_else(no_team)?;
     let ticket = InviteTicket {
@@ -96,14 +96,14 @@ pub(super) fn invite(
         expires: new.expires,
         name: roster.name().cloned(),
     };
-    flows::append(engine, work, new.op, Errand::Invite { reply: call.reply.clone(), ticket });
+    flows::append(engine, cx, new.op, AppendPurpose::Invite { reply: call.reply.clone(), ticket });
     Ok(Answer::Later)
 }
 
 /// Takes an open invite back.
 pub(super) fn revoke(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Revoke,
 ) -> Handled<Done> {
@@ -112,14 +112,14 @@ pub(super) fn revoke(
         return Err(Halt::refused(Code::InviteInvalid, "no such invite is open"));
     }
     let op = Op::InviteRevoke { invite_id: params.invite_id };
-    flows::append(engine, work, op, Errand::Revoke { reply: call.reply.clone() });
+    flows::append(engine, cx, op, AppendPurpose::Revoke { reply: call.reply.clone() });
     Ok(Answer::Later)
 }
 
 /// The team as this machine has verified it. Only invites that can still be used are listed.
 pub(super) fn list(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     _: Nothing,
 ) -> Handled<Team> {
@@ -131,7 +131,7 @@ pub(super) fn list(
     let card = relay.clone().map(card).transpose()?;
     let stays = engine.realm.stays();
     let since = |machine: &MachineId| stays.get(machine).map_or(Ms(0), |stay| stay.since);
-    let now = work.wall();
+    let now = cx.wall();
     let team = TeamView {
         team: *team,
         name,
@@ -155,14 +155,14 @@ pub(super) fn list(
             .collect(),
     };
     // Answered here, because the method's released result type cannot hold a personal team.
-    call.reply.result(work, &team);
+    call.reply.result(cx, &team);
     Ok(Answer::Later)
 }
 
 /// Changes a machine's role.
 pub(super) fn role(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: SetRole,
 ) -> Handled<OneMember> {
@@ -176,15 +176,15 @@ pub(super) fn role(
         spare_last_admin(engine, &member)?;
     }
     let op = Op::MemberRole { machine: params.machine, role: params.role };
-    let errand = Errand::Role { reply: call.reply.clone(), machine: params.machine };
-    flows::append(engine, work, op, errand);
+    let errand = AppendPurpose::Role { reply: call.reply.clone(), machine: params.machine };
+    flows::append(engine, cx, op, errand);
     Ok(Answer::Later)
 }
 
 /// Removes a machine, for good. A member may remove itself.
 pub(super) fn remove(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: OneMachine,
 ) -> Handled<MachineRemoved> {
@@ -196,12 +196,12 @@ pub(super) fn remove(
     spare_last_admin(engine, &member)?;
     let result = MachineRemoved { machine: params.machine, own };
     let op = Op::MemberRemove { machine: params.machine };
-    flows::append(engine, work, op, Errand::Remove { reply: call.reply.clone(), result });
+    flows::append(engine, cx, op, AppendPurpose::Remove { reply: call.reply.clone(), result });
     Ok(Answer::Later)
 }
 
 /// A member as clients see it now.
-pub(crate) fn one(engine: &DaemonEngine, machine: &MachineId) -> Step<Member> {
+pub(crate) fn one(engine: &DaemonEngine, machine: &MachineId) -> CallResult<Member> {
     let member = member(engine, machine)?;
     let stays = engine.realm.stays();
     let since = stays.get(machine).map_or(Ms(0), |stay| stay.since);
@@ -221,13 +221,13 @@ fn view(engine: &DaemonEngine, member: &RosterMember, added_at: Ms) -> Member {
     }
 }
 
-pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> Step<RosterMember> {
+pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> CallResult<RosterMember> {
     let found = engine.realm.team().and_then(|roster| roster.member(machine)).cloned();
     found.ok_or_else(|| Halt::refused(Code::NotFound, "no such machine is in the team"))
 }
 
 /// Checks that this device can change the roster: it is an admin, and a relay orders the entries.
-pub(super) fn admin(engine: &DaemonEngine) -> Step<()> {
+pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_personal() {
         Err(Halt::refused(Code::InvalidState, NO_RELAY))
     } else if engine.ready()?.me.role == Role::Admin {
@@ -237,7 +237,7 @@ pub(super) fn admin(engine: &DaemonEngine) -> Step<()> {
     }
 }
 
-fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> Step<()> {
+fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> CallResult<()> {
     let admins = engine.realm.devices().filter(|device| device.role == Role::Admin);
     if member.role == Role::Admin && admins.count() == 1 {
         return Err(Halt::refused(Code::Forbidden, LAST_ADMIN));
@@ -246,7 +246,7 @@ fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> Step<()> {
 }
 
 /// A home that runs from an older copy must not admit anyone as itself; it may still remove.
-pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> Step<()> {
+pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_restored() {
         let words = "this device runs from an older copy; replace it first";
         return Err(Halt::refused(Code::InvalidState, words));
@@ -255,11 +255,11 @@ pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> Step<()> {
 }
 
 /// The team's roster.
-pub(super) fn roster(engine: &DaemonEngine) -> Step<&Roster> {
+pub(super) fn roster(engine: &DaemonEngine) -> CallResult<&Roster> {
     engine.realm.team().ok_or_else(no_team)
 }
 
-fn relay(engine: &DaemonEngine) -> Step<messaging_core::ids::RelayUrl> {
+fn relay(engine: &DaemonEngine) -> CallResult<messaging_core::ids::RelayUrl> {
     engine.config.relay.clone().ok_or_else(no_team)
 }
 

@@ -14,19 +14,19 @@ use messaging_wire::directory::Arm;
 use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::store::tasks;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Leaves a ticket at the relay, with the requests whose answers may wake the host.
 pub(super) fn arm(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: ArmWake,
 ) -> Handled<WakeArmed> {
     under_a_host(engine)?;
-    if engine.standing() != Standing::Member {
+    if engine.standing() != MemberStatus::Member {
         return Err(Halt::refused(Code::InvalidState, "this device is not bound to an account"));
     }
     let issuer = engine.realm.directory().map(|it| it.client.pins().realm.issuer.as_str());
@@ -37,30 +37,30 @@ pub(super) fn arm(
         ));
     }
     let ArmWake { url, ticket, agents } = params;
-    let awaiting = tasks::awaited(work.tx, &agents, AWAITED)?;
+    let awaiting = tasks::awaited(cx.tx, &agents, AWAITED)?;
     let arm = Arm {
         url: Str::new(url.into_string())?,
         ticket: Str::new(ticket.expose()).map_err(|_| Refusal::field("ticket", "too long"))?,
         agents,
         awaiting: List::first(awaiting),
     };
-    key_directory::arm(engine, work, call.reply.clone(), &arm)?;
+    key_directory::arm(engine, cx, call.reply.clone(), &arm)?;
     Ok(Answer::Later)
 }
 
 /// Takes the ticket back.
 pub(super) fn disarm(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Done> {
     under_a_host(engine)?;
-    key_directory::disarm(engine, work)?;
+    key_directory::disarm(engine, cx)?;
     Ok(Answer::Now(Done::OK))
 }
 
-fn under_a_host(engine: &DaemonEngine) -> Step<()> {
+fn under_a_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Ok(());
     }

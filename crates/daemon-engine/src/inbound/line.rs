@@ -13,7 +13,7 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_ipc::shapes::Direction;
 use messaging_store::StoreError;
 
-use super::file::Filed;
+use super::deliver::Filed;
 use crate::engine::DaemonEngine;
 use crate::people::chats::{self, Applied, NewLine};
 use crate::people::consent;
@@ -21,12 +21,12 @@ use crate::realm::Device;
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Files a direct line (`conv` is none), or does what a channel operation asks.
 pub(super) fn take(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     payload: &MessagePayload,
     conv: Option<&ChannelConv>,
@@ -43,45 +43,45 @@ pub(super) fn take(
     let from = &envelope.from.person;
     let is_change = conv.is_some_and(|conv| conv.op != ChannelOp::Post);
     let what = if is_change { Arrived::Change } else { Arrived::Line { agent: agent.is_some() } };
-    let silent = match consent::judge(engine, work.tx, from, &what, work.wall())? {
+    let silent = match consent::judge(engine, cx.tx, from, &what, cx.wall())? {
         Decision::Deliver { silent, .. } => silent,
         Decision::Refuse(code) => return Ok(Err(code)),
         // Only what asks for something is held.
         Decision::Hold => return Ok(Err(Code::Refused)),
     };
-    let known = lines::get(work.tx, &id)?;
+    let known = lines::get(cx.tx, &id)?;
     let id = match (&known, conv) {
         (Some(line), Some(conv)) if is_change => {
             if line.notice && line.person == *from && line.room == RoomKey::Channel(conv.id) {
-                return delivered(engine, work, envelope);
+                return delivered(engine, cx, envelope);
             }
             // Somebody filed another line under its id: that must not keep the change away.
-            work.ulid()
+            cx.ulid()
         }
         _ => id,
     };
     let room = match conv {
         None => RoomKey::Dm(from.clone()),
-        Some(conv) => match chats::apply(engine, work, envelope, &sender, conv, id)? {
+        Some(conv) => match chats::apply(engine, cx, envelope, &sender, conv, id)? {
             Ok(Applied::Post(room)) => room,
-            Ok(Applied::Done) => return delivered(engine, work, envelope),
+            Ok(Applied::Done) => return delivered(engine, cx, envelope),
             Err(code) => return Ok(Err(code)),
         },
     };
     if known.is_some() {
         // Whoever sends it again changes nothing.
-        return delivered(engine, work, envelope);
+        return delivered(engine, cx, envelope);
     }
-    if agent.is_some() && *from != own && !engine.pace.take_agents(from, work.mono()) {
+    if agent.is_some() && *from != own && !engine.pace.take_agents(from, cx.mono()) {
         return Ok(Err(Code::RateLimited));
     }
-    let line = line_of(work, &own, envelope, &sender, payload, (id, room, silent));
-    chats::file(engine, work, line)?;
-    delivered(engine, work, envelope)
+    let line = line_of(cx, &own, envelope, &sender, payload, (id, room, silent));
+    chats::file(engine, cx, line)?;
+    delivered(engine, cx, envelope)
 }
 
 fn line_of(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     own: &PersonId,
     envelope: &Envelope,
     sender: &Device,
@@ -107,7 +107,7 @@ fn line_of(
         id,
         notice: false,
         state: None,
-        at: envelope.ts.min(work.wall()),
+        at: envelope.ts.min(cx.wall()),
         silent,
     }
 }
@@ -120,10 +120,10 @@ fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Di
 
 fn delivered(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
 ) -> Result<Filed, StoreError> {
     let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);
-    receipts::send(engine, work, &envelope.from.device, &receipt)?;
+    receipts::send(engine, cx, &envelope.from.device, &receipt)?;
     Ok(Ok(()))
 }

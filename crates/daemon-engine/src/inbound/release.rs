@@ -8,11 +8,11 @@ use messaging_core::payload::{MessageKind, MessagePayload};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::file::{Arrived, Filed, enter, keep};
+use super::deliver::{Arrived, Filed, enter, keep};
 use super::task;
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// An ask as it was held, and how far it may be acted on.
 pub(crate) struct Released {
@@ -29,7 +29,7 @@ pub(crate) struct Released {
 /// The refusal is that of the policy, or of a chain that holds no longer; it has written nothing.
 pub(crate) fn release(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     released: Released,
 ) -> Result<Filed, StoreError> {
     let Released { envelope, payload, message, class } = released;
@@ -47,16 +47,16 @@ pub(crate) fn release(
         _ => None,
     };
     if let Some(id) = &task
-        && executor::of(work, id)?.is_some()
+        && executor::of(cx, id)?.is_some()
     {
         return Ok(Err(Code::InvalidRequest));
     }
-    let admitted = match enter(engine, work, &letter, sender, class)? {
+    let admitted = match enter(engine, cx, &letter, sender, class)? {
         Ok(admitted) => admitted,
         Err(code) => return Ok(Err(code)),
     };
     match task {
-        Some(id) => task::begin(engine, work, &letter, admitted, &id, false),
-        None => keep(engine, work, &letter, admitted, None, false).map(Ok),
+        Some(id) => task::begin(engine, cx, &letter, admitted, &id, false),
+        None => keep(engine, cx, &letter, admitted, None, false).map(Ok),
     }
 }

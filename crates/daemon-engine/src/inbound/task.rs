@@ -13,31 +13,31 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::file::{Admitted, Arrived, Filed, Tie, Verdict, admit, keep};
+use super::deliver::{Admitted, Arrived, Filed, Tie, Verdict, admit, keep};
 use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
 use crate::realm::Device;
 use crate::store::tasks::{Contents, TaskRow};
 use crate::transport::receipts;
-use crate::turn::work::{Work, judged};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// A request to do a task.
 pub(super) fn request(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
     id: &Ulid,
 ) -> Result<Filed, StoreError> {
-    if executor::of(work, id)?.is_some() {
+    if executor::of(cx, id)?.is_some() {
         return Ok(Err(Code::InvalidRequest));
     }
-    match admit(engine, work, letter, Tie::ByReply)? {
-        Verdict::In(admitted) => begin(engine, work, letter, admitted, id, true),
+    match admit(engine, cx, letter, Tie::ByReply)? {
+        Verdict::In(admitted) => begin(engine, cx, letter, admitted, id, true),
         Verdict::Hold { sender, session } => {
             // A chain that does not hold now is refused now: the person is asked nothing in vain.
-            match verified_chain(engine, work, letter, &sender, id) {
-                Ok(_) => holds::keep(engine, work, &letter.asked(&session)),
+            match verified_chain(engine, cx, letter, &sender, id) {
+                Ok(_) => holds::keep(engine, cx, &letter.asked(&session)),
                 Err(code) => Ok(Err(code)),
             }
         }
@@ -48,28 +48,28 @@ pub(super) fn request(
 /// Begins a task that was let in, once its chain holds.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
     admitted: Admitted,
     id: &Ulid,
     tells: bool,
 ) -> Result<Filed, StoreError> {
-    let chain = match verified_chain(engine, work, letter, &admitted.sender, id) {
+    let chain = match verified_chain(engine, cx, letter, &admitted.sender, id) {
         Ok(chain) => chain,
         Err(code) => return Ok(Err(code)),
     };
-    let (row, contents) = record(work, letter, &admitted, *id, &chain);
+    let (row, contents) = record(cx, letter, &admitted, *id, &chain);
     let grants = letter.raw.get("delegation").cloned().unwrap_or_default();
     // The item first: whoever hears of the task can read it.
-    keep(engine, work, letter, admitted, Some(chain), tells)?;
-    executor::begin(engine, work, &row, &contents, &grants)?;
+    keep(engine, cx, letter, admitted, Some(chain), tells)?;
+    executor::begin(engine, cx, &row, &contents, &grants)?;
     Ok(Ok(()))
 }
 
 /// The summary of the chain that a request came with, once every grant of it holds.
 fn verified_chain(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
     sender: &Device,
     id: &Ulid,
@@ -80,19 +80,19 @@ fn verified_chain(
     let from = SessionAddress::new(&sender.person, letter.from, &sender.label);
     let to = SessionAddress::new(&me.person, letter.to, &me.label);
     let hop = Hop { device: &sender.machine, from: &from, to: &to, task: id };
-    let summary = verify_chain(chain, &*view, &hop, work.wall()).map_err(|failure| failure.code)?;
+    let summary = verify_chain(chain, &*view, &hop, cx.wall()).map_err(|failure| failure.code)?;
     jcs::to_value(&summary).map_err(|failure| failure.code)
 }
 
 fn record(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
     admitted: &Admitted,
     id: Ulid,
     chain: &Value,
 ) -> (TaskRow, Contents) {
     let message = &letter.payload.message;
-    let at = work.wall();
+    let at = cx.wall();
     let status = tasks::submitted(at);
     let contents = Contents {
         request: admitted.message.clone(),
@@ -128,45 +128,45 @@ fn record(
 /// A further message about a task: from the machine that asked for it, and from no other.
 pub(super) fn follow_up(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
     id: &Ulid,
 ) -> Result<Filed, StoreError> {
-    let known = executor::of(work, id)?;
+    let known = executor::of(cx, id)?;
     let Some(row) = known.filter(|row| row.peer_device == letter.envelope.from.device) else {
         return Ok(Err(Code::NotFound));
     };
-    let admitted = match admit(engine, work, letter, Tie::FollowUp)? {
+    let admitted = match admit(engine, cx, letter, Tie::FollowUp)? {
         Verdict::In(admitted) => admitted,
         // An answer is never held.
         Verdict::Hold { .. } => return Ok(Err(Code::Refused)),
         Verdict::Refuse(code) => return Ok(Err(code)),
     };
-    let taken = match judged(follow_ups::admit(work, row, letter.to, &admitted.message))? {
+    let taken = match split_refusal(follow_ups::admit(cx, row, letter.to, &admitted.message))? {
         Ok(taken) => taken,
         Err(refusal) => return Ok(Err(refusal.as_code())),
     };
-    keep(engine, work, letter, admitted, None, true)?;
-    follow_ups::arrived(engine, work, taken)?;
+    keep(engine, cx, letter, admitted, None, true)?;
+    follow_ups::arrived(engine, cx, taken)?;
     Ok(Ok(()))
 }
 
 /// The executor says how a task stands.
 pub(super) fn status(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     update: &TaskStatusUpdate,
     raw: &Value,
 ) -> Result<Filed, StoreError> {
-    let row = match bound(work, envelope, &update.task_id)? {
+    let row = match bound(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
     };
     let status = raw.get("status").cloned().unwrap_or_default();
     let metadata = update.metadata.clone();
-    match requester::status(engine, work, row, status, metadata, envelope.ts)? {
-        Ok(()) => stored(engine, work, envelope).map(Ok),
+    match requester::status(engine, cx, row, status, metadata, envelope.ts)? {
+        Ok(()) => stored(engine, cx, envelope).map(Ok),
         Err(code) => Ok(Err(code)),
     }
 }
@@ -174,30 +174,30 @@ pub(super) fn status(
 /// The executor sends a result, or a piece of one.
 pub(super) fn artifact(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     update: &TaskArtifactUpdate,
     raw: &Value,
 ) -> Result<Filed, StoreError> {
-    let row = match bound(work, envelope, &update.task_id)? {
+    let row = match bound(cx, envelope, &update.task_id)? {
         Ok(row) => row,
         Err(code) => return Ok(Err(code)),
     };
     let artifact = raw.get("artifact").cloned().unwrap_or_default();
     let how = [update.append, update.last_chunk];
-    match requester::artifact(engine, work, row, artifact, how, envelope.ts)? {
-        Ok(()) => stored(engine, work, envelope).map(Ok),
+    match requester::artifact(engine, cx, row, artifact, how, envelope.ts)? {
+        Ok(()) => stored(engine, cx, envelope).map(Ok),
         Err(code) => Ok(Err(code)),
     }
 }
 
 /// The record that an update is about: it comes from the machine that was asked, and names the request.
 fn bound(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     envelope: &Envelope,
     task: &Ulid,
 ) -> Result<Result<TaskRow, Code>, StoreError> {
-    let known = requester::of(work, task)?;
+    let known = requester::of(cx, task)?;
     let Some(row) = known.filter(|row| row.peer_device == envelope.from.device) else {
         return Ok(Err(Code::NotFound));
     };
@@ -211,29 +211,29 @@ fn bound(
 /// The requester wants no more of a task.
 pub(super) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     cancel: &TaskCancel,
 ) -> Result<Filed, StoreError> {
     let device = &envelope.from.device;
-    let known = executor::of(work, &cancel.task_id)?;
+    let known = executor::of(cx, &cancel.task_id)?;
     let Some(row) = known.filter(|row| row.peer_device == *device) else {
-        if holds::cancel(engine, work, device, &cancel.task_id)? {
-            return stored(engine, work, envelope).map(Ok);
+        if holds::cancel(engine, cx, device, &cancel.task_id)? {
+            return stored(engine, cx, envelope).map(Ok);
         }
         return Ok(Err(Code::NotFound));
     };
     let reason = cancel.reason.as_ref().map(|reason| reason.as_str());
-    executor::cancel(engine, work, row, reason)?;
-    stored(engine, work, envelope).map(Ok)
+    executor::cancel(engine, cx, row, reason)?;
+    stored(engine, cx, envelope).map(Ok)
 }
 
 /// Tells the sender that its envelope is stored here.
 fn stored(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
 ) -> Result<(), StoreError> {
     let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);
-    receipts::send(engine, work, &envelope.from.device, &receipt)
+    receipts::send(engine, cx, &envelope.from.device, &receipt)
 }

@@ -17,7 +17,7 @@ use crate::engine::DaemonEngine;
 use crate::membership::flows;
 use crate::realm::{self, Entered};
 use crate::transport::link;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Names one entry until its end is told.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,56 +87,56 @@ impl Appends {
 /// Adds an entry that does `op` when its turn comes. Its end comes to [`flows::appended`]:
 /// `forbidden`, `invite_invalid` and the like as the roster judges, `roster_conflict` after three tries,
 /// `relay_unavailable` when the relay does not answer within 15 s (the entry may have been taken all the same).
-pub(crate) fn submit(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, op: Op) -> AppendTicket {
+pub(crate) fn submit(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, op: Op) -> AppendTicket {
     let appends = &mut engine.appends;
     appends.last += 1;
     let ticket = AppendTicket(appends.last);
-    let by = work.mono().plus(ANSWER_MS);
+    let by = cx.mono().plus(ANSWER_MS);
     appends.queue.push_back(Append { ticket, op, by, conflicts: 0, state: State::Waiting });
     ticket
 }
 
 /// Sends what can be sent and ends what took too long.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     let late = |append: &Append| append.by <= now;
     while let Some(at) = engine.appends.queue.iter().position(late) {
         if let Some(append) = engine.appends.queue.remove(at) {
             let failure = Failure::new(Code::RelayUnavailable, "the relay did not answer");
-            flows::appended(engine, work, append.ticket, Err(failure))?;
+            flows::appended(engine, cx, append.ticket, Err(failure))?;
         }
     }
     while engine.link.takes_mail()
         && matches!(engine.appends.queue.front(), Some(Append { state: State::Waiting, .. }))
     {
-        send_next(engine, work)?;
+        send_next(engine, cx)?;
     }
     Ok(())
 }
 
-fn send_next(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front() else { return Ok(()) };
-    match sign(engine, work, &append.op) {
+    match sign(engine, cx, &append.op) {
         Ok((hash, entry)) => {
             let req = engine.link.req();
             let frame = RosterAppend { req: req.clone(), entry: entry.clone() };
-            engine.link.send(work, ClientFrame::RosterAppend(frame).print());
+            engine.link.send(cx, ClientFrame::RosterAppend(frame).print());
             if let Some(append) = engine.appends.queue.front_mut() {
                 append.state = State::Sent { req, hash, entry };
             }
             Ok(())
         }
-        Err(failure) => end(engine, work, Err(failure)),
+        Err(failure) => end(engine, cx, Err(failure)),
     }
 }
 
 /// Signs an entry on the head, and judges it as the relay will: what can be known here needs no network.
-fn sign(engine: &DaemonEngine, work: &Work<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
+fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
     let ready = engine.ready()?;
     let roster = ready.realm.team().ok_or(Failure::new(Code::InvalidState, "no team"))?;
-    let entry = roster.sign_next(op, work.wall(), &ready.keys.identity.signing)?;
+    let entry = roster.sign_next(op, cx.wall(), &ready.keys.identity.signing)?;
     let mut trial = roster.clone();
-    let applied = trial.apply(&entry, Some(Live::append(work.wall())));
+    let applied = trial.apply(&entry, Some(Live::append(cx.wall())));
     let applied = applied.map_err(|failure| match failure {
         // It was signed a moment ago: either this machine's clock is behind or an earlier author's was ahead.
         Failure { code: Code::InvalidRequest, at: "ts" } => {
@@ -150,7 +150,7 @@ fn sign(engine: &DaemonEngine, work: &Work<'_, '_>, op: &Op) -> Result<(Hash, Va
 /// The relay took the entry that was sent.
 pub(crate) fn accepted(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     ok: &RosterOk,
 ) -> Result<(), StoreError> {
     let sent = match engine.appends.queue.front() {
@@ -161,29 +161,29 @@ pub(crate) fn accepted(
     };
     let Some((hash, entry)) = sent else {
         // Nobody waits for it any more, and its author hears of it in no other way: relays tell the others only.
-        link::sync_to(engine, work, ok.head.seq);
+        link::sync_to(engine, cx, ok.head.seq);
         return Ok(());
     };
     if *hash == ok.head.hash {
         let entry = entry.clone();
         // `applied` below ends it.
-        if realm::enter(engine, work, &entry, None)? == Entered::Applied {
+        if realm::enter(engine, cx, &entry, None)? == Entered::Applied {
             return Ok(());
         }
     } else {
-        engine.link.report(work, "the relay confirmed another roster entry than this machine sent");
+        engine.link.report(cx, "the relay confirmed another roster entry than this machine sent");
     }
     if let Some(append) = engine.appends.queue.front_mut() {
         append.state = State::Unsettled;
     }
-    link::sync_to(engine, work, ok.head.seq);
+    link::sync_to(engine, cx, ok.head.seq);
     Ok(())
 }
 
 /// The relay refused the entry that was sent.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front_mut() else { return Ok(()) };
@@ -192,16 +192,16 @@ pub(crate) fn refused(
     if (nack.code == Code::RosterConflict || may_stand) && append.conflicts < RETRIES {
         append.conflicts += 1;
         append.state = State::Unsettled;
-        link::sync_for_append(engine, work);
+        link::sync_for_append(engine, cx);
         return Ok(());
     }
-    end(engine, work, Err(Failure::new(nack.code, "the relay refused the roster entry")))
+    end(engine, cx, Err(Failure::new(nack.code, "the relay refused the roster entry")))
 }
 
 /// An entry was applied, from whichever side it came: perhaps it is the one that was sent.
 pub(crate) fn applied(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     let machine = engine.home.keys.as_ref().map(|keys| *keys.machine());
@@ -212,7 +212,7 @@ pub(crate) fn applied(
     };
     match (engine.appends.queue.front(), machine) {
         (Some(append), Some(machine)) if is_own(append, &machine) => {
-            end(engine, work, Ok(applied.entry.head()))
+            end(engine, cx, Ok(applied.entry.head()))
         }
         _ => Ok(()),
     }
@@ -224,9 +224,9 @@ pub(crate) fn linked(engine: &mut DaemonEngine) {
 }
 
 /// New entries were fetched: what the relay refused for its head is signed again.
-pub(crate) fn synced(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     retry(engine);
-    tend(engine, work)
+    run_due(engine, cx)
 }
 
 fn retry(engine: &mut DaemonEngine) {
@@ -239,11 +239,11 @@ fn retry(engine: &mut DaemonEngine) {
 
 fn end(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     outcome: Result<RosterHead, Failure>,
 ) -> Result<(), StoreError> {
     match engine.appends.take() {
-        Some(append) => flows::appended(engine, work, append.ticket, outcome),
+        Some(append) => flows::appended(engine, cx, append.ticket, outcome),
         None => Ok(()),
     }
 }

@@ -24,15 +24,15 @@ use messaging_wire::RelayFrame;
 
 use crate::engine::DaemonEngine;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::SaveToken;
-use crate::turn::work::Work;
 
-pub(crate) use errands::{Errand, append, appended, roster_changed};
+pub(crate) use errands::{AppendPurpose, append, appended, roster_changed};
 pub(crate) use guest::claim;
 pub(crate) use joining::{check_free, found, join};
 pub(crate) use pairing::{cancel, outgrown, pair, prepare};
 pub(crate) use personal::create_personal;
-pub(crate) use recovery::{NO_TEAM_ID, record_team};
+pub(crate) use recovery::record_team;
 pub(crate) use relocation::set_relay;
 
 use errands::Errands;
@@ -78,65 +78,65 @@ impl Flows {
 }
 
 /// Does what is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.flows.look {
         engine.flows.look = false;
-        guest::resume(engine, work)?;
+        guest::resume(engine, cx)?;
     }
-    guest::tend(engine, work)?;
-    relocation::tend(engine, work);
-    errands::tidy(engine, work);
+    guest::run_due(engine, cx)?;
+    relocation::run_due(engine, cx);
+    errands::tidy(engine, cx);
     Ok(())
 }
 
 /// A relay challenged the guest.
 pub(crate) fn challenge(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     match engine.flows.relocation.take() {
         Some(relocation) => {
-            relocation.challenged(engine, work, challenge);
+            relocation.challenged(engine, cx, challenge);
             Ok(())
         }
-        None => guest::challenged(engine, work, challenge),
+        None => guest::challenged(engine, cx, challenge),
     }
 }
 
 /// A relay spoke to the guest.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     match engine.flows.relocation.take() {
         Some(relocation) => {
-            relocation.heard(engine, work, frame);
+            relocation.heard(engine, cx, frame);
             Ok(())
         }
-        None => guest::heard(engine, work, frame),
+        None => guest::heard(engine, cx, frame),
     }
 }
 
 /// The guest's link is gone.
-pub(crate) fn down(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    relocation::down(engine, work);
-    guest::down(engine, work)
+pub(crate) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    relocation::down(engine, cx);
+    guest::down(engine, cx)
 }
 
 /// A file write has ended.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    record_team(engine, work);
-    pairing::saved(engine, work, token, ok);
-    personal::saved(engine, work, token, ok)?;
-    relocation::saved(engine, work, token, ok)?;
-    guest::saved(engine, work, token, ok)
+    record_team(engine, cx);
+    pairing::saved(engine, cx, token, ok);
+    personal::saved(engine, cx, token, ok)?;
+    relocation::saved(engine, cx, token, ok)?;
+    guest::saved(engine, cx, token, ok)
 }
 
 /// A call's own input failed: nothing is begun for it.

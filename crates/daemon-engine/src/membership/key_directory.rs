@@ -38,16 +38,16 @@ use crate::membership::changes::{on_device_added, on_device_removed, stop_if_rem
 use crate::people::consent::signers;
 use crate::people::{chats, notices};
 use crate::realm::Need;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::store::{key_directory as stored, references};
 use crate::transport::{link, outbox};
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Step, Work};
 
 pub(crate) use acts::{Purpose, begin, rotates};
 pub(crate) use finding::{addressed, find, look_up, meet, park_to_find, say_discoverable};
-pub(crate) use parked::{Aside, check, is_late, may_go_out, park};
+pub(crate) use parked::{ParkedCall, check, is_late, may_go_out, park};
 pub(crate) use waking::{arm, disarm};
 pub(crate) use words::NOT_VOUCHED;
 
@@ -118,32 +118,32 @@ pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 /// Drives the client one step, and carries out what it wishes. None outside of a directory.
 pub(crate) fn drive<R>(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Result<Option<R>, StoreError> {
-    introduce(engine, work)?;
+    introduce(engine, cx)?;
     let mut out = Vec::new();
-    let result = step(engine, work, &mut out, act);
-    carry_out(engine, work, out)?;
+    let result = step(engine, cx, &mut out, act);
+    carry_out(engine, cx, out)?;
     Ok(result)
 }
 
 /// Tells a client that was just opened what is not its own to remember, before it says anything.
-fn introduce(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+fn introduce(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     let has_begun = std::mem::replace(&mut directory.begun, true);
-    if has_begun { Ok(()) } else { say_discoverable(engine, work) }
+    if has_begun { Ok(()) } else { say_discoverable(engine, cx) }
 }
 
 fn step<R>(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     out: &mut Vec<Effect>,
     act: impl FnOnce(&mut DirectoryClient, &mut ClientStep<'_>) -> R,
 ) -> Option<R> {
     let directory = engine.realm.directory_mut()?;
     let keys = engine.home.keys.as_ref().map(|keys| &keys.identity);
-    let mut step = ClientStep { now: work.now, rng: &mut *work.rng, keys, out };
+    let mut step = ClientStep { now: cx.now, rng: &mut *cx.rng, keys, out };
     if std::mem::take(&mut engine.key_directory.unlinked) {
         directory.client.closed(&mut step);
     }
@@ -152,7 +152,7 @@ fn step<R>(
 
 fn carry_out(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     effects: Vec<Effect>,
 ) -> Result<(), StoreError> {
     engine.key_directory.wishes.extend(effects);
@@ -163,7 +163,7 @@ fn carry_out(
     while done.is_ok()
         && let Some(effect) = engine.key_directory.wishes.pop_front()
     {
-        done = carry_out_one(engine, work, effect);
+        done = carry_out_one(engine, cx, effect);
     }
     engine.key_directory.acting = false;
     engine.key_directory.wishes.clear();
@@ -172,73 +172,69 @@ fn carry_out(
 
 fn carry_out_one(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     effect: Effect,
 ) -> Result<(), StoreError> {
     match effect {
         Effect::Ask(request) => {
             let text = ClientFrame::Directory(Box::new(request)).print();
-            engine.link.send(work, text);
+            engine.link.send(cx, text);
         }
-        Effect::Hello(hello) => link::greet(engine, work, hello),
-        Effect::Redial => link::dial_anew(engine, work),
-        Effect::Web { id, ask } => work.wish(Out::Web { id, ask }),
+        Effect::Hello(hello) => link::greet(engine, cx, hello),
+        Effect::Redial => link::dial_anew(engine, cx),
+        Effect::Web { id, ask } => cx.emit(Out::Web { id, ask }),
         Effect::Keep(record) => {
             if let Some(directory) = engine.realm.directory_mut() {
                 directory.unsaved = true;
             }
-            stored::keep(work.tx, &record)?;
+            stored::keep(cx.tx, &record)?;
         }
-        Effect::Told(event) => told(engine, work, event)?,
+        Effect::Told(event) => told(engine, cx, event)?,
     }
     Ok(())
 }
 
 /// The client told something.
-fn told(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    event: Event,
-) -> Result<(), StoreError> {
+fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result<(), StoreError> {
     match event {
         Event::Ready => {
-            finding::look_up_members(engine, work)?;
-            link::ready(engine, work)?;
-            waking::linked(engine, work)
+            finding::look_up_members(engine, cx)?;
+            link::ready(engine, cx)?;
+            waking::linked(engine, cx)
         }
         Event::Adopted { size } => {
-            work.log(LogEvent::DirAdopted { size });
-            inbound::resume(engine, work)
+            cx.log(LogEvent::DirAdopted { size });
+            inbound::resume(engine, cx)
         }
-        Event::Person(person) => changed(engine, work, &person),
-        Event::Read { person, outcome } => read(engine, work, &person, outcome),
-        Event::Ended { job, outcome } => acts::ended(engine, work, job, outcome),
-        Event::Bound(_) => bound(engine, work),
+        Event::Person(person) => changed(engine, cx, &person),
+        Event::Read { person, outcome } => read(engine, cx, &person, outcome),
+        Event::Ended { job, outcome } => acts::ended(engine, cx, job, outcome),
+        Event::Bound(_) => bound(engine, cx),
         Event::Login(state) => {
-            login::told(engine, work, &state);
+            login::told(engine, cx, &state);
             Ok(())
         }
         Event::Settled { size, root, outcome } => {
             let outcome = outcome.map(drop).map_err(|failure| failure.code);
-            inbound::learned(engine, work, Need::Anchor(size, root), outcome)
+            inbound::learned(engine, cx, Need::Anchor(size, root), outcome)
         }
         Event::Removed => {
-            work.log(LogEvent::DirUnbound {});
-            removed(engine, work)
+            cx.log(LogEvent::DirUnbound {});
+            removed(engine, cx)
         }
         Event::Alarm(kind) => {
-            work.log(LogEvent::DirAlarm { kind: acts::alarm_word(kind) });
-            notices::watch(engine, work)
+            cx.log(LogEvent::DirAlarm { kind: acts::alarm_word(kind) });
+            notices::watch(engine, cx)
         }
     }
 }
 
 /// The directory knows this device. What one said whose place it takes is said by this one now, since that one is removed next.
-fn bound(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
         Some(BindingState::Replacing { predecessor, .. }) => {
-            signers::take_over(engine, work, &predecessor)
+            signers::take_over(engine, cx, &predecessor)
         }
         _ => Ok(()),
     }
@@ -247,54 +243,54 @@ fn bound(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), Store
 /// What is held of a person is another than before.
 fn changed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &HostedPerson,
 ) -> Result<(), StoreError> {
     let (new, old) = engine.realm.see(person);
-    engine.consent.look();
+    engine.consent.mark_due();
     engine.rotation.changed();
     for device in &old {
         // What it said and was asked goes on with whichever took its place.
         if let Some(new) = engine.realm.successor(&device.machine) {
             let label = engine.realm.label_of(&new);
-            references::follow(work.tx, &device.machine, &new, label.as_ref())?;
+            references::follow(cx.tx, &device.machine, &new, label.as_ref())?;
         }
-        on_device_removed(engine, work, device)?;
+        on_device_removed(engine, cx, device)?;
     }
     if !old.is_empty() {
         // It may be the one whose place this device took.
-        outbox::looked_up(engine, work)?;
+        outbox::looked_up(engine, cx)?;
     }
-    chats::name(engine, work, &person.into())?;
+    chats::name(engine, cx, &person.into())?;
     // Whoever is erased may have had no device left by then.
-    chats::drop_gone(engine, work, &person.into())?;
+    chats::drop_gone(engine, cx, &person.into())?;
     for machine in &new {
-        on_device_added(engine, work, machine)?;
+        on_device_added(engine, cx, machine)?;
     }
-    notices::tell(engine, work)?;
-    notices::watch(engine, work)
+    notices::tell(engine, cx)?;
+    notices::watch(engine, cx)
 }
 
 /// A read of a person has ended.
 fn read(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &HostedPerson,
     outcome: Result<(), Failure>,
 ) -> Result<(), StoreError> {
     if let Err(failure) = &outcome {
-        work.log(LogEvent::DirFetch { code: failure.code });
+        cx.log(LogEvent::DirFetch { code: failure.code });
     }
-    parked::read(engine, work, person, outcome)?;
+    parked::read(engine, cx, person, outcome)?;
     let outcome = outcome.map_err(|failure| failure.code);
-    inbound::learned(engine, work, Need::Person(person.clone()), outcome)?;
-    if outcome.is_ok() { outbox::looked_up(engine, work) } else { Ok(()) }
+    inbound::learned(engine, cx, Need::Person(person.clone()), outcome)?;
+    if outcome.is_ok() { outbox::looked_up(engine, cx) } else { Ok(()) }
 }
 
 /// Says what a device is that asks to be let in.
 ///
 /// Errors: as for letting it in, but for the digits.
-pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> Step<Newcomer> {
+pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
     let client = engine.realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
     Ok(client.preview(link, now).map_err(words::refusal)?)
@@ -303,10 +299,10 @@ pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> St
 /// Asks the directory for what an envelope needs.
 pub(crate) fn learn(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     need: Need,
 ) -> Result<(), StoreError> {
-    drive(engine, work, |client, step| match need {
+    drive(engine, cx, |client, step| match need {
         Need::Person(person) => client.read(step, [person], Freshness::Latest),
         Need::Anchor(size, root) => client.settle(step, size, root),
     })
@@ -314,101 +310,101 @@ pub(crate) fn learn(
 }
 
 /// An envelope shows that its sender was told another history.
-pub(crate) fn testify(
+pub(crate) fn report_divergence(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     size: u64,
     root: &Hash,
     envelope: &Value,
 ) -> Result<(), StoreError> {
-    drive(engine, work, |client, step| client.testify(step, size, root, envelope)).map(drop)
+    drive(engine, cx, |client, step| client.testify(step, size, root, envelope)).map(drop)
 }
 
 /// This device was removed.
-fn removed(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if engine.standing() == Standing::Removed {
-        waking::forget(work.tx)?;
+fn removed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.standing() == MemberStatus::Removed {
+        waking::forget(cx.tx)?;
     }
-    stop_if_removed(engine, work)
+    stop_if_removed(engine, cx)
 }
 
 /// The relay challenged this device.
 pub(crate) fn challenged(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
-    drive(engine, work, |client, step| client.challenged(step, challenge)).map(drop)
+    drive(engine, cx, |client, step| client.challenged(step, challenge)).map(drop)
 }
 
 /// The directory said something.
-pub(crate) fn heard(
+pub(crate) fn on_reply(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: DirReply,
 ) -> Result<(), StoreError> {
-    drive(engine, work, |client, step| client.heard(step, reply)).map(drop)
+    drive(engine, cx, |client, step| client.heard(step, reply)).map(drop)
 }
 
 /// The relay refused something. Says whether that was the client's.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     nack: &Nack,
 ) -> Result<bool, StoreError> {
-    let refused = drive(engine, work, |client, step| client.refused(step, nack))?;
+    let refused = drive(engine, cx, |client, step| client.refused(step, nack))?;
     Ok(refused.unwrap_or(false))
 }
 
 /// The relay refused the greeting.
-pub(crate) fn turned_away(
+pub(crate) fn on_hello_refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     code: Code,
 ) -> Result<(), StoreError> {
-    drive(engine, work, |client, step| client.turned_away(step, code)).map(drop)
+    drive(engine, cx, |client, step| client.turned_away(step, code)).map(drop)
 }
 
 /// The account service answered, or did not.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: WebId,
     answer: Option<WebAnswer>,
 ) -> Result<(), StoreError> {
-    if joining::answered(engine, work, id, answer.as_ref()) {
+    if joining::answered(engine, cx, id, answer.as_ref()) {
         return Ok(());
     }
-    drive(engine, work, |client, step| client.answered(step, id, answer)).map(drop)
+    drive(engine, cx, |client, step| client.answered(step, id, answer)).map(drop)
 }
 
 /// A file write has ended.
 pub(crate) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
-    joining::saved(engine, work, token, ok)?;
-    keys::saved(engine, work, token, ok)
+    joining::saved(engine, cx, token, ok)?;
+    keys::saved(engine, cx, token, ok)
 }
 
 /// Does what is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     directory.forget_silent(now);
     let is_due = directory.client.deadline().is_some_and(|at| at <= now);
     if is_due || !directory.begun || engine.key_directory.unlinked {
-        drive(engine, work, |client, step| client.tick(step))?;
+        drive(engine, cx, |client, step| client.tick(step))?;
     }
-    keys::tend(engine, work)?;
-    login::tend(engine, work);
-    acts::tend(engine, work)?;
-    parked::tend(engine, work)
+    keys::run_due(engine, cx)?;
+    login::run_due(engine, cx);
+    acts::run_due(engine, cx)?;
+    parked::run_due(engine, cx)
 }
 
 /// Takes up what the last process left half done.
-pub(crate) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    keys::resume(engine, work)
+pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    keys::resume(engine, cx)
 }

@@ -30,12 +30,12 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::identity::IdentityFile;
-use crate::membership::flows::{self, Errand};
+use crate::membership::flows::{self, AppendPurpose};
 use crate::membership::key_directory;
 use crate::realm::home::{self, Ready};
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// A rotation and how far it is; what is not here is in the keys.
 #[derive(Debug, Default)]
@@ -125,9 +125,9 @@ impl Rotation {
 }
 
 /// This home has other keys from now on: nothing of a rotation of the old ones is left to do.
-pub(crate) fn replaced(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let words = "this device's keys were replaced meanwhile";
-    tell(engine, work, &Refusal::new(Code::InvalidState, words));
+    tell(engine, cx, &Refusal::new(Code::InvalidState, words));
     engine.rotation = Rotation::default();
 }
 
@@ -135,7 +135,7 @@ pub(crate) fn replaced(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
 ///
 /// Errors: `invalid_state` with an alarm or when no more replaced keys can be kept, `no_identity`, `not_member`,
 /// `relay_unavailable` while offline.
-pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> Step<()> {
+pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallResult<()> {
     refuse_alarmed(engine)?;
     let keys = engine.ready()?.keys;
     if keys.pending.is_none() && keys.retained.len() >= RETAINED_KEYS {
@@ -155,7 +155,7 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> Step<()
 }
 
 /// A home with an alarm publishes no key. Spec: §8.9
-pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> Step<()> {
+pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> CallResult<()> {
     let words = match home::alarm(engine) {
         Some(DaemonAlarm::Restored) => RESTORED,
         Some(DaemonAlarm::KeysMissing) => "this machine's keys are missing; restore identity.json",
@@ -188,21 +188,21 @@ fn due(ready: &Ready<'_>, days: u16) -> Option<Ms> {
 }
 
 /// Does what is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     if now < engine.rotation.look_at {
         return Ok(());
     }
-    refuse_late(engine, work);
+    refuse_late(engine, cx);
     let answer_by = engine.rotation.waiting.iter().map(|(_, by)| *by).min();
     engine.rotation.look_at = now.plus(LOOK_MS).min(answer_by.unwrap_or(now.plus(LOOK_MS)));
     if engine.rotation.writing.is_some() {
         return Ok(());
     }
-    match next(engine, work) {
-        Some(Next::Write(keys, act)) => write(engine, work, keys, act),
+    match next(engine, cx) {
+        Some(Next::Write(keys, act)) => write(engine, cx, keys, act),
         Some(Next::Append(enc)) => {
-            publish(engine, work, enc)?;
+            publish(engine, cx, enc)?;
         }
         None => {}
     }
@@ -210,35 +210,26 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
 }
 
 /// Tells the realm of the new key.
-fn publish(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    enc: EncKey,
-) -> Result<(), StoreError> {
+fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Result<(), StoreError> {
     if engine.realm.directory().is_some() {
         let act = key_directory::Act::Publish { enc };
-        if let Err(refusal) =
-            key_directory::begin(engine, work, act, key_directory::Purpose::Rotate)?
+        if let Err(refusal) = key_directory::begin(engine, cx, act, key_directory::Purpose::Rotate)?
         {
-            refused(
-                engine,
-                work,
-                Failure::new(refusal.as_code(), "the directory takes no key now"),
-            );
+            refused(engine, cx, Failure::new(refusal.as_code(), "the directory takes no key now"));
         }
     } else if let Some(machine) = engine.home.machine {
-        flows::append(engine, work, Op::MemberRekey { machine, enc }, Errand::Rotate);
+        flows::append(engine, cx, Op::MemberRekey { machine, enc }, AppendPurpose::Rotate);
     }
     Ok(())
 }
 
 /// Whoever asked and saw the link go is not left waiting for the next one.
-fn refuse_late(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let now = work.mono();
+fn refuse_late(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let now = cx.mono();
     for (reply, by) in std::mem::take(&mut engine.rotation.waiting) {
         if by <= now {
             let words = "the relay did not answer; what was begun is settled when it is back";
-            reply.refuse(work, Refusal::new(Code::RelayUnavailable, words));
+            reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
         } else {
             engine.rotation.waiting.push((reply, by));
         }
@@ -246,13 +237,13 @@ fn refuse_late(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
 }
 
 /// What follows from the keys and the roster.
-fn next(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Option<Next> {
+fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     if key_directory::keys::are_due(engine) {
         return None;
     }
     let ready = engine.ready().ok()?;
-    let (keys, named, now) = (ready.keys, &ready.me.enc, work.wall());
-    let rests = work.mono() < engine.rotation.rest_until;
+    let (keys, named, now) = (ready.keys, &ready.me.enc, cx.wall());
+    let rests = cx.mono() < engine.rotation.rest_until;
     if engine.rotation.doubt {
         return (!rests).then(|| Next::Write(Box::new(keys.clone()), Act::Repeat));
     }
@@ -283,7 +274,7 @@ fn next(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Option<Next> {
     }
     // A clock that went wrong must not erase what is still needed.
     if !rests
-        && engine.link.confirms_clock(work.now)
+        && engine.link.confirms_clock(cx.now)
         && let Some(keys) = keys::erased(keys, named, now)
     {
         return Some(Next::Write(Box::new(keys), Act::Erase));
@@ -292,7 +283,7 @@ fn next(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Option<Next> {
     let is_due = due(&ready, days).is_some_and(|due| due <= now);
     let asked = !engine.rotation.waiting.is_empty();
     if (is_due && !rests || asked) && keys.retained.len() < RETAINED_KEYS {
-        let secret = Identity::generate(work.rng).enc;
+        let secret = Identity::generate(cx.rng).enc;
         // An admin's clock may be ahead: what is made after that rekey is later than it.
         let at = ready.realm.rekeyed(&ready.me.machine).map_or(now, |rekeyed| now.max(rekeyed.at));
         let keys = keys::with_pending(keys, secret, at);
@@ -307,19 +298,14 @@ fn was_cut_off(ready: &Ready<'_>, began: Ms) -> bool {
     ready.realm.rekeyed(me).is_some_and(|rekeyed| rekeyed.by != *me && rekeyed.at > began)
 }
 
-fn write(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, keys: Box<IdentityFile>, act: Act) {
+fn write(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, keys: Box<IdentityFile>, act: Act) {
     let token = engine.save_tokens.next();
-    work.wish(Out::SaveIdentity { token, identity: keys.clone() });
+    cx.emit(Out::SaveIdentity { token, identity: keys.clone() });
     engine.rotation.writing = Some(Writing { token, keys, act });
 }
 
 /// A file write has ended.
-pub(crate) fn saved(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    token: SaveToken,
-    ok: bool,
-) {
+pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some(Writing { keys, act, .. }) =
         engine.rotation.writing.take_if(|writing| writing.token == token)
     else {
@@ -329,10 +315,10 @@ pub(crate) fn saved(
     if !ok {
         // Whether the file changed is not known: nothing is built on it before it says what memory holds.
         engine.rotation.doubt = true;
-        engine.rotation.rest_until = work.mono().plus(SHORT_REST_MS);
-        work.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
+        engine.rotation.rest_until = cx.mono().plus(SHORT_REST_MS);
+        cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
         if act != Act::Erase {
-            tell(engine, work, &Refusal::code(Code::Internal));
+            tell(engine, cx, &Refusal::code(Code::Internal));
         }
         return;
     }
@@ -340,21 +326,21 @@ pub(crate) fn saved(
     match act {
         Act::Begin => engine.rotation.unsure = false,
         Act::Promote => {
-            work.log(LogEvent::RotateDone {});
+            cx.log(LogEvent::RotateDone {});
             engine.rotation.unsure = false;
             engine.rotation.rest_until = Mono(0);
             let rotated = Rotated {
                 enc: *keys.identity.enc.public(),
-                until: keys.retained.first().map_or(work.wall(), |key| key.until),
+                until: keys.retained.first().map_or(cx.wall(), |key| key.until),
             };
             for (reply, _) in std::mem::take(&mut engine.rotation.waiting) {
-                reply.result(work, &rotated);
+                reply.result(cx, &rotated);
             }
         }
         Act::Undo => {
             engine.rotation.unsure = false;
             let words = "an admin replaced this machine's key meanwhile; rotate again";
-            tell(engine, work, &Refusal::new(Code::InvalidState, words));
+            tell(engine, cx, &Refusal::new(Code::InvalidState, words));
         }
         Act::Erase | Act::Repeat => {}
     }
@@ -362,8 +348,8 @@ pub(crate) fn saved(
 }
 
 /// The append of the new key failed; a success shows in the roster.
-pub(crate) fn refused(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, failure: Failure) {
-    let now = work.mono();
+pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: Failure) {
+    let now = cx.mono();
     engine.rotation.changed();
     let is_unknown = matches!(
         failure.code,
@@ -375,19 +361,19 @@ pub(crate) fn refused(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, failur
         _ => LONG_REST_MS,
     };
     engine.rotation.rest_until = now.plus(rest);
-    work.log(LogEvent::RotateFailed { reason: failure.at });
-    tell(engine, work, &failure.into());
+    cx.log(LogEvent::RotateFailed { reason: failure.at });
+    tell(engine, cx, &failure.into());
     if is_unknown {
         engine.rotation.unsure = true;
     } else if let (None, Some(keys)) = (&engine.rotation.writing, &engine.home.keys) {
-        let keys = keys::undone(keys, engine.rotation.unsure, work.wall());
-        write(engine, work, Box::new(keys), Act::Undo);
+        let keys = keys::undone(keys, engine.rotation.unsure, cx.wall());
+        write(engine, cx, Box::new(keys), Act::Undo);
     }
 }
 
-fn tell(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, refusal: &Refusal) {
+fn tell(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
     for (reply, _) in std::mem::take(&mut engine.rotation.waiting) {
-        reply.refuse(work, refusal.clone());
+        reply.refuse(cx, refusal.clone());
     }
 }
 

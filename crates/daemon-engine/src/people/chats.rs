@@ -24,7 +24,7 @@ use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::store::lines::{self, LineRow};
 use crate::store::rooms::RoomKey;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 pub(crate) use channels::{
     Applied, apply, create, drop_gone, forget_rest, introduce, invite, leave, remove,
@@ -59,10 +59,10 @@ pub(crate) struct NewLine {
 /// Files a line at the end of its room, and tells of it.
 pub(crate) fn file(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     new: NewLine,
 ) -> Result<LineRow, StoreError> {
-    let seq = lines::next_seq(work.tx)?;
+    let seq = lines::next_seq(cx.tx)?;
     // A line of somebody whose lines are muted is filed, and silent: it makes no notice, as it makes no sound. Spec: §6.9
     let tells = new.direction == Direction::In && !new.notice && !new.silent;
     let row = LineRow {
@@ -82,30 +82,26 @@ pub(crate) fn file(
         state: new.state,
         refused: Vec::new(),
         at: new.at,
-        filed_at: work.wall(),
+        filed_at: cx.wall(),
     };
-    lines::insert(work.tx, &row, &fold(&row.text))?;
+    lines::insert(cx.tx, &row, &fold(&row.text))?;
     if row.seq.is_multiple_of(BOUND_EVERY) {
-        lines::bound(work.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
+        lines::bound(cx.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
     }
-    changed(engine, work, &row)?;
+    changed(engine, cx, &row)?;
     if !new.notice && !new.silent {
-        news::line_filed(engine, work, &row)?;
+        news::line_filed(engine, cx, &row)?;
     }
     if tells {
-        notices::line(engine, work, &row.id, row.room.clone(), &row.person)?;
+        notices::line(engine, cx, &row.id, row.room.clone(), &row.person)?;
     }
     Ok(row)
 }
 
 /// Tells the followers of the conversations of a line's latest change.
-fn changed(
-    engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
-    row: &LineRow,
-) -> Result<(), StoreError> {
-    if let Some(event) = event(&mut Names::default(), work, row)? {
-        subscriptions::conv(engine, work, &event);
+fn changed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreError> {
+    if let Some(event) = event(&mut Names::default(), cx, row)? {
+        subscriptions::conv(engine, cx, &event);
     }
     Ok(())
 }
@@ -113,10 +109,10 @@ fn changed(
 /// The event of a line's latest change; none when its channel is gone.
 pub(crate) fn event(
     names: &mut Names,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     row: &LineRow,
 ) -> Result<Option<Event>, StoreError> {
-    let Some(conversation) = names.room(work.tx, &row.room)? else { return Ok(None) };
+    let Some(conversation) = names.room(cx.tx, &row.room)? else { return Ok(None) };
     let change = if row.notice {
         ConvChange::Channel
     } else if row.change_seq == row.seq {

@@ -43,8 +43,8 @@ impl Default for Consent {
 }
 
 impl Consent {
-    /// The verified view changed, or the link is up: [`signers::tend`] looks at everything.
-    pub(crate) fn look(&mut self) {
+    /// The verified view changed, or the link is up: [`signers::run_due`] looks at everything.
+    pub(crate) fn mark_due(&mut self) {
         self.due = true;
     }
 
@@ -82,11 +82,11 @@ pub(crate) fn judge(
 /// Whether the person has blocked somebody.
 pub(crate) fn is_blocked(
     engine: &DaemonEngine,
-    work: &crate::turn::work::Work<'_, '_>,
+    cx: &crate::turn::ctx::Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
-    let (_, policy) = policy(engine, work.tx, &own, person, work.wall())?;
+    let (_, policy) = policy(engine, cx.tx, &own, person, cx.wall())?;
     Ok(policy.chat == messaging_core::consent::EffectiveChat::Blocked)
 }
 

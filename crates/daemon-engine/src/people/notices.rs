@@ -22,11 +22,11 @@ use crate::people::chats;
 use crate::realm::Profile;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
-use crate::store::rooms::{Place, RoomKey};
+use crate::store::rooms::{NoticeOrigin, RoomKey};
 use crate::store::tasks::TaskRow;
 use crate::store::{channels, lines};
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 pub(crate) use alarms::watch;
 pub(crate) use devices::{begin, tell};
@@ -34,7 +34,7 @@ pub(crate) use devices::{begin, tell};
 /// Files the notice of a line that was written for the person.
 pub(crate) fn line(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
     room: RoomKey,
     from: &PersonId,
@@ -42,72 +42,72 @@ pub(crate) fn line(
     let row = NoticeRow {
         id: format!("m_{id}"),
         category: NoticeCategory::Message,
-        place: Some(Place::Room(room)),
+        place: Some(NoticeOrigin::Room(room)),
         person: Some(from.clone()),
         line: Some(*id),
         device: None,
         text: None,
-        at: work.wall(),
+        at: cx.wall(),
     };
-    file(engine, work, row)
+    file(engine, cx, row)
 }
 
 /// Files the notice of a message in one of the person's mailboxes.
 pub(crate) fn mail(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     item: &InboxRow,
 ) -> Result<(), StoreError> {
     let Some(agent) = item.from_agent.clone() else { return Ok(()) };
     let row = NoticeRow {
         id: format!("m_{}", item.id),
         category: NoticeCategory::Message,
-        place: Some(Place::Agent(item.from_person.clone(), agent)),
+        place: Some(NoticeOrigin::Agent(item.from_person.clone(), agent)),
         person: Some(item.from_person.clone()),
         line: Some(item.id),
         device: None,
         text: None,
-        at: work.wall(),
+        at: cx.wall(),
     };
-    file(engine, work, row)
+    file(engine, cx, row)
 }
 
 /// Acknowledges the notice of a message that the person has read.
-pub(crate) fn mail_read(work: &mut Work<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
-    notices::ack(work.tx, &format!("m_{id}"), work.now.wall).map(drop)
+pub(crate) fn mail_read(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
+    notices::ack(cx.tx, &format!("m_{id}"), cx.now.wall).map(drop)
 }
 
 /// Files the notice of a task that the person asked for, and that now waits for their input.
 pub(crate) fn question(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     task: &TaskRow,
 ) -> Result<(), StoreError> {
     let row = NoticeRow {
         id: format!("q_{}_{}", task.id, task.updated_at),
         category: NoticeCategory::Message,
-        place: Some(Place::Agent(task.peer_person.clone(), task.peer_agent.clone())),
+        place: Some(NoticeOrigin::Agent(task.peer_person.clone(), task.peer_agent.clone())),
         person: Some(task.peer_person.clone()),
         line: None,
         device: None,
         text: Some(format!("A task waits for your input: `messaging task show {}`.", task.id)),
-        at: work.wall(),
+        at: cx.wall(),
     };
-    file(engine, work, row)
+    file(engine, cx, row)
 }
 
 /// Files the notice of something that waits for the person's answer: an ask or a suggestion of `agent`, or what a person
 /// asks themself.
 pub(crate) fn request(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
     from: &PersonId,
     agent: Option<&SessionName>,
 ) -> Result<(), StoreError> {
     let place = match agent {
-        Some(agent) => Place::Agent(from.clone(), agent.clone()),
-        None => Place::Room(RoomKey::Dm(from.clone())),
+        Some(agent) => NoticeOrigin::Agent(from.clone(), agent.clone()),
+        None => NoticeOrigin::Room(RoomKey::Dm(from.clone())),
     };
     let row = NoticeRow {
         id: format!("r_{id}"),
@@ -117,16 +117,16 @@ pub(crate) fn request(
         line: None,
         device: None,
         text: None,
-        at: work.wall(),
+        at: cx.wall(),
     };
-    file(engine, work, row)
+    file(engine, cx, row)
 }
 
 /// The person answered what waited for them: they have seen the notice of it.
 ///
 /// What ended without them, as an ask that expired, stays told.
-pub(crate) fn answered(work: &mut Work<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
-    notices::ack(work.tx, &format!("r_{id}"), work.now.wall).map(drop)
+pub(crate) fn answered(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
+    notices::ack(cx.tx, &format!("r_{id}"), cx.now.wall).map(drop)
 }
 
 /// What the person is warned of. `source` makes the id: `a_<source>`.
@@ -144,7 +144,7 @@ pub(crate) struct Alert {
 /// Files an alert.
 pub(crate) fn alert(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     alert: Alert,
 ) -> Result<(), StoreError> {
     let row = NoticeRow {
@@ -157,16 +157,16 @@ pub(crate) fn alert(
         text: Some(alert.text),
         at: alert.at,
     };
-    file(engine, work, row)
+    file(engine, cx, row)
 }
 
-fn file(engine: &DaemonEngine, work: &mut Work<'_, '_>, row: NoticeRow) -> Result<(), StoreError> {
-    if !notices::file(work.tx, &row)? {
+fn file(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: NoticeRow) -> Result<(), StoreError> {
+    if !notices::file(cx.tx, &row)? {
         return Ok(());
     }
-    for (conn, with_lines) in engine.ipc.notice_followers(work.now) {
-        let event = Event::Notice { notice: view(engine, work.tx, row.clone(), with_lines)? };
-        work.wish(Out::IpcSend { conn, line: event.line(), answers: false });
+    for (conn, with_lines) in engine.ipc.notice_followers(cx.now) {
+        let event = Event::Notice { notice: view(engine, cx.tx, row.clone(), with_lines)? };
+        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
     }
     Ok(())
 }
@@ -182,7 +182,7 @@ pub(crate) fn view(
         (Some(text), _) => Some(text),
         (None, Some(id)) if with_lines => {
             let text = match row.place {
-                Some(Place::Agent(..)) => inbox::by_id(view, id)?.map(|item| item.preview),
+                Some(NoticeOrigin::Agent(..)) => inbox::by_id(view, id)?.map(|item| item.preview),
                 _ => lines::get(view, id)?.map(|line| line.text),
             };
             text.map(|text| one_line(first_line(&text), LINE_UNITS))
@@ -216,14 +216,14 @@ pub(crate) fn from(engine: &DaemonEngine, person: &PersonId) -> NoticeFrom {
     NoticeFrom { name: name.unwrap_or_else(|| PeerText::new(person.as_str())), email, org }
 }
 
-fn conversation(view: &View<'_>, place: Place) -> Result<Option<Conversation>, StoreError> {
+fn conversation(view: &View<'_>, place: NoticeOrigin) -> Result<Option<Conversation>, StoreError> {
     Ok(match place {
-        Place::Room(RoomKey::Dm(person)) => Some(Conversation::Room(Room::Dm(person))),
-        Place::Room(RoomKey::Channel(id)) => {
+        NoticeOrigin::Room(RoomKey::Dm(person)) => Some(Conversation::Room(Room::Dm(person))),
+        NoticeOrigin::Room(RoomKey::Channel(id)) => {
             let name = channels::local_name(view, &id)?;
             name.map(|name| Conversation::Room(Room::Channel(name)))
         }
-        Place::Agent(person, agent) => Some(Conversation::Agent { person, agent }),
+        NoticeOrigin::Agent(person, agent) => Some(Conversation::Agent { person, agent }),
     })
 }
 

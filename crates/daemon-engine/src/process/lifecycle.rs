@@ -12,11 +12,11 @@ use crate::membership::{flows, key_directory};
 use crate::people::notices;
 use crate::process::snapshot;
 use crate::realm;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::store::{LAYOUT, kv, roster};
 use crate::transport::link;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 /// Where the process is between its start and its end.
 #[derive(Debug)]
@@ -52,9 +52,9 @@ impl Lifecycle {
     }
 
     /// Whether a stop has waited long enough.
-    pub(crate) fn tend(&self, work: &Work<'_, '_>, in_flight: usize) -> bool {
+    pub(crate) fn run_due(&self, cx: &Ctx<'_, '_>, in_flight: usize) -> bool {
         match self.stage {
-            Stage::Stopping { until } => in_flight == 0 || until <= work.mono(),
+            Stage::Stopping { until } => in_flight == 0 || until <= cx.mono(),
             Stage::Starting | Stage::Running | Stage::Stopped => false,
         }
     }
@@ -71,86 +71,86 @@ impl Lifecycle {
 /// Before anything else: leftovers of the last process are put in order, and the link begins.
 pub(crate) fn start_once(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
 ) -> Result<(), StoreError> {
     if engine.lifecycle.stage != Stage::Starting {
         return Ok(());
     }
     let facts = engine.facts;
-    work.log(LogEvent::DaemonStart { version: facts.version, pid: facts.pid });
+    cx.log(LogEvent::DaemonStart { version: facts.version, pid: facts.pid });
     for key in engine.lifecycle.unknown_keys.clone() {
-        work.log(LogEvent::ConfigUnknownKey { key });
+        cx.log(LogEvent::ConfigUnknownKey { key });
     }
-    work.log(LogEvent::StoreOpened { schema: u64::from(LAYOUT.schema) });
+    cx.log(LogEvent::StoreOpened { schema: u64::from(LAYOUT.schema) });
     if engine.home.machine.is_none() {
         // A roster whose machine was never written: a create or join that did not end. Spec: §3
-        roster::clear(work.tx)?;
-        kv::delete(work.tx, kv::REALM_ID)?;
+        roster::clear(cx.tx)?;
+        kv::delete(cx.tx, kv::REALM_ID)?;
     }
-    key_directory::resume(engine, work)?;
-    sessions::keep_all(work)?;
-    restore_config(engine, work)?;
-    flows::record_team(engine, work);
-    notices::tell(engine, work)?;
-    flows::outgrown(engine, work);
+    key_directory::resume(engine, cx)?;
+    sessions::keep_all(cx)?;
+    restore_config(engine, cx)?;
+    flows::record_team(engine, cx);
+    notices::tell(engine, cx)?;
+    flows::outgrown(engine, cx);
     if engine.is_cut_off() {
-        engine.link.report(work, realm::CUT_OFF);
+        engine.link.report(cx, realm::CUT_OFF);
     }
     engine.lifecycle.stage = Stage::Running;
-    link::settle(engine, work);
+    link::settle(engine, cx);
     if engine.link.is_off() {
         engine.clock.unheard();
     }
-    let ms = work.mono().since(facts.started.mono);
-    work.log(LogEvent::DaemonRunning { ms });
+    let ms = cx.mono().since(facts.started.mono);
+    cx.log(LogEvent::DaemonRunning { ms });
     Ok(())
 }
 
 /// Writes what joining should have written to the configuration, when the last process did not get there.
-fn restore_config(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if engine.config.relay.is_some() || engine.standing() != Standing::Member {
+fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.config.relay.is_some() || engine.standing() != MemberStatus::Member {
         return Ok(());
     }
     if let Some(kv::IdentityConfig { relay: Some(relay), person, label }) =
-        kv::identity_config(work.tx)?
+        kv::identity_config(cx.tx)?
     {
         engine.config.relay = Some(relay.clone());
         let token = engine.save_tokens.next();
-        work.wish(Out::SaveConfig { token, relay, person, label });
+        cx.emit(Out::SaveConfig { token, relay, person, label });
     }
     Ok(())
 }
 
 /// The machine woke: what waited for time is done now.
-pub(crate) fn woke(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    link::redial_now(engine, work);
-    engine.timers.woke(work.mono());
+pub(crate) fn woke(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    link::redial_now(engine, cx);
+    engine.timers.woke(cx.mono());
     engine.presence.changed();
 }
 
 /// A stop was asked for: nothing new is begun, and what the relay owes is waited for.
-pub(crate) fn stop(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.is_stopping() {
-        work.log(LogEvent::DaemonStopping {});
-        snapshot::release(engine, work);
+        cx.log(LogEvent::DaemonStopping {});
+        snapshot::release(engine, cx);
         if engine.realm.directory().is_some() {
-            key_directory::login::cancel(engine, work)?;
+            key_directory::login::cancel(engine, cx)?;
             // Nobody tells the others there that this machine is gone: it says so itself.
-            sessions::keep_all(work)?;
-            presence::say(engine, work)?;
+            sessions::keep_all(cx)?;
+            presence::say(engine, cx)?;
         }
-        engine.lifecycle.stage = Stage::Stopping { until: work.mono().plus(RELAY_GRACE_MS) };
+        engine.lifecycle.stage = Stage::Stopping { until: cx.mono().plus(RELAY_GRACE_MS) };
     }
     Ok(())
 }
 
 /// The last word.
-pub(crate) fn finish(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    link::hang_up(engine, work);
+pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    link::hang_up(engine, cx);
     engine.lifecycle.stage = Stage::Stopped;
-    let ms = work.mono().since(engine.facts.started.mono);
-    work.log(LogEvent::DaemonStopped { ms });
-    work.wish(Out::Exit);
+    let ms = cx.mono().since(engine.facts.started.mono);
+    cx.log(LogEvent::DaemonStopped { ms });
+    cx.emit(Out::Exit);
 }
 
 /// For acks in flight at a stop.

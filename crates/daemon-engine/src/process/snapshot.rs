@@ -14,8 +14,8 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::LAYOUT;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Copied, Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// The copy that there is, or that is on its way.
 #[derive(Debug, Default)]
@@ -58,15 +58,19 @@ impl Snapshot {
 /// Begins a copy; the caller is told when it is whole.
 ///
 /// Errors: `invalid_state` while there is one.
-pub(crate) fn take(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Reply) -> Step<()> {
+pub(crate) fn take(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    reply: Reply,
+) -> CallResult<()> {
     if engine.snapshot.held.is_some() || engine.snapshot.leaving.is_some() {
         let words = "a snapshot is held already; let it go first";
         return Err(Halt::refused(Code::InvalidState, words));
     }
     let token = engine.save_tokens.next();
-    let at = work.wall();
-    work.wish(Out::TakeSnapshot { token, at });
-    let until = work.mono().plus(HOLD_MS);
+    let at = cx.wall();
+    cx.emit(Out::TakeSnapshot { token, at });
+    let until = cx.mono().plus(HOLD_MS);
     engine.snapshot.held = Some(Held { token, at, until, asked: Some(reply) });
     Ok(())
 }
@@ -74,7 +78,11 @@ pub(crate) fn take(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Re
 /// Lets the copy go; the caller is told when it is gone. `false`: there is none.
 ///
 /// Errors: `invalid_state` while it is not whole yet, or goes already.
-pub(crate) fn done(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Reply) -> Step<bool> {
+pub(crate) fn done(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    reply: Reply,
+) -> CallResult<bool> {
     let is_under_way = engine.snapshot.held.as_ref().is_some_and(|held| held.asked.is_some());
     if is_under_way || engine.snapshot.leaving.is_some() {
         let words = "the snapshot is being taken or let go; wait until it is";
@@ -83,7 +91,7 @@ pub(crate) fn done(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Re
     if engine.snapshot.held.take().is_none() {
         return Ok(false);
     }
-    let token = drop_it(engine, work);
+    let token = drop_it(engine, cx);
     engine.snapshot.leaving = Some((token, reply));
     Ok(true)
 }
@@ -91,7 +99,7 @@ pub(crate) fn done(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Re
 /// The copy is whole, or could not be made.
 pub(crate) fn taken(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     copied: Option<Copied>,
 ) {
@@ -103,62 +111,57 @@ pub(crate) fn taken(
         engine.snapshot.held = None;
         if let Some(reply) = asked {
             let words = "the snapshot could not be written; nothing of it is left";
-            reply.refuse(work, Refusal::new(Code::Internal, words));
+            reply.refuse(cx, Refusal::new(Code::Internal, words));
         }
         return;
     };
-    held.until = work.mono().plus(HOLD_MS);
-    work.log(LogEvent::SnapshotHeld {
+    held.until = cx.mono().plus(HOLD_MS);
+    cx.log(LogEvent::SnapshotHeld {
         files: files.len() as u64,
         bytes: files.iter().map(|file| file.bytes).sum(),
     });
     if let Some(reply) = asked {
         let store_schema = u64::from(LAYOUT.schema);
-        let until = work.wall().plus(HOLD_MS);
-        reply.result(work, &Snapshotted::Held { folder, files, store_schema, at, until });
+        let until = cx.wall().plus(HOLD_MS);
+        reply.result(cx, &Snapshotted::Held { folder, files, store_schema, at, until });
     }
 }
 
 /// Something was deleted.
-pub(crate) fn saved(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    token: SaveToken,
-    ok: bool,
-) {
+pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some((_, reply)) = engine.snapshot.leaving.take_if(|(leaving, _)| *leaving == token) else {
         return;
     };
     if ok {
-        reply.result(work, &Snapshotted::Released { released: true });
+        reply.result(cx, &Snapshotted::Released { released: true });
     } else {
         let words = "the snapshot could not be deleted; the next start does it";
-        reply.refuse(work, Refusal::new(Code::Internal, words));
+        reply.refuse(cx, Refusal::new(Code::Internal, words));
     }
 }
 
 /// Lets it go when its hour is over.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    if engine.snapshot.deadline().is_some_and(|until| until <= work.mono()) {
-        release(engine, work);
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    if engine.snapshot.deadline().is_some_and(|until| until <= cx.mono()) {
+        release(engine, cx);
     }
 }
 
 /// Lets it go, whether it is whole or not. Whoever waits for it is told that it will not come.
-pub(crate) fn release(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if let Some(held) = engine.snapshot.held.take() {
         if let Some(reply) = held.asked {
             let words = "the snapshot was let go before it was whole";
-            reply.refuse(work, Refusal::new(Code::DaemonUnavailable, words));
+            reply.refuse(cx, Refusal::new(Code::DaemonUnavailable, words));
         }
-        drop_it(engine, work);
+        drop_it(engine, cx);
     }
 }
 
-fn drop_it(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> SaveToken {
+fn drop_it(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> SaveToken {
     let token = engine.save_tokens.next();
-    work.log(LogEvent::SnapshotReleased {});
-    work.wish(Out::DropSnapshot { token });
+    cx.log(LogEvent::SnapshotReleased {});
+    cx.emit(Out::DropSnapshot { token });
     token
 }
 

@@ -19,15 +19,15 @@ use messaging_store::StoreError;
 
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
-use crate::realm::home::{RESTORED, Standing, TWO_HISTORIES, alarm};
+use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES, alarm};
 use crate::realm::{self, Device, Directory};
 use crate::store::{LAYOUT, inbox, outbox};
 use crate::transport::link::LinkState;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What `daemon.health` needs to know of the store and the clock, so that it never waits for either.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Busy {
+pub(crate) struct HealthCache {
     outbox: bool,
     inbox: bool,
     /// The store's count of changes when those two were read.
@@ -36,7 +36,7 @@ pub(crate) struct Busy {
     unchecked: bool,
 }
 
-impl Busy {
+impl HealthCache {
     /// Writes were undone, which the count of changes does not show.
     pub(crate) fn doubt(&mut self) {
         self.read_at = None;
@@ -44,12 +44,12 @@ impl Busy {
 }
 
 /// Looks whether anything waits, once an input is through.
-pub(crate) fn refresh(engine: &mut DaemonEngine, work: &Work<'_, '_>) -> Result<(), StoreError> {
-    let (busy, directory) = (&mut engine.busy, engine.realm.directory());
-    busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(work.now));
-    let changes = Some(work.tx.changes());
+pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(), StoreError> {
+    let (busy, directory) = (&mut engine.health_cache, engine.realm.directory());
+    busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(cx.now));
+    let changes = Some(cx.tx.changes());
     if busy.read_at != changes {
-        (busy.outbox, busy.inbox) = (outbox::any(work.tx)?, inbox::any_waiting(work.tx)?);
+        (busy.outbox, busy.inbox) = (outbox::any(cx.tx)?, inbox::any_waiting(cx.tx)?);
         busy.read_at = changes;
     }
     Ok(())
@@ -74,15 +74,15 @@ pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
         deployment: engine.supervisor.as_ref().map(|_| Deployment::Jelly),
         realm: RealmSummary { kind, id: engine.realm.id().copied() },
         identity: match standing {
-            Standing::Member => me.map(identity),
-            Standing::Outside | Standing::KeysMissing | Standing::Removed => None,
+            MemberStatus::Member => me.map(identity),
+            MemberStatus::Outside | MemberStatus::KeysMissing | MemberStatus::Removed => None,
         },
         team: me.zip(engine.realm.team()).and_then(|(me, roster)| team(roster, me)),
         relay: relay(engine),
         directory: engine.realm.directory().map(|_| device(engine, now)),
         alarm: alarm(engine),
         twin_since: None,
-        unchecked: engine.busy.unchecked.then_some(True),
+        unchecked: engine.health_cache.unchecked.then_some(True),
         damaged: engine.is_damaged().then_some(True),
         divergence: (!alarms.is_empty()).then_some(alarms),
         rotation: rotation::view(engine),
@@ -104,7 +104,7 @@ pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
         relay,
         directory,
         alarm: OrNull(alarm),
-        busy: (engine.busy.outbox && connected) || engine.busy.inbox,
+        busy: (engine.health_cache.outbox && connected) || engine.health_cache.inbox,
         version: engine.facts.version.to_owned(),
         store_schema: u64::from(LAYOUT.schema),
     }
@@ -118,7 +118,7 @@ fn directory_health(engine: &DaemonEngine, connected: bool) -> DirectoryHealth {
     let wants = directory.client.wants() != Visit::Nothing;
     if directory.has_contradicted_itself() {
         DirectoryHealth::Alarm
-    } else if (wants && !connected) || engine.busy.unchecked {
+    } else if (wants && !connected) || engine.health_cache.unchecked {
         DirectoryHealth::Unavailable
     } else {
         DirectoryHealth::Ok
@@ -140,9 +140,9 @@ pub(crate) fn device(engine: &DaemonEngine, now: Ms) -> DeviceStatus {
         device: device.copied(),
         fingerprint: device.map(fingerprint),
         binding: match engine.standing() {
-            Standing::Outside => Binding::None,
-            Standing::Member | Standing::KeysMissing => Binding::Bound,
-            Standing::Removed => Binding::Removed,
+            MemberStatus::Outside => Binding::None,
+            MemberStatus::Member | MemberStatus::KeysMissing => Binding::Bound,
+            MemberStatus::Removed => Binding::Removed,
         },
         person: me.map(|me| me.person.clone()),
         label: me.map(|me| me.label.clone()),

@@ -13,7 +13,7 @@ use crate::people::consent::{grants, holds};
 use crate::people::{chats, notices};
 use crate::store::{seen, suggestions, sweep};
 use crate::transport::outbox;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// When the sweeps are due.
 #[derive(Debug)]
@@ -63,8 +63,8 @@ impl Timers {
 }
 
 /// Sweeps what is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     let may_expire = engine.clock.may_expire();
     if may_expire && std::mem::take(&mut engine.timers.postponed) {
         engine.timers.minute = now;
@@ -74,21 +74,21 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
         engine.timers.postponed |= !may_expire;
-        outbox::unstick(engine, work)?;
-        sessions::sweep(engine, work)?;
-        suggestions::forget_gone(work.tx)?;
-        grants::tell_again(engine, work)?;
-        endings::orphans(engine, work)?;
+        outbox::unstick(engine, cx)?;
+        sessions::sweep(engine, cx)?;
+        suggestions::forget_gone(cx.tx)?;
+        grants::tell_again(engine, cx)?;
+        endings::orphans(engine, cx)?;
         if may_expire {
-            expire(engine, work)?;
+            expire(engine, cx)?;
         }
-        notices::watch(engine, work)?;
-        watch_log(engine, work);
+        notices::watch(engine, cx)?;
+        watch_log(engine, cx);
         engine.budgets.forget_full(now);
         engine.pace.forget_full(now);
     }
     if engine.timers.leavings.is_some_and(|due| due <= now) {
-        let more = chats::forget_rest(work)? | (may_expire && seen::forget(work.tx, work.wall())?);
+        let more = chats::forget_rest(cx)? | (may_expire && seen::forget(cx.tx, cx.wall())?);
         engine.timers.leavings = more.then_some(now.plus(STEP_MS));
     }
     if engine.timers.retention <= now && !may_expire {
@@ -97,28 +97,28 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
     }
     if engine.timers.retention <= now {
         engine.timers.retention = now.plus(RETENTION_MS);
-        engine.consent.look();
-        let swept = sweep::run(work.tx, &engine.config.retention, work.wall())?;
+        engine.consent.mark_due();
+        let swept = sweep::run(cx.tx, &engine.config.retention, cx.wall())?;
         if swept.more {
             engine.timers.retention = now.plus(SLICE_MS);
         }
         if swept.rows > 0 {
             // What is deleted leaves the log with the last slice.
             engine.timers.swept |= !swept.more;
-            work.log(LogEvent::SweepDone { rows: swept.rows as u64 });
+            cx.log(LogEvent::SweepDone { rows: swept.rows as u64 });
         }
     }
     Ok(())
 }
 
 /// Ends what has run out of time.
-fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    outbox::expire(engine, work)?;
-    holds::expire(work)?;
-    grants::warn(engine, work)?;
-    stages::expire(engine, work)?;
-    executor::repeat(engine, work)?;
-    endings::time_out(engine, work)
+fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    outbox::expire(engine, cx)?;
+    holds::expire(cx)?;
+    grants::warn(engine, cx)?;
+    stages::expire(engine, cx)?;
+    executor::repeat(engine, cx)?;
+    endings::time_out(engine, cx)
 }
 
 /// Moves the store's log into its file after a sweep, so that what was deleted is gone from the log too. Nobody waits for
@@ -128,12 +128,12 @@ pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
 }
 
 /// A log that grew is emptied as soon as nobody reads from it, and told when it is very large.
-fn watch_log(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let bytes = work.tx.log_bytes();
+fn watch_log(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let bytes = cx.tx.log_bytes();
     engine.timers.swept |= engine.timers.unfolded || bytes > LARGE_LOG;
     let is_told = bytes > VERY_LARGE_LOG;
     if is_told && !engine.timers.told_large {
-        work.log(LogEvent::StoreLogLarge { bytes });
+        cx.log(LogEvent::StoreLogLarge { bytes });
     }
     engine.timers.told_large = is_told;
 }

@@ -20,7 +20,7 @@ use messaging_store::{StoreError, View};
 use super::{Authority, Device, Profile, Realm};
 use crate::engine::DaemonEngine;
 use crate::store::key_directory as stored;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// A key directory.
 #[derive(Debug)]
@@ -254,17 +254,17 @@ pub(crate) enum Need {
 
 /// Something went to a person, or came from them: of very many persons, those of the latest dealings are watched and remembered.
 /// The client looks at whom it watches with its next step.
-pub(crate) fn note_contact(engine: &mut DaemonEngine, work: &Work<'_, '_>, person: &PersonId) {
+pub(crate) fn note_contact(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, person: &PersonId) {
     if let Some(directory) = engine.realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
-        directory.client.deal(&person, work.wall());
+        directory.client.deal(&person, cx.wall());
     }
 }
 
 /// A presence of a device came: it is connected.
-pub(crate) fn note_presence(engine: &mut DaemonEngine, work: &Work<'_, '_>, device: MachineId) {
-    let now = work.mono();
+pub(crate) fn note_presence(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, device: MachineId) {
+    let now = cx.mono();
     if let Some(directory) = engine.realm.directory_mut() {
         directory.hear(device, now);
     }

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{DeviceKind, NoticeDevice, Removal, Via, Vouch};
 
 /// One device's time in the realm.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stay {
+pub(crate) struct DeviceSpan {
     pub(crate) machine: MachineId,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
@@ -49,7 +49,7 @@ pub(crate) enum Change {
 
 /// When a device of each person last came or went. That of the realm's founder did not come.
 pub(crate) fn last_changes<'s>(
-    stays: impl IntoIterator<Item = &'s Stay>,
+    stays: impl IntoIterator<Item = &'s DeviceSpan>,
 ) -> BTreeMap<&'s PersonId, Ms> {
     let mut last: BTreeMap<&PersonId, Ms> = BTreeMap::new();
     for stay in stays {

@@ -11,7 +11,7 @@ use messaging_ipc::shapes::DaemonAlarm;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
-use crate::realm::{Device, Realm, Stay};
+use crate::realm::{Device, DeviceSpan, Realm};
 
 /// The home's keys and the machine its store names.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ pub(crate) struct Home {
 
 /// What this home is to its realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum MemberStatus {
     /// In no realm yet.
     Outside,
     /// In a realm, and its private keys are gone. It can neither send nor open anything.
@@ -48,16 +48,16 @@ pub(crate) struct Ready<'e> {
 /// What the home and the realm say together.
 impl DaemonEngine {
     /// What this home is to its realm.
-    pub(crate) fn standing(&self) -> Standing {
-        let Some(machine) = &self.home.machine else { return Standing::Outside };
+    pub(crate) fn standing(&self) -> MemberStatus {
+        let Some(machine) = &self.home.machine else { return MemberStatus::Outside };
         if !self.realm.names(machine) {
-            Standing::Outside
+            MemberStatus::Outside
         } else if self.realm.was_removed(machine) {
-            Standing::Removed
+            MemberStatus::Removed
         } else if self.home.keys.is_none() {
-            Standing::KeysMissing
+            MemberStatus::KeysMissing
         } else {
-            Standing::Member
+            MemberStatus::Member
         }
     }
 
@@ -69,11 +69,13 @@ impl DaemonEngine {
         let words = if in_directory { NOT_BOUND } else { "this machine is in no team" };
         let missing = Failure::new(Code::NoIdentity, words);
         match self.standing() {
-            Standing::Outside => Err(missing),
-            Standing::KeysMissing => Err(Failure::new(Code::NoIdentity, KEYS_MISSING)),
-            Standing::Removed if in_directory => Err(Failure::new(Code::UnknownDevice, UNBOUND)),
-            Standing::Removed => Err(Failure::new(Code::NotMember, REMOVED)),
-            Standing::Member => {
+            MemberStatus::Outside => Err(missing),
+            MemberStatus::KeysMissing => Err(Failure::new(Code::NoIdentity, KEYS_MISSING)),
+            MemberStatus::Removed if in_directory => {
+                Err(Failure::new(Code::UnknownDevice, UNBOUND))
+            }
+            MemberStatus::Removed => Err(Failure::new(Code::NotMember, REMOVED)),
+            MemberStatus::Member => {
                 let keys = self.home.keys.as_ref().ok_or(missing)?;
                 let me = self.realm.device(keys.machine()).ok_or(missing)?;
                 Ok(Ready { keys, me, realm: &self.realm })
@@ -92,7 +94,7 @@ impl DaemonEngine {
     }
 
     /// A device that this home's person has or had in the directory. Cost: one walk over the logs held.
-    pub(crate) fn own_stay(&self, device: &MachineId) -> Option<Stay> {
+    pub(crate) fn own_stay(&self, device: &MachineId) -> Option<DeviceSpan> {
         let own = PersonId::from(&self.realm.directory()?.own()?);
         self.realm.stays().remove(device).filter(|stay| stay.person == own)
     }
@@ -162,7 +164,7 @@ impl DaemonEngine {
 
 /// The alarm about this home's keys, the graver one first. Spec: §8.9
 pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
-    if engine.standing() == Standing::KeysMissing {
+    if engine.standing() == MemberStatus::KeysMissing {
         Some(DaemonAlarm::KeysMissing)
     } else if engine.is_restored() {
         Some(DaemonAlarm::Restored)

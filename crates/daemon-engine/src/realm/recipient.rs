@@ -6,14 +6,14 @@ use super::Device;
 
 /// The session, or the device, that an envelope is for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Target {
+pub(crate) struct Recipient {
     pub(crate) person: PersonId,
     pub(crate) device: MachineId,
     pub(crate) label: Label,
     pub(crate) agent: Option<SessionName>,
 }
 
-impl Target {
+impl Recipient {
     /// A device, or a session on it.
     pub(crate) fn of(device: &Device, agent: Option<SessionName>) -> Self {
         Self {

@@ -24,7 +24,7 @@ pub(crate) enum Table {
 
 /// Where one message stands in the order of time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct Cursor {
     /// When it arrived, was sent, or was filed.
     pub(crate) at: Ms,
     pub(crate) id: Ulid,
@@ -53,9 +53,9 @@ pub(crate) fn places(
     tables: &[Table],
     filter: &Filter<'_>,
     newest_first: bool,
-    from: Option<&Place>,
+    from: Option<&Cursor>,
     limit: usize,
-) -> Result<Vec<Place>, StoreError> {
+) -> Result<Vec<Cursor>, StoreError> {
     let mut places = Vec::new();
     for table in tables {
         places.extend(of_table(view, *table, filter, newest_first, from, limit)?);
@@ -73,9 +73,9 @@ fn of_table(
     table: Table,
     filter: &Filter<'_>,
     newest_first: bool,
-    from: Option<&Place>,
+    from: Option<&Cursor>,
     limit: usize,
-) -> Result<Vec<Place>, StoreError> {
+) -> Result<Vec<Cursor>, StoreError> {
     let (name, at, person, agent, label, more) = match table {
         Table::Inbox => {
             ("inbox", "arrived_at", "from_person", "from_agent", "from_label", "?8 IS NULL")
@@ -110,7 +110,7 @@ fn of_table(
         ],
         |row| {
             let mut c = Columns::of(row);
-            Ok(Place { at: c.ms()?, id: c.value()?, table })
+            Ok(Cursor { at: c.ms()?, id: c.value()?, table })
         },
     )
 }

@@ -8,7 +8,7 @@ use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
 use super::columns::{Columns, Read};
-use super::rooms::{Place, RoomKey};
+use super::rooms::{NoticeOrigin, RoomKey};
 
 /// One notice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(crate) struct NoticeRow {
     /// Derived from its source.
     pub(crate) id: String,
     pub(crate) category: NoticeCategory,
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<NoticeOrigin>,
     /// Who it comes from.
     pub(crate) person: Option<PersonId>,
     /// The line it is about.
@@ -56,7 +56,7 @@ pub(crate) fn file(tx: &mut Tx<'_>, row: &NoticeRow) -> Result<bool, StoreError>
         params![
             row.id,
             category_word(row.category),
-            row.place.as_ref().map(Place::to_string),
+            row.place.as_ref().map(NoticeOrigin::to_string),
             row.person.as_ref().map(PersonId::as_str),
             row.line.as_ref().map(Ulid::as_str),
             device,

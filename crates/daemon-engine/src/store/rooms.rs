@@ -60,14 +60,14 @@ impl FromStr for RoomKey {
 
 /// Where something happened that the person is told about.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum NoticeOrigin {
     /// A room.
     Room(RoomKey),
     /// With a person's agent.
     Agent(PersonId, SessionName),
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for NoticeOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Room(room) => room.fmt(f),
@@ -76,7 +76,7 @@ impl fmt::Display for Place {
     }
 }
 
-impl FromStr for Place {
+impl FromStr for NoticeOrigin {
     type Err = Failure;
 
     fn from_str(text: &str) -> Result<Self, Failure> {
@@ -157,10 +157,10 @@ mod tests {
     #[test]
     fn a_place_reads_back_as_it_was_written() {
         for text in ["dm:bob", "channel:01HF7YAT00AAAAAAAAAAAAAAAA", "agent:bob/api-2"] {
-            assert_eq!(text.parse::<Place>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<NoticeOrigin>().unwrap().to_string(), text);
         }
         for bad in ["", "bob", "dm:", "channel:eng", "agent:bob", "agent:bob/"] {
-            assert!(bad.parse::<Place>().is_err(), "{bad}");
+            assert!(bad.parse::<NoticeOrigin>().is_err(), "{bad}");
         }
     }
 }

@@ -14,7 +14,7 @@ use super::sessions::SessionId;
 
 /// One step of a delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Step {
+pub(crate) struct StageChange {
     pub(crate) stage: Stage,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) code: Option<Code>,
@@ -40,7 +40,7 @@ pub(crate) struct SentRow {
     pub(crate) stage: Stage,
     pub(crate) code: Option<Code>,
     /// One step for each stage reached, in order.
-    pub(crate) history: Vec<Step>,
+    pub(crate) history: Vec<StageChange>,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
 }
@@ -214,6 +214,6 @@ pub(crate) fn follow_ups(
     )
 }
 
-fn history_text(history: &[Step]) -> Result<String, StoreError> {
+fn history_text(history: &[StageChange]) -> Result<String, StoreError> {
     serde_json::to_string(history).map_err(|_| StoreError::Other)
 }

@@ -100,7 +100,7 @@ pub(crate) struct Filter<'a> {
 
 /// Where a page of a list ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Place {
+pub(crate) struct Cursor {
     /// When the last task of the page was updated.
     #[serde(rename = "u")]
     pub(crate) updated_at: Ms,
@@ -376,7 +376,7 @@ fn sessions(filter: &Filter<'_>) -> &'static str {
 pub(crate) fn page(
     view: &View<'_>,
     filter: &Filter<'_>,
-    after: Option<&Place>,
+    after: Option<&Cursor>,
     limit: usize,
 ) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(

@@ -14,7 +14,7 @@ use super::bench::{Bench, CONN, Session};
 use super::forge::mail;
 use super::heads::other_history;
 use super::relay::PageTwist;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::store::evidence;
 
 const THREE: [(&str, &str); 3] = [("alice", "laptop"), ("bob", "desk"), ("carol", "pc")];
@@ -283,7 +283,7 @@ fn a_removed_machine_that_is_online_sees_its_removal_and_stops() {
     let remove = entry(&bench, &Op::MemberRemove { machine: bench.machine(1) }, bench.now.wall);
     bench.relay.append(&remove);
     bench.settle();
-    assert_eq!(bench.engine(1).standing(), Standing::Removed);
+    assert_eq!(bench.engine(1).standing(), MemberStatus::Removed);
     assert_eq!(bench.daemons[1].link, None, "it closed the link itself");
     bench.advance(600_000);
     assert_eq!(bench.daemons[1].link, None, "and does not come back");
@@ -314,10 +314,10 @@ fn a_machine_removed_while_away_stops_only_on_its_own_verified_roster() {
     bench.relay.silent = true;
     bench.advance(2_000);
     bench.close(1, Some(4003));
-    assert_eq!(bench.engine(1).standing(), Standing::Member);
+    assert_eq!(bench.engine(1).standing(), MemberStatus::Member);
     bench.relay.silent = false;
     bench.advance(40_000);
-    assert_eq!(bench.engine(1).standing(), Standing::Removed);
+    assert_eq!(bench.engine(1).standing(), MemberStatus::Removed);
 }
 
 #[test]

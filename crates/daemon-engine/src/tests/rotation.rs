@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 
 use super::bench::{Bench, CONN, Session};
 use crate::identity::RetainedKey;
-use crate::process::status;
 use crate::realm::home;
 
 const TWO: [(&str, &str); 2] = [("alice", "laptop"), ("bob", "desk")];

@@ -14,7 +14,7 @@ use crate::engine::{Boot, DaemonEngine, StartError};
 use crate::events::{ConfigKey, LogEvent};
 use crate::identity::IdentityFile;
 use crate::process::status;
-use crate::realm::home::{self, Standing};
+use crate::realm::home::{self, MemberStatus};
 use crate::store::{LAYOUT, kv};
 use crate::turn::input::{In, Out};
 
@@ -38,7 +38,7 @@ fn start(
     Ok((running, first.into_iter().collect()))
 }
 
-fn standing(engine: &DaemonEngine) -> Standing {
+fn standing(engine: &DaemonEngine) -> MemberStatus {
     engine.standing()
 }
 
@@ -47,7 +47,7 @@ fn a_new_home_is_in_no_team_and_dials_nobody() {
     let store = Store::memory(&LAYOUT, &[]).unwrap();
     let (running, first) = start(store, None, Config::default()).unwrap();
     let engine = running.machine();
-    assert_eq!(standing(engine), Standing::Outside);
+    assert_eq!(standing(engine), MemberStatus::Outside);
     assert!(!first.iter().any(|wish| matches!(wish, Out::Dial { .. })));
     let status = status::daemon(engine, Ms(0));
     assert!(status.identity.is_none() && status.team.is_none() && status.alarm.is_none());
@@ -70,7 +70,7 @@ fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
     let (roster, keys) = team(&TWO);
     let (running, first) = start(home(&roster, &keys[0]), None, Config::default()).unwrap();
     let engine = running.machine();
-    assert_eq!(standing(engine), Standing::KeysMissing);
+    assert_eq!(standing(engine), MemberStatus::KeysMissing);
     assert_eq!(home::alarm(engine), Some(DaemonAlarm::KeysMissing));
     assert_eq!(engine.ready().err().unwrap().code.as_str(), "no_identity");
     assert!(
@@ -86,7 +86,7 @@ fn a_roster_that_names_no_machine_is_an_unfinished_join_and_goes() {
     let (roster, keys) = team(&TWO);
     let store = write(home(&roster, &keys[0]), |tx| kv::delete(tx, kv::IDENTITY_MACHINE));
     let (running, _) = start(store, Some(keys[0].clone()), Config::default()).unwrap();
-    assert_eq!(standing(running.machine()), Standing::Outside);
+    assert_eq!(standing(running.machine()), MemberStatus::Outside);
     let rows = running.view().row("SELECT count(*) FROM roster", (), |row| row.get::<_, i64>(0));
     assert_eq!(rows.unwrap(), Some(0));
 }

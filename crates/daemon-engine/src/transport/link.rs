@@ -4,12 +4,12 @@
 //! One link at a time. It serves this machine as a member, or a guest who has no place in a team yet (founding, joining):
 //! then [`flows`](crate::membership::flows) own the frames after the challenge.
 
-mod lack;
+mod backfill;
+mod errors;
+mod frames;
 mod pace;
 mod roster;
-mod talk;
 mod twin;
-mod words;
 
 use messaging_core::ids::{RelayUrl, Req, Ulid};
 use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROSTER_FRAME_BYTES};
@@ -24,16 +24,17 @@ use messaging_wire::{ClientFrame, CloseCode};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::flows;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::{LinkFault, LinkId, Out};
-use crate::turn::work::Work;
 
+pub(crate) use errors::NO_TEAM_ID;
+pub(crate) use errors::of_hello as hello_refused;
+pub use errors::{Cause, cause_of};
+pub(crate) use frames::{frame, hello, ready};
 pub(crate) use roster::{sync_for_append, sync_for_outbox, sync_to};
-pub(crate) use talk::{frame, hello, ready};
 pub use twin::TWIN;
 use twin::{TWIN_WAIT_MS, Twin};
-pub(crate) use words::of_hello as hello_refused;
-pub use words::{Cause, cause_of};
 
 /// The link.
 #[derive(Debug)]
@@ -48,7 +49,7 @@ pub(crate) struct Link {
     rest_until: Mono,
     sync: Option<roster::Sync>,
     /// What the relay lacks of this machine's roster.
-    lack: Option<lack::Lack>,
+    lack: Option<backfill::Lack>,
     last_req: u64,
     /// When `phase` last changed between connected, connecting and offline.
     since: Ms,
@@ -180,9 +181,9 @@ impl Link {
 
     /// This machine's own word came back, and this home never said it: another copy did. The link is kept; should the other
     /// one take it, it is given way at once.
-    pub(crate) fn heard_twin(&mut self, work: &mut Work<'_, '_>) {
-        self.twin.heard(work.mono(), work.wall());
-        self.report(work, twin::TWIN);
+    pub(crate) fn heard_twin(&mut self, cx: &mut Ctx<'_, '_>) {
+        self.twin.heard(cx.mono(), cx.wall());
+        self.report(cx, twin::TWIN);
     }
 
     /// The last thing that went wrong.
@@ -197,15 +198,15 @@ impl Link {
     }
 
     /// Notes something worth telling, in our own words.
-    pub(crate) fn report(&mut self, work: &mut Work<'_, '_>, words: &'static str) {
-        self.last_error = Some(LastError { words, at: work.wall() });
-        work.log(LogEvent::RelayError { reason: words });
+    pub(crate) fn report(&mut self, cx: &mut Ctx<'_, '_>, words: &'static str) {
+        self.last_error = Some(LastError { words, at: cx.wall() });
+        cx.log(LogEvent::RelayError { reason: words });
     }
 
     /// Sends a frame on the present link.
-    pub(crate) fn send(&mut self, work: &mut Work<'_, '_>, text: String) {
-        self.pace.said(text.len(), work.mono());
-        work.wish(Out::LinkSend { link: self.id, text });
+    pub(crate) fn send(&mut self, cx: &mut Ctx<'_, '_>, text: String) {
+        self.pace.said(text.len(), cx.mono());
+        cx.emit(Out::LinkSend { link: self.id, text });
     }
 
     /// How long an envelope of so many bytes has to wait for the relay's budget, in ms; 0 when it may go now.
@@ -231,34 +232,34 @@ impl Link {
         phase.into_iter().chain(sync).chain(self.gives_back_at()).min()
     }
 
-    fn become_phase(&mut self, work: &Work<'_, '_>, phase: Phase) {
+    fn become_phase(&mut self, cx: &Ctx<'_, '_>, phase: Phase) {
         let before = self.state().0;
         self.phase = phase;
         if self.state().0 != before {
-            self.since = work.wall();
+            self.since = cx.wall();
         }
         self.away = match self.phase {
             Phase::Off | Phase::Welcomed { .. } => None,
-            _ => self.away.or(Some(work.wall())),
+            _ => self.away.or(Some(cx.wall())),
         };
         let is_silent =
             matches!(phase, Phase::Waiting { .. } | Phase::Dialing { .. } | Phase::Open { .. });
-        self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(work.mono()));
+        self.silent_since = is_silent.then(|| self.silent_since.unwrap_or(cx.mono()));
     }
 
     /// Dials for a guest. A link that is open is given up.
-    pub(crate) fn guest(&mut self, work: &mut Work<'_, '_>, url: RelayUrl) {
+    pub(crate) fn guest(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl) {
         self.sync = None;
         self.guest = Some(url.clone());
-        self.dial(work, url);
+        self.dial(cx, url);
     }
 
-    fn dial(&mut self, work: &mut Work<'_, '_>, url: RelayUrl) {
+    fn dial(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl) {
         self.id = LinkId(self.id.0 + 1);
         self.tries = self.tries.saturating_add(1);
-        work.log(LogEvent::RelayConnecting { attempt: self.tries });
-        work.wish(Out::Dial { link: self.id, url, max_frame: ROSTER_FRAME_BYTES });
-        self.become_phase(work, Phase::Dialing { by: work.mono().plus(CONNECT_MS) });
+        cx.log(LogEvent::RelayConnecting { attempt: self.tries });
+        cx.emit(Out::Dial { link: self.id, url, max_frame: ROSTER_FRAME_BYTES });
+        self.become_phase(cx, Phase::Dialing { by: cx.mono().plus(CONNECT_MS) });
     }
 
     /// The store failed: whatever the link was told last may not have happened. Everything starts again from the store.
@@ -282,121 +283,121 @@ impl Link {
 fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
     let has_business = match engine.realm.directory() {
         Some(directory) => directory.client.wants() != Visit::Nothing,
-        None => engine.standing() == Standing::Member,
+        None => engine.standing() == MemberStatus::Member,
     };
     engine.relay().filter(|_| has_business).cloned()
 }
 
 /// Greets the relay as a device of a hosted person.
-pub(crate) fn greet(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, hello: HostedHello) {
+pub(crate) fn greet(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
     let text = ClientFrame::HostedHello(hello).print();
-    engine.link.send(work, text);
-    let by = work.mono().plus(GREETING_MS);
-    engine.link.become_phase(work, Phase::Greeting { by });
+    engine.link.send(cx, text);
+    let by = cx.mono().plus(GREETING_MS);
+    engine.link.become_phase(cx, Phase::Greeting { by });
 }
 
 /// Ends this connection and dials again at once: that is no failure.
-pub(crate) fn dial_anew(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    hang_up(engine, work);
-    let until = work.mono();
-    engine.link.become_phase(work, Phase::Waiting { until });
+pub(crate) fn dial_anew(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    hang_up(engine, cx);
+    let until = cx.mono();
+    engine.link.become_phase(cx, Phase::Waiting { until });
 }
 
 /// Begins or ends the member's link, as the home's standing demands. A guest is left alone.
-pub(crate) fn settle(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn settle(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
     }
     if place(engine).is_some() && engine.link.phase == Phase::Off {
-        let until = work.mono();
-        engine.link.become_phase(work, Phase::Waiting { until });
+        let until = cx.mono();
+        engine.link.become_phase(cx, Phase::Waiting { until });
     }
 }
 
 /// Ends guest talk and dials as a member, at once.
-pub(crate) fn join_realm(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    hang_up(engine, work);
+pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    hang_up(engine, cx);
     engine.link.tries = 0;
-    settle(engine, work);
+    settle(engine, cx);
 }
 
 /// Dials at once: the machine woke. A link that was up when it fell asleep is as good as dead, and only silence would tell.
 /// A guest's conversation is left to its own time.
-pub(crate) fn redial_now(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
     }
     if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
-        hang_up(engine, work);
-        settle(engine, work);
+        hang_up(engine, cx);
+        settle(engine, cx);
     }
     if let Phase::Waiting { until } = &mut engine.link.phase {
-        *until = work.now.mono;
+        *until = cx.now.mono;
     }
 }
 
 /// Ends guest talk, or the present link, without a word about it.
-pub(crate) fn hang_up(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
-        work.wish(Out::LinkClose { link: engine.link.id });
+        cx.emit(Out::LinkClose { link: engine.link.id });
     }
     engine.link.guest = None;
     engine.link.sync = None;
-    engine.link.become_phase(work, Phase::Off);
+    engine.link.become_phase(cx, Phase::Off);
     forget_link(engine);
 }
 
 /// Closes the link and dials no more: this machine was removed.
-pub(crate) fn close_for_good(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    hang_up(engine, work);
-    engine.link.report(work, REMOVED);
+pub(crate) fn close_for_good(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    hang_up(engine, cx);
+    engine.link.report(cx, REMOVED);
 }
 
 /// Does what is due.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     match engine.link.phase {
-        Phase::Off => settle(engine, work),
+        Phase::Off => settle(engine, cx),
         // There is nothing to say any more.
         Phase::Visiting | Phase::Welcomed { .. }
             if engine.realm.directory().is_some() && place(engine).is_none() =>
         {
-            hang_up(engine, work);
+            hang_up(engine, cx);
         }
         Phase::Waiting { .. } | Phase::Guest | Phase::Visiting | Phase::Welcomed { .. } => {}
         Phase::Dialing { by } | Phase::Open { by } | Phase::Greeting { by } => {
             if by <= now {
-                fail(engine, work, "the relay did not answer in time", Wait::Usual)?;
+                fail(engine, cx, "the relay did not answer in time", Wait::Usual)?;
             }
         }
     }
     if engine.link.sync.as_ref().is_some_and(|sync| sync.by <= now) {
-        fail(engine, work, "the relay did not send roster entries in time", Wait::Usual)?;
+        fail(engine, cx, "the relay did not send roster entries in time", Wait::Usual)?;
     }
-    lack::tend(engine, work);
+    backfill::run_due(engine, cx);
     if let Phase::Waiting { until } = engine.link.phase
         && until.max(engine.link.rest_until) <= now
     {
         match place(engine) {
-            Some(url) => engine.link.dial(work, url),
-            None => engine.link.become_phase(work, Phase::Off),
+            Some(url) => engine.link.dial(cx, url),
+            None => engine.link.become_phase(cx, Phase::Off),
         }
     }
     Ok(())
 }
 
 /// The WebSocket is open.
-pub(crate) fn up(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, link: LinkId) {
+pub(crate) fn up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, link: LinkId) {
     if link == engine.link.id && matches!(engine.link.phase, Phase::Dialing { .. }) {
-        let by = work.mono().plus(GREETING_MS);
-        engine.link.become_phase(work, Phase::Open { by });
+        let by = cx.mono().plus(GREETING_MS);
+        engine.link.become_phase(cx, Phase::Open { by });
     }
 }
 
 /// The link is gone.
 pub(crate) fn down(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     link: LinkId,
     close: Option<u16>,
     why: LinkFault,
@@ -404,23 +405,23 @@ pub(crate) fn down(
     if link != engine.link.id || matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
         return Ok(());
     }
-    work.log(LogEvent::RelayClosed { code: close.map(u32::from) });
+    cx.log(LogEvent::RelayClosed { code: close.map(u32::from) });
     let code = close.and_then(CloseCode::of);
     let told = matches!(code, Some(CloseCode::AuthFailed | CloseCode::Protocol | CloseCode::Full))
         && engine.link.last_error.is_some_and(|error| error.at >= engine.link.since);
     let is_twin =
-        code == Some(CloseCode::Replaced) && engine.link.twin.replaced(work.mono(), work.wall());
+        code == Some(CloseCode::Replaced) && engine.link.twin.replaced(cx.mono(), cx.wall());
     if is_twin {
-        engine.link.report(work, twin::TWIN);
+        engine.link.report(cx, twin::TWIN);
     } else if !told {
-        engine.link.report(work, words::of_close(code, why));
+        engine.link.report(cx, errors::of_close(code, why));
     }
     let wait = match code {
         Some(CloseCode::Replaced) if is_twin => Wait::Twin,
         Some(CloseCode::AuthFailed | CloseCode::Removed | CloseCode::Replaced) => Wait::Long,
         _ => Wait::Usual,
     };
-    lost(engine, work, wait)
+    lost(engine, cx, wait)
 }
 
 /// How long to wait before the next try.
@@ -437,28 +438,28 @@ enum Wait {
 /// Gives the link up for a reason of our own.
 fn fail(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     words: &'static str,
     wait: Wait,
 ) -> Result<(), StoreError> {
-    engine.link.report(work, words);
-    work.wish(Out::LinkClose { link: engine.link.id });
-    lost(engine, work, wait)
+    engine.link.report(cx, words);
+    cx.emit(Out::LinkClose { link: engine.link.id });
+    lost(engine, cx, wait)
 }
 
 /// A link that the relay answers nothing on is worth nothing.
 pub(crate) fn give_up(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     words: &'static str,
 ) -> Result<(), StoreError> {
-    fail(engine, work, words, Wait::Usual)
+    fail(engine, cx, words, Wait::Usual)
 }
 
 /// What the link carried is in doubt, and the next try is set.
-fn lost(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, wait: Wait) -> Result<(), StoreError> {
+fn lost(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, wait: Wait) -> Result<(), StoreError> {
     if let Phase::Welcomed { at, .. } = engine.link.phase
-        && work.mono().since(at) >= STABLE_MS
+        && cx.mono().since(at) >= STABLE_MS
     {
         engine.link.tries = 0;
     }
@@ -466,11 +467,11 @@ fn lost(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, wait: Wait) -> Resul
     let was_guest = engine.link.guest.take().is_some();
     engine.link.sync = None;
     forget_link(engine);
-    let until = work.mono().plus(backoff(engine.link.tries, wait, work));
-    engine.link.become_phase(work, Phase::Waiting { until });
+    let until = cx.mono().plus(backoff(engine.link.tries, wait, cx));
+    engine.link.become_phase(cx, Phase::Waiting { until });
     if was_guest {
-        engine.link.become_phase(work, Phase::Off);
-        flows::down(engine, work)?;
+        engine.link.become_phase(cx, Phase::Off);
+        flows::down(engine, cx)?;
     }
     Ok(())
 }
@@ -487,14 +488,14 @@ pub(crate) fn forget_link(engine: &mut DaemonEngine) {
 }
 
 /// Full jitter over a doubling bound. Spec: §2
-fn backoff(tries: u32, wait: Wait, work: &mut Work<'_, '_>) -> u64 {
+fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
     let doublings = tries.saturating_sub(1).min(10);
     let bound = (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS);
-    let usual = random::below(work.rng, bound + 1);
+    let usual = random::below(cx.rng, bound + 1);
     match wait {
         Wait::Usual => usual,
         Wait::Long => usual.max(LONG_WAIT_MS),
-        Wait::Twin => TWIN_WAIT_MS + random::below(work.rng, TWIN_WAIT_MS),
+        Wait::Twin => TWIN_WAIT_MS + random::below(cx.rng, TWIN_WAIT_MS),
     }
 }
 

@@ -12,29 +12,30 @@ use messaging_core::random;
 use messaging_core::seal::{SealRequest, SealedEnvelope, seal};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
+use messaging_directory_client::Freshness;
 use messaging_ipc::error::Refusal;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use crate::clients::ancestry::Place;
+use crate::clients::causal_budget::CausalPosition;
 use crate::engine::DaemonEngine;
 use crate::inbound;
-use crate::membership::key_directory::{self, Freshness};
-use crate::realm::{self, Target};
+use crate::membership::key_directory;
+use crate::realm::{self, Recipient};
 use crate::store::outbox::{NewOutbox, SealKeys};
-use crate::store::sent::{self, SentRow, Step as Stepped};
+use crate::store::sent::{self, SentRow, StageChange as Stepped};
 use crate::store::sent_text;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
 use crate::transport::outbox;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// An envelope before it is sealed.
-pub(crate) struct Letter<'a> {
+pub(crate) struct Unsealed<'a> {
     pub(crate) kind: SealedType,
     /// The session that writes; none when the device or the person does.
     pub(crate) from_agent: Option<&'a SessionName>,
-    pub(crate) to: &'a Target,
+    pub(crate) to: &'a Recipient,
     pub(crate) reply_to: Option<Ulid>,
     pub(crate) payload: &'a Value,
     /// When it is sent.
@@ -45,13 +46,13 @@ pub(crate) struct Letter<'a> {
 pub(crate) struct Mail<'a> {
     pub(crate) session: &'a SessionRow,
     /// The addressed session; `agent` is set.
-    pub(crate) to: &'a Target,
+    pub(crate) to: &'a Recipient,
     pub(crate) message_id: &'a str,
     pub(crate) context_id: &'a str,
     pub(crate) task_id: Option<Ulid>,
     pub(crate) reply_to: Option<Ulid>,
     /// What it goes back to.
-    pub(crate) place: &'a Place,
+    pub(crate) place: &'a CausalPosition,
     /// The whole payload, of the message's shape.
     pub(crate) payload: &'a Value,
 }
@@ -70,7 +71,7 @@ pub(crate) struct Sealed {
 pub(crate) struct Prepared {
     /// Its record, in `accepted`.
     pub(crate) row: SentRow,
-    place: Place,
+    place: CausalPosition,
     /// What it says, when that is kept.
     copy: Option<String>,
     sealed: Sealed,
@@ -82,28 +83,28 @@ pub(crate) struct Prepared {
 /// `too_large`; `rate_limited` for a full outbox, or for the session's budget of local mail.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mail: &Mail<'_>,
-) -> Step<Prepared> {
+) -> CallResult<Prepared> {
     let local = engine.home.machine.as_ref() == Some(&mail.to.device);
     if local {
-        let wait = engine.budgets.wait_local(&mail.session.name, work.mono());
+        let wait = engine.budgets.wait_local(&mail.session.name, cx.mono());
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }
     } else {
-        outbox::check_open(engine, work.tx)?;
+        outbox::check_open(engine, cx.tx)?;
     }
     let sealed = seal_letter(
         engine,
-        work,
-        &Letter {
+        cx,
+        &Unsealed {
             kind: SealedType::Message,
             from_agent: Some(&mail.session.name),
             to: mail.to,
             reply_to: mail.reply_to,
             payload: mail.payload,
-            at: work.wall(),
+            at: cx.wall(),
         },
     )?;
     // It was sealed to an older view, and waits for a newer one.
@@ -117,15 +118,15 @@ pub(crate) fn prepare(
 
 /// Records mail that this machine refuses to send: nothing is sealed, and nothing goes out.
 pub(crate) fn refused(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mail: &Mail<'_>,
     code: Code,
 ) -> Result<SentRow, StoreError> {
-    let at = work.wall();
-    let row = record(mail, work.ulid(), at, at.plus(TTL_MS), (Stage::Rejected, Some(code)));
-    sent::insert(work.tx, &row)?;
-    sent::set_stage(work.tx, &row, Some(at))?;
-    mail.place.write(work, &row.id, &row.context_id)?;
+    let at = cx.wall();
+    let row = record(mail, cx.ulid(), at, at.plus(TTL_MS), (Stage::Rejected, Some(code)));
+    sent::insert(cx.tx, &row)?;
+    sent::set_stage(cx.tx, &row, Some(at))?;
+    mail.place.write(cx, &row.id, &row.context_id)?;
     Ok(row)
 }
 
@@ -133,36 +134,32 @@ pub(crate) fn refused(
 /// then the record says how far it came.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     prepared: Prepared,
-) -> Step<SentRow> {
+) -> CallResult<SentRow> {
     let Prepared { row, place, copy, sealed } = prepared;
     if !engine.is_me(&row.to_device) {
-        place.write(work, &row.id, &row.context_id)?;
-        record_sent(work, &row, copy.as_deref())?;
+        place.write(cx, &row.id, &row.context_id)?;
+        record_sent(cx, &row, copy.as_deref())?;
         let to = (&row.to_device, &row.to_person);
-        queue(engine, work, to, SealedType::Message, &sealed)?;
+        queue(engine, cx, to, SealedType::Message, &sealed)?;
         return Ok(row);
     }
     let checked = sealed.envelope.into_checked()?;
-    place.write(work, &row.id, &row.context_id)?;
-    record_sent(work, &row, copy.as_deref())?;
+    place.write(cx, &row.id, &row.context_id)?;
+    record_sent(cx, &row, copy.as_deref())?;
     if let Some(from) = &row.session_name {
         // `prepare` found room for it in this same turn.
-        let _ = engine.budgets.take_local(from, engine.config.local.per_minute, work.mono());
+        let _ = engine.budgets.take_local(from, engine.config.local.per_minute, cx.mono());
     }
-    inbound::local(engine, work, checked)?;
-    sent::get(work.tx, &row.id)?.ok_or(Halt::Store(StoreError::Other))
+    inbound::local(engine, cx, checked)?;
+    sent::get(cx.tx, &row.id)?.ok_or(Halt::Store(StoreError::Other))
 }
 
-fn record_sent(
-    work: &mut Work<'_, '_>,
-    row: &SentRow,
-    copy: Option<&str>,
-) -> Result<(), StoreError> {
-    sent::insert(work.tx, row)?;
+fn record_sent(cx: &mut Ctx<'_, '_>, row: &SentRow, copy: Option<&str>) -> Result<(), StoreError> {
+    sent::insert(cx.tx, row)?;
     match copy {
-        Some(message) => sent_text::insert(work.tx, &row.id, message),
+        Some(message) => sent_text::insert(cx.tx, &row.id, message),
         None => Ok(()),
     }
 }
@@ -170,8 +167,8 @@ fn record_sent(
 /// Queues a sealed update or cancel of a task, with a record of how far it gets. No session hears of that.
 pub(crate) fn post_about(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    to: &Target,
+    cx: &mut Ctx<'_, '_>,
+    to: &Recipient,
     kind: SealedType,
     task: &TaskRow,
     sealed: Sealed,
@@ -192,22 +189,22 @@ pub(crate) fn post_about(
         reply_to: Some(task.request_id),
         stage,
         code: None,
-        history: vec![Stepped { stage, code: None, at: work.wall() }],
+        history: vec![Stepped { stage, code: None, at: cx.wall() }],
         ts: sealed.ts,
         exp: sealed.exp,
     };
-    sent::insert(work.tx, &row)?;
-    queue(engine, work, (&to.device, &to.person), kind, &sealed)
+    sent::insert(cx.tx, &row)?;
+    queue(engine, cx, (&to.device, &to.person), kind, &sealed)
 }
 
 /// Seals a letter and queues it. Errors: as [`prepare`], but for the limits of what a session may send.
 pub(crate) fn post(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    letter: &Letter<'_>,
-) -> Step<Ulid> {
-    let sealed = seal_letter(engine, work, letter)?;
-    queue(engine, work, (&letter.to.device, &letter.to.person), letter.kind, &sealed)?;
+    cx: &mut Ctx<'_, '_>,
+    letter: &Unsealed<'_>,
+) -> CallResult<Ulid> {
+    let sealed = seal_letter(engine, cx, letter)?;
+    queue(engine, cx, (&letter.to.device, &letter.to.person), letter.kind, &sealed)?;
     Ok(sealed.id)
 }
 
@@ -245,17 +242,17 @@ fn record(
 /// `invalid_request`, `too_large`.
 pub(crate) fn seal_letter(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
-    letter: &Letter<'_>,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Unsealed<'_>,
 ) -> Result<Sealed, Failure> {
-    seal_as(engine, work, letter, None)
+    seal_as(engine, cx, letter, None)
 }
 
 /// The same, under the id of an envelope that it replaces, if one is given.
 pub(crate) fn seal_as(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
-    letter: &Letter<'_>,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Unsealed<'_>,
     id: Option<Ulid>,
 ) -> Result<Sealed, Failure> {
     let ready = engine.ready()?;
@@ -274,7 +271,7 @@ pub(crate) fn seal_as(
         device: letter.to.device,
         agent: letter.to.agent.clone(),
     };
-    let id = id.unwrap_or_else(|| work.ulid());
+    let id = id.unwrap_or_else(|| cx.ulid());
     let ts = letter.at;
     let exp = ts.plus(TTL_MS);
     let request = SealRequest {
@@ -291,8 +288,8 @@ pub(crate) fn seal_as(
         recipient: recipient.enc,
         identity: &ready.keys.identity.signing,
     };
-    let keys = SealKeys { ephemeral: random::bytes(work.rng), recipient: recipient.enc };
-    let envelope = seal(&request, keys.ephemeral, random::bytes(work.rng))?;
+    let keys = SealKeys { ephemeral: random::bytes(cx.rng), recipient: recipient.enc };
+    let envelope = seal(&request, keys.ephemeral, random::bytes(cx.rng))?;
     let conv = letter.payload.get("conv").and_then(|conv| conv.get("kind"));
     let class = if from.person == to.person {
         Class::Own
@@ -307,13 +304,13 @@ pub(crate) fn seal_as(
 /// Puts what was sealed into the outbox.
 pub(crate) fn queue(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     (device, person): (&MachineId, &PersonId),
     kind: SealedType,
     sealed: &Sealed,
 ) -> Result<(), StoreError> {
     crate::store::outbox::insert(
-        work.tx,
+        cx.tx,
         &NewOutbox {
             id: &sealed.id,
             to_device: device,
@@ -330,7 +327,7 @@ pub(crate) fn queue(
     )?;
     // A device answers by itself, to whoever writes.
     if kind != SealedType::Receipt {
-        realm::note_contact(engine, work, person);
+        realm::note_contact(engine, cx, person);
     }
     engine.outbox.added();
     Ok(())

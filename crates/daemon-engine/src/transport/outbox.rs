@@ -12,6 +12,7 @@ use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
+use messaging_directory_client::Freshness;
 use messaging_ipc::error::{Refusal, TURNED_AWAY};
 use messaging_ipc::shapes::Waiting;
 use messaging_store::{StoreError, View};
@@ -20,11 +21,11 @@ use messaging_wire::{Nack, text};
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::membership::key_directory::{self, Freshness};
+use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::outbox::{self, OutboxRow};
 use crate::transport::link;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What is known of the rows without reading them.
 #[derive(Debug)]
@@ -70,39 +71,36 @@ impl Outbox {
 
 /// Envelopes may flow again. What the relay refused for a reason of its own is not put off any longer: that was another
 /// process, or it has back what it lacked.
-pub(crate) fn linked(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     engine.outbox.changed = true;
-    reseal::misdated(engine, work)?;
+    reseal::misdated(engine, cx)?;
     for code in RELEASED {
-        release(engine, work, code)?;
+        release(engine, cx, code)?;
     }
     Ok(())
 }
 
 /// Somebody was read: what waited for that goes, or ends. What the relay put off keeps its time.
-pub(crate) fn looked_up(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    release(engine, work, Code::DirectoryUnavailable)
+pub(crate) fn looked_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    release(engine, cx, Code::DirectoryUnavailable)
 }
 
 /// A person wrote, which ends the relay's pacing of mail to them: that mail is tried again now.
 pub(crate) fn answered(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    let (code, now) = (Code::RateLimited, work.wall());
-    if outbox::has_put_off(work.tx, code, now)? {
-        engine.outbox.changed |= outbox::release_to(work.tx, person, code, now)? > 0;
+    let (code, now) = (Code::RateLimited, cx.wall());
+    if outbox::has_put_off(cx.tx, code, now)? {
+        engine.outbox.changed |= outbox::release_to(cx.tx, person, code, now)? > 0;
     }
     Ok(())
 }
 
 /// Whether a rate limit of the relay holds back a message, or a copy of a line.
-pub(crate) fn waiting(work: &Work<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
-    let mut holds = outbox::holds(work.tx, id, work.wall())?.into_iter().flatten();
+pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, StoreError> {
+    let mut holds = outbox::holds(cx.tx, id, cx.wall())?.into_iter().flatten();
     let limit = holds.find(|(code, _)| *code == Code::RateLimited);
     Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
 }
@@ -110,78 +108,69 @@ pub(crate) fn waiting(work: &Work<'_, '_>, id: &Ulid) -> Result<Option<Waiting>,
 /// Whether the relay is about to take or refuse a message, or a copy of a line.
 pub(crate) fn is_pending(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     id: &Ulid,
 ) -> Result<bool, StoreError> {
-    Ok(engine.link.takes_mail() && outbox::holds(work.tx, id, work.wall())?.contains(&None))
+    Ok(engine.link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
 }
 
 /// Lets go what was put off with `code`.
-fn release(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    code: Code,
-) -> Result<(), StoreError> {
-    if outbox::has_put_off(work.tx, code, work.wall())? {
-        outbox::release(work.tx, code, work.wall())?;
+fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
+    if outbox::has_put_off(cx.tx, code, cx.wall())? {
+        outbox::release(cx.tx, code, cx.wall())?;
         engine.outbox.changed = true;
     }
     Ok(())
 }
 
 /// Sends what may be sent now.
-pub(crate) fn flush(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     if !engine.link.takes_mail() || engine.realm.sends_paused() {
         return Ok(());
     }
     if engine.outbox.in_flight.values().any(|at| now.since(*at) >= ANSWER_MS) {
-        return link::give_up(engine, work, "the relay did not answer what was sent");
+        return link::give_up(engine, cx, "the relay did not answer what was sent");
     }
     if !engine.outbox.changed && engine.outbox.wake.is_none_or(|at| at > now) {
         return Ok(());
     }
     engine.outbox.changed = false;
     engine.outbox.wake = None;
-    for row in next(&engine.outbox, work)? {
+    for row in next(&engine.outbox, cx)? {
         let wait = engine.link.wait_for(row.bytes, now);
         if wait > 0 {
             engine.outbox.wake = Some(now.plus(wait));
             return Ok(());
         }
         let bound = if row.fresh_needed { Freshness::First } else { Freshness::Usual };
-        if !key_directory::may_go_out(engine, work, &row.to_person, bound)? {
+        if !key_directory::may_go_out(engine, cx, &row.to_person, bound)? {
             // What is known of them is looked at first; then it goes, or ends here.
-            outbox::put_off(
-                work.tx,
-                row.seq,
-                Code::DirectoryUnavailable,
-                work.wall().plus(60_000),
-            )?;
+            outbox::put_off(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;
             continue;
         }
         if engine.realm.has_lost(&row.to_device) {
             // A relay would refuse it, if it is honest.
-            end(engine, work, &row, Stage::Rejected, Some(engine.realm.stranger()))?;
+            end(engine, cx, &row, Stage::Rejected, Some(engine.realm.stranger()))?;
             continue;
         }
-        let Some(envelope) = outbox::envelope(work.tx, row.seq)? else { continue };
-        engine.link.send(work, text::send(&envelope));
+        let Some(envelope) = outbox::envelope(cx.tx, row.seq)? else { continue };
+        engine.link.send(cx, text::send(&envelope));
         engine.outbox.in_flight.insert(row.id, now);
     }
-    if let Some(at) = outbox::next_retry(work.tx, work.wall())? {
-        engine.outbox.wake = Some(now.plus(at.since(work.wall())));
+    if let Some(at) = outbox::next_retry(cx.tx, cx.wall())? {
+        engine.outbox.wake = Some(now.plus(at.since(cx.wall())));
     }
     Ok(())
 }
 
 /// The oldest rows that are not in flight, as many as the window takes.
-fn next(outbox: &Outbox, work: &Work<'_, '_>) -> Result<Vec<OutboxRow>, StoreError> {
+fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError> {
     let room = WINDOW.saturating_sub(outbox.in_flight.len());
-    let now = work.wall();
+    let now = cx.wall();
     let mut rows = Vec::new();
     if room > 0 {
-        outbox::each_due(work.tx, now, |row| {
+        outbox::each_due(cx.tx, now, |row| {
             if row.exp > now && !outbox.in_flight.contains_key(&row.id) {
                 rows.push(row);
             }
@@ -194,118 +183,112 @@ fn next(outbox: &Outbox, work: &Work<'_, '_>) -> Result<Vec<OutboxRow>, StoreErr
 /// The relay has stored an envelope.
 pub(crate) fn acked(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     engine.outbox.in_flight.remove(id);
     engine.outbox.changed = true;
     if std::mem::take(&mut engine.outbox.failing) {
         // It can store again: nothing waits for its own next try.
-        release(engine, work, Code::Internal)?;
+        release(engine, cx, Code::Internal)?;
     }
-    relayed(engine, work, id)
+    relayed(engine, cx, id)
 }
 
 /// An envelope has reached the relay: by its ack, or, should that be lost, by the recipient's answer. Another try could only
 /// end as `rejected` or `expired` what has arrived.
 pub(crate) fn relayed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
-    let Some(row) = outbox::by_id(work.tx, id)? else { return Ok(()) };
+    let Some(row) = outbox::by_id(cx.tx, id)? else { return Ok(()) };
     engine.outbox.in_flight.remove(id);
     engine.outbox.changed = true;
-    end(engine, work, &row, Stage::Relayed, None)
+    end(engine, cx, &row, Stage::Relayed, None)
 }
 
 /// The relay has refused an envelope, for now or for good. Spec: §7
 pub(crate) fn nacked(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Ok(id) = Ulid::parse(nack.id.as_str()) else { return Ok(()) };
-    let Some(row) = outbox::by_id(work.tx, &id)? else { return Ok(()) };
+    let Some(row) = outbox::by_id(cx.tx, &id)? else { return Ok(()) };
     engine.outbox.in_flight.remove(&id);
     engine.outbox.changed = true;
     match nack.code {
-        Code::Duplicate => acked(engine, work, &id),
+        Code::Duplicate => acked(engine, cx, &id),
         // The relay has its id already: it took the envelope that this one replaced.
-        Code::InvalidRequest if row.resealed => acked(engine, work, &id),
+        Code::InvalidRequest if row.resealed => acked(engine, cx, &id),
         // One of the two clocks is wrong. A new `hello` is accepted once they agree, and then it is sealed again. Spec: §5
         Code::Expired
             if (row.code != Some(Code::Expired) || engine.clock.is_suspect())
-                && (row.misdated || row.exp > work.wall().plus(CLOCK_SKEW_MS)) =>
+                && (row.misdated || row.exp > cx.wall().plus(CLOCK_SKEW_MS)) =>
         {
-            outbox::put_off(work.tx, row.seq, nack.code, work.wall())?;
-            outbox::set_misdated(work.tx, row.seq, true)?;
-            link::redial_now(engine, work);
+            outbox::put_off(cx.tx, row.seq, nack.code, cx.wall())?;
+            outbox::set_misdated(cx.tx, row.seq, true)?;
+            link::redial_now(engine, cx);
             Ok(())
         }
         // The relay has counted for good: another try would be refused like this one.
-        Code::RateLimited if row.asks => end(engine, work, &row, Stage::Rejected, Some(nack.code)),
+        Code::RateLimited if row.asks => end(engine, cx, &row, Stage::Rejected, Some(nack.code)),
         Code::RateLimited => {
             let wait = nack.retry_after_ms.unwrap_or_else(|| doubling(&row, 5_000, 300_000));
             // Whatever the relay says: later mail to the same machine waits behind this.
             let wait = wait.min(LONGEST_WAIT_MS);
-            outbox::put_off(work.tx, row.seq, nack.code, work.wall().plus(wait))?;
-            if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(engine, work, &id) }
+            outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
+            if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(engine, cx, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
             // What it refuses again, though it stores other mail, keeps to its own growing wait: else all of that would go once
             // more with each message that gets through.
             engine.outbox.failing |= row.code != Some(nack.code);
             let wait = doubling(&row, 1_000, 60_000);
-            outbox::put_off(work.tx, row.seq, nack.code, work.wall().plus(wait))
+            outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))
         }
         Code::RosterConflict if row.code != Some(Code::RosterConflict) => {
             // It waits for the entries; should they never come, it is tried once more all the same.
-            outbox::put_off(work.tx, row.seq, nack.code, work.wall().plus(60_000))?;
-            link::sync_for_outbox(engine, work);
+            outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(60_000))?;
+            link::sync_for_outbox(engine, cx);
             Ok(())
         }
-        code => end(engine, work, &row, Stage::Rejected, Some(code)),
+        code => end(engine, cx, &row, Stage::Rejected, Some(code)),
     }
 }
 
 /// New entries were fetched: what was refused for its head goes once more.
-pub(crate) fn synced(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    release(engine, work, Code::RosterConflict)
+pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    release(engine, cx, Code::RosterConflict)
 }
 
 /// Lets go what waits for a time that no refusal sets: the clock was ahead when it was put off, and is right again.
-pub(crate) fn unstick(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    let latest = work.wall().plus(LONGEST_WAIT_MS);
-    if outbox::waits_past(work.tx, latest)? {
-        outbox::release_past(work.tx, latest, work.wall())?;
+pub(crate) fn unstick(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let latest = cx.wall().plus(LONGEST_WAIT_MS);
+    if outbox::waits_past(cx.tx, latest)? {
+        outbox::release_past(cx.tx, latest, cx.wall())?;
         engine.outbox.changed = true;
     }
     Ok(())
 }
 
 /// Ends the rows whose time ran out.
-pub(crate) fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    for row in outbox::expired(work.tx, work.wall())? {
+pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for row in outbox::expired(cx.tx, cx.wall())? {
         engine.outbox.in_flight.remove(&row.id);
         engine.outbox.changed = true;
-        work.log(LogEvent::OutboxExpired { id: row.id });
-        end(engine, work, &row, Stage::Expired, None)?;
+        cx.log(LogEvent::OutboxExpired { id: row.id });
+        end(engine, cx, &row, Stage::Expired, None)?;
     }
     Ok(())
 }
 
 /// Ends every row: this machine was removed, and nobody takes anything from it.
-pub(crate) fn abandon(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
+pub(crate) fn abandon(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let code = engine.realm.stranger();
-    for row in outbox::all(work.tx)? {
-        end(engine, work, &row, Stage::Rejected, Some(code))?;
+    for row in outbox::all(cx.tx)? {
+        end(engine, cx, &row, Stage::Rejected, Some(code))?;
     }
     engine.outbox.in_flight.clear();
     Ok(())
@@ -313,27 +296,27 @@ pub(crate) fn abandon(
 
 fn end(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &OutboxRow,
     stage: Stage,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
-    outbox::delete(work.tx, row.seq)?;
+    outbox::delete(cx.tx, row.seq)?;
     if let Some(code) = code {
-        work.log(LogEvent::OutboxFinal { id: row.id, code });
+        cx.log(LogEvent::OutboxFinal { id: row.id, code });
     }
-    stages::advance(engine, work, &row.id, stage, code)
+    stages::advance(engine, cx, &row.id, stage, code)
 }
 
 /// Withdraws an envelope that the relay has not acknowledged. Nobody is told.
 pub(crate) fn withdraw(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
     engine.outbox.in_flight.remove(id);
-    match outbox::by_id(work.tx, id)? {
-        Some(row) => outbox::delete(work.tx, row.seq),
+    match outbox::by_id(cx.tx, id)? {
+        Some(row) => outbox::delete(cx.tx, row.seq),
         None => Ok(()),
     }
 }
@@ -341,7 +324,7 @@ pub(crate) fn withdraw(
 /// Refuses new mail that could not go out.
 ///
 /// Errors: `not_member` while the relay turns this device away; as [`check_room`].
-pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> Step<()> {
+pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> CallResult<()> {
     if engine.link.is_turned_away() {
         return Err(Halt::refused(Code::NotMember, TURNED_AWAY));
     }
@@ -351,7 +334,7 @@ pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> Step<()> {
 /// Refuses new mail while too much waits already.
 ///
 /// Errors: `rate_limited`, to be tried again in a minute.
-pub(crate) fn check_room(view: &View<'_>) -> Step<()> {
+pub(crate) fn check_room(view: &View<'_>) -> CallResult<()> {
     let (rows, bytes) = outbox::load(view)?;
     if rows < MAX_ROWS && bytes < MAX_BYTES {
         return Ok(());

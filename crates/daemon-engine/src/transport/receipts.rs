@@ -12,19 +12,19 @@ use messaging_store::StoreError;
 use crate::agents::news::offers;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::sessions::SessionRow;
-use crate::transport::outbound::{self, Letter};
+use crate::transport::outbound::{self, Unsealed};
 use crate::transport::outbox;
-use crate::turn::work::{Work, judged};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Moves an inbox item to `handed_to_agent` or `read` and tells its sender. A stage that was reached changes nothing.
 ///
 /// In a session with hooks the receipt waits for their confirmation. Returns whether the stage moved.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: &SessionRow,
     item: &InboxRow,
     stage: ReceiptStage,
@@ -33,15 +33,15 @@ pub(crate) fn advance(
     if !item.stage.advances_to(next, Track::Mail) {
         return Ok(false);
     }
-    let read_at = (next == Stage::Read).then(|| work.wall());
-    inbox::set_stage(work.tx, item.seq, next, read_at)?;
+    let read_at = (next == Stage::Read).then(|| cx.wall());
+    inbox::set_stage(cx.tx, item.seq, next, read_at)?;
     if session.is_cli() && next == Stage::Read {
-        crate::people::notices::mail_read(work, &item.id)?;
+        crate::people::notices::mail_read(cx, &item.id)?;
     }
     if session.hooks {
-        offers::item(work, item, Some(next))?;
+        offers::item(cx, item, Some(next))?;
     } else {
-        send(engine, work, &item.from_device, &Receipt::of(item.id, stage))?;
+        send(engine, cx, &item.from_device, &Receipt::of(item.id, stage))?;
     }
     Ok(true)
 }
@@ -50,39 +50,39 @@ pub(crate) fn advance(
 /// must not fill the disk with answers.
 pub(crate) fn reject(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     to: &MachineId,
     id: Ulid,
     code: Code,
 ) -> Result<(), StoreError> {
-    if !engine.is_me(to) && judged(outbox::check_room(work.tx))?.is_err() {
+    if !engine.is_me(to) && split_refusal(outbox::check_room(cx.tx))?.is_err() {
         return Ok(());
     }
-    send(engine, work, to, &Receipt::rejected(id, code))
+    send(engine, cx, to, &Receipt::rejected(id, code))
 }
 
 /// Queues a receipt; to this very machine it is applied at once. A machine that is no member any more is told nothing.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     to: &MachineId,
     receipt: &Receipt,
 ) -> Result<(), StoreError> {
     if engine.home.machine.as_ref() == Some(to) {
-        stages::receipt(engine, work, to, receipt)?;
+        stages::receipt(engine, cx, to, receipt)?;
         return Ok(());
     }
     let Some(member) = engine.realm.device(to) else { return Ok(()) };
-    let target = Target::of(member, None);
+    let target = Recipient::of(member, None);
     let Ok(payload) = jcs::to_value(receipt) else { return Ok(()) };
-    let letter = Letter {
+    let letter = Unsealed {
         kind: SealedType::Receipt,
         from_agent: None,
         to: &target,
         reply_to: None,
         payload: &payload,
-        at: work.wall(),
+        at: cx.wall(),
     };
     // A member whose key nobody can seal to, or a removal meanwhile, leaves the sender without an answer, and nothing else.
-    judged(outbound::post(engine, work, &letter)).map(drop)
+    split_refusal(outbound::post(engine, cx, &letter)).map(drop)
 }

@@ -41,7 +41,7 @@ pub(super) fn check(files: &[TextFile], excuses: &str, faults: &mut Vec<String>)
     }
 }
 
-fn is_test(path: &str) -> bool {
+pub(super) fn is_test(path: &str) -> bool {
     path.contains("/tests/") || path.ends_with("tests.rs")
 }
 

@@ -16,11 +16,11 @@ use crate::store::inbox::{self, InboxRow};
 use crate::store::news::{self, Kind, NewsRow};
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Offers an item that moved to `stage`; with none, a pointer to it.
 pub(crate) fn item(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     item: &InboxRow,
     stage: Option<Stage>,
 ) -> Result<(), StoreError> {
@@ -30,26 +30,26 @@ pub(crate) fn item(
         guarded_from: is_guarded.then(|| item.from_person.clone()),
         ..NewsRow::new(Kind::Item, item.id)
     };
-    news::offer(work.tx, item.session, &row)
+    news::offer(cx.tx, item.session, &row)
 }
 
 /// Takes the entries with these ids off the news, unless they are newer than `as_of`.
 pub(crate) fn entries(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: &SessionRow,
     ids: &[Ulid],
     as_of: Option<u64>,
 ) -> Result<(), StoreError> {
-    for row in news::waiting(work.tx, session.id)? {
+    for row in news::waiting(cx.tx, session.id)? {
         if !ids.contains(&row.id) || as_of.is_some_and(|as_of| row.seq > as_of) {
             continue;
         }
-        news::delete(work.tx, row.seq)?;
+        news::delete(cx.tx, row.seq)?;
         if session.hooks {
-            let entry = super::entry(engine, work.tx, &row, work.wall())?;
+            let entry = super::entry(engine, cx.tx, &row, cx.wall())?;
             let guarded_from = entry.as_ref().and_then(super::peer_of).cloned();
-            news::offer(work.tx, session.id, &NewsRow { guarded_from, ..row })?;
+            news::offer(cx.tx, session.id, &NewsRow { guarded_from, ..row })?;
         }
     }
     Ok(())
@@ -64,17 +64,17 @@ pub(crate) struct Selection<'a> {
 
 /// Removes the selected offers and returns them, oldest first.
 fn take(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: SessionId,
     selection: Selection<'_>,
 ) -> Result<Vec<NewsRow>, StoreError> {
-    let mut rows = news::offered(work.tx, session)?;
+    let mut rows = news::offered(cx.tx, session)?;
     rows.retain(|row| {
         selection.up_to.is_none_or(|up_to| row.seq <= up_to)
             && selection.peer.is_none_or(|peer| row.guarded_from.as_ref() == Some(peer))
     });
     for row in &rows {
-        news::delete(work.tx, row.seq)?;
+        news::delete(cx.tx, row.seq)?;
     }
     Ok(rows)
 }
@@ -82,17 +82,17 @@ fn take(
 /// Sends the receipts of offers that the model got.
 pub(crate) fn confirm(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: SessionId,
     selection: Selection<'_>,
 ) -> Result<(), StoreError> {
-    for row in take(work, session, selection)? {
+    for row in take(cx, session, selection)? {
         if let Some((_, stage)) = row.stages
-            && let Some(item) = inbox::by_id(work.tx, &row.id)?
+            && let Some(item) = inbox::by_id(cx.tx, &row.id)?
         {
             let stage =
                 if stage == Stage::Read { ReceiptStage::Read } else { ReceiptStage::HandedToAgent };
-            receipts::send(engine, work, &item.from_device, &Receipt::of(item.id, stage))?;
+            receipts::send(engine, cx, &item.from_device, &Receipt::of(item.id, stage))?;
         }
     }
     Ok(())
@@ -100,24 +100,24 @@ pub(crate) fn confirm(
 
 /// Makes news again of offers that the model may not have got.
 pub(crate) fn retract(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     session: SessionId,
     selection: Selection<'_>,
 ) -> Result<(), StoreError> {
-    let rows = take(work, session, selection)?;
+    let rows = take(cx, session, selection)?;
     for row in rows.iter().filter(|row| row.kind != Kind::Item) {
-        news::add(work.tx, session, row.kind, row.id)?;
+        news::add(cx.tx, session, row.kind, row.id)?;
     }
     // Newest first, so that an item that was offered twice ends at its earliest stage.
     for row in rows.iter().rev().filter(|row| row.kind == Kind::Item) {
-        let Some(item) = inbox::by_id(work.tx, &row.id)? else { continue };
+        let Some(item) = inbox::by_id(cx.tx, &row.id)? else { continue };
         match row.stages {
             // Showing it again would invite a second answer.
-            _ if inbox::was_answered(work.tx, &item)? => {}
-            Some((was, _)) => inbox::restore_stage(work.tx, &item.id, was)?,
-            None => inbox::set_pointed(work.tx, &item.id, false)?,
+            _ if inbox::was_answered(cx.tx, &item)? => {}
+            Some((was, _)) => inbox::restore_stage(cx.tx, &item.id, was)?,
+            None => inbox::set_pointed(cx.tx, &item.id, false)?,
         }
     }
-    work.stir(session);
+    cx.stir(session);
     Ok(())
 }

@@ -20,8 +20,8 @@ use crate::store::news::{self, Kind};
 use crate::store::sessions::{self, SessionId};
 use crate::store::{inbox, sent};
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::ConnId;
-use crate::turn::work::Work;
 
 /// The open `news.wait` calls, and how often each session was woken.
 #[derive(Debug)]
@@ -59,21 +59,21 @@ impl Waiters {
     /// Makes a call the session's waiter, and ends the one before.
     pub(crate) fn add(
         &mut self,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         session: SessionId,
         reply: Reply,
         peer_turns: bool,
     ) {
         let waiter = Waiter { reply, peer_turns, reach: Reach::default(), retry: None };
-        self.dismiss(work, session);
+        self.dismiss(cx, session);
         self.by_session.insert(session, waiter);
-        work.stir(session);
+        cx.stir(session);
     }
 
     /// Ends the session's waiter. Returns whether there was one.
-    pub(crate) fn dismiss(&mut self, work: &mut Work<'_, '_>, session: SessionId) -> bool {
+    pub(crate) fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> bool {
         let old = self.by_session.remove(&session);
-        old.inspect(|old| old.reply.result(work, &Waited::Replaced)).is_some()
+        old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
     }
 
     /// Whether a call waits for the session.
@@ -121,8 +121,8 @@ impl Waiters {
 }
 
 /// Checks the waiters of sessions that this input changed, and those whose budget has room again.
-pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let (now, stirred) = (work.mono(), work.take_stirred());
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let (now, stirred) = (cx.mono(), cx.take_stirred());
     let due = engine.waiters.by_session.iter().filter(|(session, waiter)| {
         stirred.contains(session) || waiter.retry.is_some_and(|at| at <= now)
     });
@@ -130,13 +130,13 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         if engine.waiters.refresh(session, now) {
             engine.presence.changed();
         }
-        let Some(outcome) = outcome(engine, work, session)? else { continue };
+        let Some(outcome) = outcome(engine, cx, session)? else { continue };
         if let Waited::Wake { peer } = &outcome {
             // `reach` said that the budget has room.
             let _ = engine.waiters.budget.take((session, peer.is_some()), now);
         }
         if let Some(waiter) = engine.waiters.by_session.remove(&session) {
-            waiter.reply.result(work, &outcome);
+            waiter.reply.result(cx, &outcome);
         }
         engine.presence.changed();
     }
@@ -146,45 +146,45 @@ pub(crate) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
 /// The answer to a session's waiter; none while it goes on waiting.
 fn outcome(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     session: SessionId,
 ) -> Result<Option<Waited>, StoreError> {
-    let row = sessions::get(work.tx, session)?;
+    let row = sessions::get(cx.tx, session)?;
     let Some(row) = row.filter(|row| row.kept_at.is_none() && row.closed_at.is_none()) else {
         return Ok(Some(Waited::Gone));
     };
     let reach = engine.waiters.reach(session);
     if reach.trusted && row.state == Activity::Idle {
-        let mut causes = inbox::wakers(work.tx, session, false)?;
-        causes.extend(trusted_causes(engine, work, session)?);
-        if first_unmuted(engine, work, causes)?.is_some() {
+        let mut causes = inbox::wakers(cx.tx, session, false)?;
+        causes.extend(trusted_causes(engine, cx, session)?);
+        if first_unmuted(engine, cx, causes)?.is_some() {
             return Ok(Some(Waited::Wake { peer: None }));
         }
     }
     if !reach.guarded {
         return Ok(None);
     }
-    let peer = first_unmuted(engine, work, inbox::wakers(work.tx, session, true)?)?;
+    let peer = first_unmuted(engine, cx, inbox::wakers(cx.tx, session, true)?)?;
     Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
 }
 
 /// The persons who are not guarded and ended a task of the session, or did not take its mail.
 fn trusted_causes(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     session: SessionId,
 ) -> Result<Vec<PersonId>, StoreError> {
     let mut causes = Vec::new();
-    for row in news::waiting(work.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
-        let (person, class) = match super::entry(engine, work.tx, row, work.wall())? {
+    for row in news::waiting(cx.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
+        let (person, class) = match super::entry(engine, cx.tx, row, cx.wall())? {
             Some(NewsEntry::Task { task, consent }) => (task.peer.person, consent),
             _ => {
                 let Some(sent) =
-                    sent::get(work.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)
+                    sent::get(cx.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)
                 else {
                     continue;
                 };
-                let class = super::class_of(engine, work.tx, &sent.to_person, work.wall())?;
+                let class = super::class_of(engine, cx.tx, &sent.to_person, cx.wall())?;
                 (sent.to_person, class)
             }
         };
@@ -197,11 +197,11 @@ fn trusted_causes(
 
 fn first_unmuted(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     persons: Vec<PersonId>,
 ) -> Result<Option<PersonId>, StoreError> {
     for person in persons {
-        if !wake::is_muted(engine, work, &person)? {
+        if !wake::is_muted(engine, cx, &person)? {
             return Ok(Some(person));
         }
     }

@@ -13,34 +13,28 @@ use crate::engine::DaemonEngine;
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{news, outbox as queue};
 use crate::transport::outbox;
-use crate::turn::work::{Work, judged};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Fails the tasks that waited too long: a day for input, or a week for their agent to look.
-pub(crate) fn time_out(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    for row in tasks::abandoned(work.tx, work.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
-        end(engine, work, row, TaskState::Failed, TIMED_OUT)?;
+pub(crate) fn time_out(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for row in tasks::abandoned(cx.tx, cx.wall().minus(TASK_INPUT_TIMEOUT_MS))? {
+        end(engine, cx, row, TaskState::Failed, TIMED_OUT)?;
     }
-    for row in tasks::untaken(work.tx, work.wall())? {
-        end(engine, work, row, TaskState::Failed, UNTAKEN)?;
+    for row in tasks::untaken(cx.tx, cx.wall())? {
+        end(engine, cx, row, TaskState::Failed, UNTAKEN)?;
     }
     Ok(())
 }
 
 /// Fails the tasks whose executor is gone: a session of this device, or a device of the team.
-pub(crate) fn orphans(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-) -> Result<(), StoreError> {
-    for row in tasks::without_session(work.tx)? {
+pub(crate) fn orphans(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for row in tasks::without_session(cx.tx)? {
         let session = row.session;
-        end(engine, work, row, TaskState::Failed, AGENT_GONE)?;
-        news::clear(work.tx, session)?;
+        end(engine, cx, row, TaskState::Failed, AGENT_GONE)?;
+        news::clear(cx.tx, session)?;
     }
     if engine.realm.team().is_some() {
-        unreachable(engine, work, |device| engine.realm.was_removed(device))?;
+        unreachable(engine, cx, |device| engine.realm.was_removed(device))?;
     }
     Ok(())
 }
@@ -48,7 +42,7 @@ pub(crate) fn orphans(
 /// Fails the tasks that were asked of a removed device, or, if it is this one, of any other.
 pub(crate) fn removed(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     removed: &MachineId,
 ) -> Result<(), StoreError> {
     if engine.realm.successor(removed).is_some() {
@@ -56,18 +50,18 @@ pub(crate) fn removed(
     }
     // Keys that are being replaced leave too, and their tasks go on.
     let is_own =
-        engine.is_me(removed) && engine.standing() == crate::realm::home::Standing::Removed;
-    unreachable(engine, work, |device| if is_own { device != removed } else { device == removed })
+        engine.is_me(removed) && engine.standing() == crate::realm::home::MemberStatus::Removed;
+    unreachable(engine, cx, |device| if is_own { device != removed } else { device == removed })
 }
 
 fn unreachable(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     is_lost: impl Fn(&MachineId) -> bool,
 ) -> Result<(), StoreError> {
-    for row in tasks::open(work.tx, TaskRole::Requester)? {
+    for row in tasks::open(cx.tx, TaskRole::Requester)? {
         if is_lost(&row.peer_device) && !engine.is_me(&row.peer_device) {
-            requester::end_here(engine, work, row, TaskState::Failed, DEVICE_GONE)?;
+            requester::end_here(engine, cx, row, TaskState::Failed, DEVICE_GONE)?;
         }
     }
     Ok(())
@@ -76,24 +70,24 @@ fn unreachable(
 /// Cancels a blocked person's tasks on this device, and withdraws the results that have not gone out to them.
 pub(crate) fn blocked(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let mut untold: Vec<Ulid> = Vec::new();
-    for (envelope, task) in queue::task_updates(work.tx, person)? {
-        outbox::withdraw(engine, work, &envelope)?;
+    for (envelope, task) in queue::task_updates(cx.tx, person)? {
+        outbox::withdraw(engine, cx, &envelope)?;
         untold.push(task);
     }
     untold.sort();
     untold.dedup();
     for task in untold {
-        if let Some(row) = executor::of(work, &task)?.filter(|row| row.state.is_terminal()) {
-            judged(executor::say_again(engine, work, &row))?.ok();
+        if let Some(row) = executor::of(cx, &task)?.filter(|row| row.state.is_terminal()) {
+            split_refusal(executor::say_again(engine, cx, &row))?.ok();
         }
     }
-    for row in tasks::open(work.tx, TaskRole::Executor)? {
+    for row in tasks::open(cx.tx, TaskRole::Executor)? {
         if row.peer_person == *person {
-            end(engine, work, row, TaskState::Canceled, BY_PERSON)?;
+            end(engine, cx, row, TaskState::Canceled, BY_PERSON)?;
         }
     }
     Ok(())
@@ -101,12 +95,12 @@ pub(crate) fn blocked(
 
 fn end(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: TaskRow,
     state: TaskState,
     text: &str,
 ) -> Result<(), StoreError> {
-    executor::end(engine, work, row, state, Some(json!([{"text": text}])))
+    executor::end(engine, cx, row, state, Some(json!([{"text": text}])))
 }
 
 /// The reason of a cancellation by the executor's person. A block gives the same, so that it is not announced.

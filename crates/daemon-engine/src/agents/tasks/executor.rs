@@ -20,12 +20,12 @@ use crate::agents::tasks::requester;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::consent;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::sent;
 use crate::store::sessions::SessionId;
 use crate::store::tasks::{self, Contents, Piece, TaskRow};
-use crate::transport::outbound::{self, Letter, Sealed};
-use crate::turn::work::{Step, Work, judged};
+use crate::transport::outbound::{self, Sealed, Unsealed};
+use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
 /// What an executor reports: a state, a result or a piece of one, or both.
 #[derive(Clone, Debug, Default)]
@@ -63,13 +63,13 @@ pub(crate) const DAEMON: By<'static> = By { agent: None, caller: None };
 /// Records a task that this machine was asked to do.
 pub(crate) fn begin(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     contents: &Contents,
     grants: &Value,
 ) -> Result<(), StoreError> {
-    tasks::insert(work.tx, row, contents, Some(grants))?;
-    subscriptions::task(engine, work, row, None, None)
+    tasks::insert(cx.tx, row, contents, Some(grants))?;
+    subscriptions::task(engine, cx, row, None, None)
 }
 
 /// Whether a task's state may become another, and takes a result now.
@@ -103,24 +103,24 @@ struct Change {
 /// message. Nothing is written then. A requester that is no member any more is not told.
 pub(crate) fn report(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut row: TaskRow,
     report: Report,
     by: By<'_>,
-) -> Step<TaskRow> {
+) -> CallResult<TaskRow> {
     let next = report.state.as_ref().map(|(state, _)| *state);
     check(&row, next, report.artifact.is_some())?;
-    let at = super::next_change(&row, work.wall());
+    let at = super::next_change(&row, cx.wall());
     let mut metadata = report.metadata;
     let mut changes = Vec::new();
     let mut pieces = None;
     if let Some(artifact) = report.artifact {
         let free = if next.is_none() { metadata.take() } else { None };
-        pieces = Some(add(work, &mut row, &artifact, at)?);
+        pieces = Some(add(cx, &mut row, &artifact, at)?);
         changes.push(artifact_change(&row, artifact, free)?);
     }
     if let Some((state, parts)) = report.state {
-        let message = parts.map(|parts| super::status_message(work.ulid(), &row, parts));
+        let message = parts.map(|parts| super::status_message(cx.ulid(), &row, parts));
         let status = super::status(state, message, at);
         set_status(&mut row, state, status);
         changes.push(status_change(&row, metadata)?);
@@ -130,20 +130,18 @@ pub(crate) fn report(
     }
     row.updated_at = at;
     row.touched_at = at;
-    let sealed = seal(engine, work, &row, &changes, by, at)?;
-    tasks::update(work.tx, &row)?;
+    let sealed = seal(engine, cx, &row, &changes, by, at)?;
+    tasks::update(cx.tx, &row)?;
     if let Some(pieces) = pieces {
-        tasks::set_artifacts(work.tx, &row, &pieces)?;
+        tasks::set_artifacts(cx.tx, &row, &pieces)?;
     }
     for (change, sealed) in changes.into_iter().zip(sealed) {
-        subscriptions::task(engine, work, &row, Some(change.event), by.caller)?;
+        subscriptions::task(engine, cx, &row, Some(change.event), by.caller)?;
         match sealed {
             Told::Sealed(sealed) => {
-                outbound::post_about(engine, work, &target(&row), change.kind, &row, sealed)?;
+                outbound::post_about(engine, cx, &target(&row), change.kind, &row, sealed)?;
             }
-            Told::Here => {
-                requester::told_here(engine, work, &row, change.kind, &change.payload, at)?
-            }
+            Told::Here => requester::told_here(engine, cx, &row, change.kind, &change.payload, at)?,
             Told::Nobody => {}
         }
     }
@@ -153,7 +151,7 @@ pub(crate) fn report(
 /// The requester wants no more of a task. One that has ended stays as it is.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: TaskRow,
     reason: Option<&str>,
 ) -> Result<(), StoreError> {
@@ -161,23 +159,23 @@ pub(crate) fn cancel(
         return Ok(());
     }
     let parts = reason.filter(|text| !text.is_empty()).map(|text| json!([{"text": text}]));
-    end(engine, work, row, TaskState::Canceled, parts)
+    end(engine, cx, row, TaskState::Canceled, parts)
 }
 
 /// Tells the requester of a task that it was cancelled while its person had not been heard: there is no record of it here.
 pub(crate) fn never_began(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     requester: &MachineId,
     (task, request, context): (&Ulid, &Ulid, &str),
 ) -> Result<(), StoreError> {
-    let Some(to) = engine.realm.device(requester).map(|member| Target::of(member, None)) else {
+    let Some(to) = engine.realm.device(requester).map(|member| Recipient::of(member, None)) else {
         return Ok(());
     };
-    let at = work.wall();
+    let at = cx.wall();
     let status = super::status(TaskState::Canceled, None, at);
     let payload = json!({"taskId": task.as_str(), "contextId": context, "status": status});
-    let letter = Letter {
+    let letter = Unsealed {
         kind: SealedType::TaskStatus,
         from_agent: None,
         to: &to,
@@ -185,7 +183,7 @@ pub(crate) fn never_began(
         payload: &payload,
         at,
     };
-    judged(outbound::post(engine, work, &letter))?.ok();
+    split_refusal(outbound::post(engine, cx, &letter))?.ok();
     Ok(())
 }
 
@@ -193,13 +191,13 @@ pub(crate) fn never_began(
 /// for longer than envelopes live still learns the end.
 ///
 /// Updates expire one by one, as they were sent, and each time everything is said: once is enough for all of them.
-pub(crate) fn repeat(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    for task in sent::unheard(work.tx, work.wall())? {
-        let Some(row) = of(work, &task)? else { continue };
+pub(crate) fn repeat(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for task in sent::unheard(cx.tx, cx.wall())? {
+        let Some(row) = of(cx, &task)? else { continue };
         // Only what was said again is dated later than the record. What has lived for long may itself be expiring.
-        let since = row.updated_at.max(work.wall().minus(TTL_MS / 2));
-        if !sent::has_update_since(work.tx, &task, since)? {
-            judged(say_again(engine, work, &row))?.ok();
+        let since = row.updated_at.max(cx.wall().minus(TTL_MS / 2));
+        if !sent::has_update_since(cx.tx, &task, since)? {
+            split_refusal(say_again(engine, cx, &row))?.ok();
         }
     }
     Ok(())
@@ -208,17 +206,17 @@ pub(crate) fn repeat(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resu
 /// Sends a task's results and state again. A person who is blocked gets the state alone. Spec: §6.2
 pub(super) fn say_again(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
-) -> Step<()> {
+) -> CallResult<()> {
     let mut known = BTreeSet::new();
     let mut changes = Vec::new();
     let mut row = row.clone();
-    let pieces = if consent::is_blocked(engine, work, &row.peer_person)? {
+    let pieces = if consent::is_blocked(engine, cx, &row.peer_person)? {
         row.status = super::status(row.state, None, row.updated_at);
         Vec::new()
     } else {
-        tasks::contents(work.tx, &row)?.artifacts
+        tasks::contents(cx.tx, &row)?.artifacts
     };
     let row = &row;
     for piece in pieces {
@@ -231,21 +229,21 @@ pub(super) fn say_again(
     if row.state != TaskState::Submitted {
         changes.push(status_change(row, None)?);
     }
-    let mut at = super::next_change(row, work.wall());
+    let mut at = super::next_change(row, cx.wall());
     let mut letters = Vec::new();
     for change in changes {
-        for sealed in seal(engine, work, row, std::slice::from_ref(&change), DAEMON, at)? {
+        for sealed in seal(engine, cx, row, std::slice::from_ref(&change), DAEMON, at)? {
             letters.push((change.kind, sealed));
         }
         at = at.plus(1);
     }
     // Whoever knows of the end takes only results that are dated before it: it goes first then, and bears the latest date.
-    if row.state.is_terminal() && sent::is_status_alive(work.tx, &row.id, row.touched_at)? {
+    if row.state.is_terminal() && sent::is_status_alive(cx.tx, &row.id, row.touched_at)? {
         letters.rotate_right(1);
     }
     for (kind, told) in letters {
         if let Told::Sealed(sealed) = told {
-            outbound::post_about(engine, work, &target(row), kind, row, sealed)?;
+            outbound::post_about(engine, cx, &target(row), kind, row, sealed)?;
         }
     }
     Ok(())
@@ -254,29 +252,29 @@ pub(super) fn say_again(
 /// The daemon ends a task. Its own words always fit; a record that is full says less.
 pub(super) fn end(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: TaskRow,
     state: TaskState,
     parts: Option<Value>,
 ) -> Result<(), StoreError> {
     let full = row.clone();
     let said = Report { state: Some((state, parts)), ..Report::default() };
-    if judged(report(engine, work, row, said, DAEMON))?.is_err() {
+    if split_refusal(report(engine, cx, row, said, DAEMON))?.is_err() {
         let bare = Report { state: Some((state, None)), ..Report::default() };
-        judged(report(engine, work, full, bare, DAEMON))?.ok();
+        split_refusal(report(engine, cx, full, bare, DAEMON))?.ok();
     }
     Ok(())
 }
 
 /// Somebody did something about a task that waits: its day begins again.
-pub(crate) fn touch(work: &mut Work<'_, '_>, row: &mut TaskRow) -> Result<(), StoreError> {
-    row.updated_at = super::next_change(row, work.wall());
+pub(crate) fn touch(cx: &mut Ctx<'_, '_>, row: &mut TaskRow) -> Result<(), StoreError> {
+    row.updated_at = super::next_change(row, cx.wall());
     row.touched_at = row.updated_at;
-    tasks::update(work.tx, row)
+    tasks::update(cx.tx, row)
 }
 
-fn add(work: &Work<'_, '_>, row: &mut TaskRow, artifact: &Artifact, at: Ms) -> Step<Vec<Piece>> {
-    let mut pieces = tasks::contents(work.tx, row)?.artifacts;
+fn add(cx: &Ctx<'_, '_>, row: &mut TaskRow, artifact: &Artifact, at: Ms) -> CallResult<Vec<Piece>> {
+    let mut pieces = tasks::contents(cx.tx, row)?.artifacts;
     let before = artifacts::weight(&pieces);
     let ts = artifacts::next(&pieces, at);
     let piece = Piece { ts, append: artifact.append, artifact: artifact.value.clone() };
@@ -352,12 +350,12 @@ enum Told {
 /// Seals what is to be said, all of it before any of it is written.
 fn seal(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     changes: &[Change],
     by: By<'_>,
     at: Ms,
-) -> Step<Vec<Told>> {
+) -> CallResult<Vec<Told>> {
     let to = target(row);
     let here = engine.is_me(&row.peer_device);
     let gone = engine.realm.device(&row.peer_device).is_none();
@@ -371,7 +369,7 @@ fn seal(
         } else if gone {
             Told::Nobody
         } else {
-            let letter = Letter {
+            let letter = Unsealed {
                 kind: change.kind,
                 from_agent: by.agent,
                 to: &to,
@@ -379,15 +377,15 @@ fn seal(
                 payload: &change.payload,
                 at,
             };
-            Told::Sealed(outbound::seal_letter(engine, work, &letter)?)
+            Told::Sealed(outbound::seal_letter(engine, cx, &letter)?)
         });
     }
     Ok(told)
 }
 
 /// The requester's machine. Task updates name no session.
-fn target(row: &TaskRow) -> Target {
-    Target {
+fn target(row: &TaskRow) -> Recipient {
+    Recipient {
         person: row.peer_person.clone(),
         device: row.peer_device,
         label: row.peer_label.clone(),
@@ -396,6 +394,6 @@ fn target(row: &TaskRow) -> Target {
 }
 
 /// The record of a task that this machine executes.
-pub(crate) fn of(work: &Work<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
-    tasks::get(work.tx, task, TaskRole::Executor)
+pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+    tasks::get(cx.tx, task, TaskRole::Executor)
 }

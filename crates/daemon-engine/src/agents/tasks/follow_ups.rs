@@ -10,13 +10,13 @@ use super::{EXECUTOR_BYTES, MOST_MESSAGES, REQUESTER_BYTES, executor};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::store::tasks::{self, TaskRow};
-use crate::turn::work::{Step, Work};
+use crate::turn::ctx::{CallResult, Ctx};
 
 /// The messages of a task, with one more.
 ///
 /// Errors: `too_large` past the bounds of a record that may weigh `most` bytes.
-fn with(work: &Work<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> Step<Vec<Value>> {
-    let mut messages = tasks::contents(work.tx, row)?.follow_ups;
+fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> CallResult<Vec<Value>> {
+    let mut messages = tasks::contents(cx.tx, row)?.follow_ups;
     messages.push(message.clone());
     row.bytes = row.bytes.saturating_add(super::length(message));
     // The request is the first of them.
@@ -36,16 +36,16 @@ impl Sent {
     /// Makes room for a message that is about to be sent.
     ///
     /// Errors: `too_large`.
-    pub(crate) fn prepare(work: &Work<'_, '_>, mut row: TaskRow, message: &Value) -> Step<Self> {
-        let messages = with(work, &mut row, message, REQUESTER_BYTES)?;
+    pub(crate) fn prepare(cx: &Ctx<'_, '_>, mut row: TaskRow, message: &Value) -> CallResult<Self> {
+        let messages = with(cx, &mut row, message, REQUESTER_BYTES)?;
         Ok(Self { row, messages })
     }
 
     /// Records it.
-    pub(crate) fn write(mut self, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-        self.row.updated_at = super::next_change(&self.row, work.wall());
-        tasks::set_follow_ups(work.tx, &self.row, &self.messages)?;
-        tasks::update(work.tx, &self.row)
+    pub(crate) fn write(mut self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+        self.row.updated_at = super::next_change(&self.row, cx.wall());
+        tasks::set_follow_ups(cx.tx, &self.row, &self.messages)?;
+        tasks::update(cx.tx, &self.row)
     }
 }
 
@@ -53,28 +53,28 @@ impl Sent {
 ///
 /// Errors: `invalid_state` for a task that has ended, `not_found` for another session's, `too_large`.
 pub(crate) fn admit(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     mut row: TaskRow,
     agent: &SessionName,
     message: &Value,
-) -> Step<(TaskRow, Vec<Value>)> {
+) -> CallResult<(TaskRow, Vec<Value>)> {
     if row.session_name != *agent {
         return Err(Failure::new(Code::NotFound, "to.agent").into());
     }
     if row.state.is_terminal() {
         return Err(Failure::new(Code::InvalidState, "the task has ended").into());
     }
-    let messages = with(work, &mut row, message, EXECUTOR_BYTES)?;
+    let messages = with(cx, &mut row, message, EXECUTOR_BYTES)?;
     Ok((row, messages))
 }
 
 /// Records a further message that was taken.
 pub(crate) fn arrived(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     (mut row, messages): (TaskRow, Vec<Value>),
 ) -> Result<(), StoreError> {
-    tasks::set_follow_ups(work.tx, &row, &messages)?;
-    executor::touch(work, &mut row)?;
-    subscriptions::task(engine, work, &row, None, None)
+    tasks::set_follow_ups(cx.tx, &row, &messages)?;
+    executor::touch(cx, &mut row)?;
+    subscriptions::task(engine, cx, &row, None, None)
 }

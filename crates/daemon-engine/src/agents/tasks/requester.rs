@@ -16,38 +16,38 @@ use serde_json::{Map, Value, json};
 use super::{MOST_ARTIFACTS, REQUESTER_BYTES, artifacts, executor, view};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, Contents, Delivery, Piece, TaskRow};
-use crate::transport::outbound::{self, Letter};
-use crate::turn::work::{Step, Work, judged};
+use crate::transport::outbound::{self, Unsealed};
+use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
 /// The record of a task that a session of this machine asked for.
-pub(crate) fn of(work: &Work<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
-    tasks::get(work.tx, task, TaskRole::Requester)
+pub(crate) fn of(cx: &Ctx<'_, '_>, task: &Ulid) -> Result<Option<TaskRow>, StoreError> {
+    tasks::get(cx.tx, task, TaskRole::Requester)
 }
 
 /// Records a task that a session asks for by its call.
 pub(crate) fn begin(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     contents: &Contents,
 ) -> Result<(), StoreError> {
-    tasks::insert(work.tx, row, contents, None)?;
-    subscriptions::task(engine, work, row, None, Some(row.session))
+    tasks::insert(cx.tx, row, contents, None)?;
+    subscriptions::task(engine, cx, row, None, Some(row.session))
 }
 
 /// The status of a request that was not sent, or not delivered. Fixed by §8.2.
 pub(crate) fn undelivered(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     code: Option<Code>,
     at: Ms,
 ) -> (TaskState, Value) {
     let (state, text) = undelivered_words(code);
-    (state, super::own_status(work, row, state, &text, at))
+    (state, super::own_status(cx, row, state, &text, at))
 }
 
 fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
@@ -60,26 +60,26 @@ fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
 /// How far the request got. One that never arrived ends the task.
 pub(crate) fn delivery(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     sent: &SentRow,
 ) -> Result<(), StoreError> {
     let Some(task) = &sent.task_id else { return Ok(()) };
-    let Some(mut row) = of(work, task)?.filter(|row| row.request_id == sent.id) else {
+    let Some(mut row) = of(cx, task)?.filter(|row| row.request_id == sent.id) else {
         return Ok(());
     };
-    let at = work.wall();
+    let at = cx.wall();
     let had_arrived = has_arrived(&row);
     row.delivery = Some(Delivery { stage: sent.stage, code: sent.code, at });
     // A cancel overtook this request and found nothing.
     if row.ended_here && row.state == TaskState::Canceled && has_arrived(&row) && !had_arrived {
-        judged(send_cancel(engine, work, &row, None))?.ok();
+        split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
     if row.state != TaskState::Submitted || !sent.stage.is_final() {
-        return tasks::update(work.tx, &row);
+        return tasks::update(cx.tx, &row);
     }
     let code = sent.code.filter(|_| sent.stage == Stage::Rejected);
     let (state, text) = undelivered_words(code);
-    end_here(engine, work, row, state, &text)
+    end_here(engine, cx, row, state, &text)
 }
 
 /// Whether the executor's device has confirmed the request.
@@ -92,40 +92,34 @@ fn has_arrived(row: &TaskRow) -> bool {
 /// Ends a task whose cancel was refused or expired: the executor's status will never come. Spec: §6.3
 pub(crate) fn cancel_failed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     sent: &SentRow,
 ) -> Result<(), StoreError> {
     let Some(task) = &sent.task_id else { return Ok(()) };
-    let Some(row) = of(work, task)?.filter(|row| !row.state.is_terminal()) else { return Ok(()) };
+    let Some(row) = of(cx, task)?.filter(|row| !row.state.is_terminal()) else { return Ok(()) };
     // The cancel may have overtaken the request, which has arrived since.
     if sent.code == Some(Code::NotFound) && has_arrived(&row) {
-        judged(send_cancel(engine, work, &row, None))?.ok();
+        split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
     let why = sent.code.unwrap_or(Code::Expired).as_str();
-    end_here(
-        engine,
-        work,
-        row,
-        TaskState::Canceled,
-        &format!("the cancel was not confirmed: {why}"),
-    )
+    end_here(engine, cx, row, TaskState::Canceled, &format!("the cancel was not confirmed: {why}"))
 }
 
 /// Ends a task without the executor's word. What that says later is kept as late. Spec: §6.3
 pub(super) fn end_here(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut row: TaskRow,
     state: TaskState,
     text: &str,
 ) -> Result<(), StoreError> {
-    let at = super::next_change(&row, work.wall());
-    let status = super::own_status(work, &row, state, text, at);
+    let at = super::next_change(&row, cx.wall());
+    let status = super::own_status(cx, &row, state, text, at);
     set_status(&mut row, state, status);
     (row.updated_at, row.ended_here) = (at, true);
-    tasks::update(work.tx, &row)?;
+    tasks::update(cx.tx, &row)?;
     let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
-    subscriptions::task(engine, work, &row, Some(change), None)
+    subscriptions::task(engine, cx, &row, Some(change), None)
 }
 
 /// What an update of the executor's came to.
@@ -136,7 +130,7 @@ type Taken = Result<(), Code>;
 /// Errors: `too_large` past the bounds of a record; a status that ends the task is then taken without its words.
 pub(crate) fn status(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut row: TaskRow,
     status: Value,
     metadata: Option<Map<String, Value>>,
@@ -148,16 +142,16 @@ pub(crate) fn status(
         // The end, said once more: the results that are dated before it now are those that expired on their way.
         if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
             row.touched_at = ts;
-            tasks::update(work.tx, &row)?;
+            tasks::update(cx.tx, &row)?;
         }
         return Ok(Ok(()));
     }
     if has_ended_here(&row) {
         let fits = row.bytes.saturating_add(super::length(&status)) <= REQUESTER_BYTES;
         row.late = Some(if fits { status } else { super::status(state, None, ts) });
-        (row.updated_at, row.touched_at) = (super::next_change(&row, work.wall()), ts);
-        tasks::update(work.tx, &row)?;
-        return subscriptions::task(engine, work, &row, None, None).map(Ok);
+        (row.updated_at, row.touched_at) = (super::next_change(&row, cx.wall()), ts);
+        tasks::update(cx.tx, &row)?;
+        return subscriptions::task(engine, cx, &row, None, None).map(Ok);
     }
     let full = row.clone();
     set_status(&mut row, state, status);
@@ -168,12 +162,12 @@ pub(crate) fn status(
         row = full;
         set_status(&mut row, state, super::status(state, None, ts));
     }
-    row.updated_at = super::next_change(&row, work.wall());
+    row.updated_at = super::next_change(&row, cx.wall());
     row.touched_at = ts;
-    tasks::update(work.tx, &row)?;
+    tasks::update(cx.tx, &row)?;
     let metadata = metadata.map(A2aObject::new);
     let change = TaskChange::Status { status: view::status(&row.status)?, metadata };
-    subscriptions::task(engine, work, &row, Some(change), None)?;
+    subscriptions::task(engine, cx, &row, Some(change), None)?;
     Ok(Ok(()))
 }
 
@@ -183,7 +177,7 @@ pub(crate) fn status(
 /// Errors: `too_large` past the bounds of a record.
 pub(crate) fn artifact(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut row: TaskRow,
     artifact: Value,
     [append, last_chunk]: [bool; 2],
@@ -192,7 +186,7 @@ pub(crate) fn artifact(
     if standing(&row).is_terminal() && ts > row.touched_at {
         return Ok(Ok(()));
     }
-    let mut pieces = tasks::contents(work.tx, &row)?.artifacts;
+    let mut pieces = tasks::contents(cx.tx, &row)?.artifacts;
     let before = artifacts::weight(&pieces);
     let event = TaskChange::Artifact { artifact: view::object(&artifact)?, append, last_chunk };
     artifacts::put(&mut pieces, Piece { ts, append, artifact });
@@ -203,23 +197,23 @@ pub(crate) fn artifact(
     if has_ended_here(&row) && row.late.is_none() {
         row.late = Some(super::status(TaskState::Working, None, ts));
     }
-    row.updated_at = super::next_change(&row, work.wall());
-    tasks::set_artifacts(work.tx, &row, &pieces)?;
-    tasks::update(work.tx, &row)?;
-    subscriptions::task(engine, work, &row, Some(event), None)?;
+    row.updated_at = super::next_change(&row, cx.wall());
+    tasks::set_artifacts(cx.tx, &row, &pieces)?;
+    tasks::update(cx.tx, &row)?;
+    subscriptions::task(engine, cx, &row, Some(event), None)?;
     Ok(Ok(()))
 }
 
 /// The executor is a session of this machine: its update is taken at once.
 pub(crate) fn told_here(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     executor: &TaskRow,
     kind: SealedType,
     payload: &Value,
     ts: Ms,
 ) -> Result<(), StoreError> {
-    let row = of(work, &executor.id)?.filter(|row| row.request_id == executor.request_id);
+    let row = of(cx, &executor.id)?.filter(|row| row.request_id == executor.request_id);
     let (Some(row), Ok(read)) = (row, Payload::read(kind, payload)) else { return Ok(()) };
     // Nothing is under way here: what is said now is the newest, whatever became of the clock.
     let ts = ts.max(row.touched_at.plus(1));
@@ -227,12 +221,12 @@ pub(crate) fn told_here(
     match read {
         Payload::TaskStatus(update) => {
             let said = payload.get("status").cloned().unwrap_or_default();
-            status(engine, work, row, said, update.metadata, ts).map(drop)
+            status(engine, cx, row, said, update.metadata, ts).map(drop)
         }
         Payload::TaskArtifact(update) => {
             let made = payload.get("artifact").cloned().unwrap_or_default();
-            let ts = artifacts::next(&tasks::contents(work.tx, &row)?.artifacts, ts);
-            artifact(engine, work, row, made, [update.append, update.last_chunk], ts).map(drop)
+            let ts = artifacts::next(&tasks::contents(cx.tx, &row)?.artifacts, ts);
+            artifact(engine, cx, row, made, [update.append, update.last_chunk], ts).map(drop)
         }
         Payload::Message(_) | Payload::Receipt(_) | Payload::TaskCancel(_) => Ok(()),
     }
@@ -243,62 +237,62 @@ pub(crate) fn told_here(
 /// `caller` is none for the person. A task whose executor's machine was removed can only end here. Errors: those of sealing.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     caller: Option<SessionId>,
     mut row: TaskRow,
     reason: Option<&str>,
-) -> Step<(TaskRow, bool)> {
+) -> CallResult<(TaskRow, bool)> {
     if row.state.is_terminal() {
         return Ok((row, false));
     }
     if engine.is_me(&row.peer_device) {
-        subscriptions::task(engine, work, &row, None, caller)?;
-        if let Some(executor) = executor::of(work, &row.id)? {
-            executor::cancel(engine, work, executor, reason)?;
+        subscriptions::task(engine, cx, &row, None, caller)?;
+        if let Some(executor) = executor::of(cx, &row.id)? {
+            executor::cancel(engine, cx, executor, reason)?;
         }
-        let row = of(work, &row.id)?.unwrap_or(row);
+        let row = of(cx, &row.id)?.unwrap_or(row);
         return Ok((row, true));
     }
     if engine.realm.device(&row.peer_device).is_none() {
-        let at = super::next_change(&row, work.wall());
+        let at = super::next_change(&row, cx.wall());
         set_status(&mut row, TaskState::Canceled, super::status(TaskState::Canceled, None, at));
         row.updated_at = at;
-        tasks::update(work.tx, &row)?;
+        tasks::update(cx.tx, &row)?;
         let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
-        subscriptions::task(engine, work, &row, Some(change), caller)?;
+        subscriptions::task(engine, cx, &row, Some(change), caller)?;
         return Ok((row, false));
     }
-    send_cancel(engine, work, &row, reason)?;
-    subscriptions::task(engine, work, &row, None, caller)?;
+    send_cancel(engine, cx, &row, reason)?;
+    subscriptions::task(engine, cx, &row, None, caller)?;
     Ok((row, true))
 }
 
 fn send_cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &TaskRow,
     reason: Option<&str>,
-) -> Step<()> {
+) -> CallResult<()> {
     let mut payload = json!({"taskId": row.id.as_str()});
     if let Some(reason) = reason {
         payload["reason"] = reason.into();
     }
-    let to = Target {
+    let to = Recipient {
         person: row.peer_person.clone(),
         device: row.peer_device,
         label: row.peer_label.clone(),
         agent: None,
     };
-    let letter = Letter {
+    let letter = Unsealed {
         kind: SealedType::TaskCancel,
         from_agent: Some(&row.session_name),
         to: &to,
         reply_to: Some(row.request_id),
         payload: &payload,
-        at: work.wall(),
+        at: cx.wall(),
     };
-    let sealed = outbound::seal_letter(engine, work, &letter)?;
-    Ok(outbound::post_about(engine, work, &to, SealedType::TaskCancel, row, sealed)?)
+    let sealed = outbound::seal_letter(engine, cx, &letter)?;
+    Ok(outbound::post_about(engine, cx, &to, SealedType::TaskCancel, row, sealed)?)
 }
 
 /// The executor's state as far as it is known here, by which its next word is judged.
@@ -330,10 +324,10 @@ fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
 /// The record of a task that a session asked for.
 ///
 /// Errors: `not_found` for a task that is not known here, `invalid_state` for one of another session.
-pub(crate) fn owned(work: &Work<'_, '_>, session: &SessionRow, task: &Ulid) -> Step<TaskRow> {
-    match of(work, task)? {
+pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<TaskRow> {
+    match of(cx, task)? {
         Some(row) if row.session == session.id => Ok(row),
-        None if executor::of(work, task)?.is_none() => {
+        None if executor::of(cx, task)?.is_none() => {
             Err(Failure::new(Code::NotFound, "no such task").into())
         }
         _ => {

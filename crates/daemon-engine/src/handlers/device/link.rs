@@ -14,19 +14,19 @@ use super::{kind, refuse_host};
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, field};
 use crate::membership::key_directory::{self, Act, Purpose};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Asks another device of the person to let this one in: the link, and what is compared, are the answer.
 pub(in crate::handlers) fn link(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: Link,
 ) -> Handled<Linked> {
     refuse_host(engine)?;
     key_directory::keys::check(engine)?;
     let act = Act::Link { label: params.label, kind: Some(kind(params.kind)) };
-    key_directory::begin(engine, work, act, Purpose::Link)??;
+    key_directory::begin(engine, cx, act, Purpose::Link)??;
     let shown = engine.realm.directory().and_then(|directory| directory.client.link());
     let shown = shown.ok_or(Refusal::code(Code::Internal))?;
     Ok(Answer::Now(Linked {
@@ -40,11 +40,11 @@ pub(in crate::handlers) fn link(
 /// Says what a link asks for, and what its device shows as well. The digits of the call are not looked at.
 pub(in crate::handlers) fn approve_preview(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ApprovePreview,
 ) -> Handled<ApproveAsk> {
-    let newcomer = key_directory::newcomer(engine, &read(&params.link)?, work.wall())?;
+    let newcomer = key_directory::newcomer(engine, &read(&params.link)?, cx.wall())?;
     Ok(Answer::Now(ApproveAsk {
         device: newcomer.device,
         label: newcomer.label,
@@ -57,21 +57,21 @@ pub(in crate::handlers) fn approve_preview(
 /// Lets the device of a link in, once the person has compared what both show.
 pub(in crate::handlers) fn approve(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Approve,
 ) -> Handled<Approved> {
     let link = read(&params.link)?;
     let purpose = Purpose::Approve(call.reply.clone(), link.label.clone());
     let act = Act::Approve { link: Box::new(link), sas: params.sas.as_str().to_owned() };
-    key_directory::begin(engine, work, act, purpose)??;
+    key_directory::begin(engine, cx, act, purpose)??;
     Ok(Answer::Later)
 }
 
-fn read(link: &Secret<TICKET_CHARS>) -> Step<LinkRequest> {
+fn read(link: &Secret<TICKET_CHARS>) -> CallResult<LinkRequest> {
     LinkRequest::decode(link.expose()).map_err(|_| field("link", "it is no link of a device"))
 }
 
-fn digits(text: &str) -> Step<Sas> {
+fn digits(text: &str) -> CallResult<Sas> {
     Sas::parse(text).map_err(|_| Halt::Refused(Refusal::code(Code::Internal)))
 }

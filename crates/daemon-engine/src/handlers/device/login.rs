@@ -12,12 +12,12 @@ use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled};
 use crate::membership::key_directory::login::Asker;
 use crate::membership::key_directory::{self, LoginFor};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Has the person sign in. The answer is the page and the code; what comes of it, [`login_status`] and events tell.
 pub(in crate::handlers) fn login(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Login,
 ) -> Handled<LoginStart> {
@@ -32,28 +32,28 @@ pub(in crate::handlers) fn login(
         }
     };
     let named = (params.label, Some(kind(params.kind)));
-    key_directory::login::begin(engine, work, purpose, named, Asker::Login(call.reply.clone()))??;
+    key_directory::login::begin(engine, cx, purpose, named, Asker::Login(call.reply.clone()))??;
     Ok(Answer::Later)
 }
 
 /// Where the last sign-in stands; on demand once that has changed.
 pub(in crate::handlers) fn login_status(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Wait,
 ) -> Handled<LoginState> {
-    let state = key_directory::login::look(engine, work, &call.reply, params.wait_ms.value());
+    let state = key_directory::login::look(engine, cx, &call.reply, params.wait_ms.value());
     Ok(state.map_or(Answer::Later, Answer::Now))
 }
 
 /// Ends the sign-in that waits for its person, if there is one.
 pub(in crate::handlers) fn login_cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Nothing,
 ) -> Handled<Done> {
-    key_directory::login::cancel(engine, work)?;
+    key_directory::login::cancel(engine, cx)?;
     Ok(Answer::Now(Done::OK))
 }

@@ -8,12 +8,12 @@ use messaging_ipc::results::device::{RemovePreview, Removed};
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, field, not_found};
 use crate::membership::key_directory::{self, Act, Purpose};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Says which device would go. Reason and token of the call are not looked at.
 pub(in crate::handlers) fn remove_preview(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     _: &Call,
     params: Remove,
 ) -> Handled<RemovePreview> {
@@ -32,7 +32,7 @@ pub(in crate::handlers) fn remove_preview(
 /// Removes a device. This very one needs no token, and no reason.
 pub(in crate::handlers) fn remove(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Remove,
 ) -> Handled<Removed> {
@@ -46,7 +46,7 @@ pub(in crate::handlers) fn remove(
     };
     let token = token.map(|token| token.expose().to_owned());
     let act = Act::Remove { device, reason, token };
-    key_directory::begin(engine, work, act, Purpose::Remove(call.reply.clone()))??;
+    key_directory::begin(engine, cx, act, Purpose::Remove(call.reply.clone()))??;
     Ok(Answer::Later)
 }
 

@@ -11,12 +11,12 @@ use crate::handlers::device::view;
 use crate::handlers::{Answer, Call, Handled, field};
 use crate::membership::key_directory::login::Asker;
 use crate::membership::key_directory::{self, Act, LoginFor, Purpose};
-use crate::turn::work::{Halt, Work};
+use crate::turn::ctx::{Ctx, Halt};
 
 /// Says what goes, what stays, and what it takes. The call's token is not looked at.
 pub(in crate::handlers) fn erase_preview(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     _: &Call,
     _: Erase,
 ) -> Handled<ErasePreview> {
@@ -39,7 +39,7 @@ pub(in crate::handlers) fn erase_preview(
 /// Erases the person: with a token at once, else by a sign-in.
 pub(in crate::handlers) fn erase(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Erase,
 ) -> Handled<Erased> {
@@ -47,7 +47,7 @@ pub(in crate::handlers) fn erase(
     match params.token {
         Some(token) => {
             let act = Act::Erase { token: token.expose().to_owned() };
-            key_directory::begin(engine, work, act, Purpose::Erase(reply))??;
+            key_directory::begin(engine, cx, act, Purpose::Erase(reply))??;
         }
         None if engine.has_host() => {
             return Err(field("token", "the host has to bring a fresh one for this device's key"));
@@ -55,7 +55,7 @@ pub(in crate::handlers) fn erase(
         None => {
             key_directory::login::begin(
                 engine,
-                work,
+                cx,
                 LoginFor::Erase,
                 (None, None),
                 Asker::Erase(reply),

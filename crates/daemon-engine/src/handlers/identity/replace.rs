@@ -12,17 +12,17 @@ use messaging_ipc::scalars::OrNull;
 use crate::engine::DaemonEngine;
 use crate::handlers::{Answer, Call, Handled, not_found};
 use crate::membership::key_directory::replacing::{self, Replacer};
-use crate::realm::home::{self, Standing};
-use crate::turn::work::{Halt, Step, Work};
+use crate::realm::home::{self, MemberStatus};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Says which device goes, why, and what it takes. Token and label of the call are not looked at.
 pub(in crate::handlers) fn replace_preview(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     _: &Call,
     _: Replace,
 ) -> Handled<ReplacePreview> {
-    let (predecessor, device, sign_ins) = match replacing::untold(engine, work.tx, work.wall())? {
+    let (predecessor, device, sign_ins) = match replacing::untold(engine, cx.tx, cx.wall())? {
         Some(ended) => (ended.predecessor, Some(ended.device), 0),
         None => under_way(engine)?,
     };
@@ -49,14 +49,14 @@ pub(in crate::handlers) fn replace_preview(
 }
 
 /// The device that is replaced, the new one once it has keys, and the sign-ins that are still needed.
-fn under_way(engine: &DaemonEngine) -> Step<(MachineId, Option<MachineId>, u64)> {
+fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>, u64)> {
     let client = engine.realm.directory().map(|directory| &directory.client);
     let unbound = Halt::refused(Code::NoIdentity, "this device was never bound to an account");
     let Some(client) = client.filter(|client| client.person().is_some()) else {
         return Err(unbound);
     };
     match (client.binding(), client.device()) {
-        _ if engine.standing() == Standing::Removed => {
+        _ if engine.standing() == MemberStatus::Removed => {
             Err(Halt::refused(Code::InvalidState, UNBOUND))
         }
         (BindingState::Replacing { predecessor, has_keys, bound }, device) => {
@@ -71,7 +71,7 @@ fn under_way(engine: &DaemonEngine) -> Step<(MachineId, Option<MachineId>, u64)>
 /// Begins a replacement, or goes on with it by a step.
 pub(in crate::handlers) fn replace(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     params: Replace,
 ) -> Handled<Replaced> {
@@ -83,6 +83,6 @@ pub(in crate::handlers) fn replace(
         return Err(Halt::refused(Code::BindingInvalid, words));
     }
     let asked = Replacer { reply: call.reply.clone(), label: params.label };
-    replacing::go_on(engine, work, asked, token)?;
+    replacing::go_on(engine, cx, asked, token)?;
     Ok(Answer::Later)
 }

@@ -6,44 +6,47 @@ use messaging_core::ids::{Address, Ulid};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::field;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::sessions::SessionRow;
 use crate::store::{inbox, sent};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// An item of a session's inbox, or an envelope that the session sent.
 pub(super) struct Answered {
     pub(super) context: String,
     /// The agent at its other end.
-    peer: Target,
+    peer: Recipient,
 }
 
 impl Answered {
     /// Errors: `not_found` when `reply_to` names nothing of this session.
     pub(super) fn find(
-        work: &Work<'_, '_>,
+        cx: &Ctx<'_, '_>,
         session: &SessionRow,
         reply_to: Option<&Ulid>,
-    ) -> Step<Option<Self>> {
+    ) -> CallResult<Option<Self>> {
         let Some(id) = reply_to else { return Ok(None) };
-        if let Some(item) = inbox::by_id(work.tx, id)?.filter(|item| item.session == session.id) {
+        if let Some(item) = inbox::by_id(cx.tx, id)?.filter(|item| item.session == session.id) {
             let (person, device, label) = (item.from_person, item.from_device, item.from_label);
-            let peer = Target { person, device, label, agent: item.from_agent };
+            let peer = Recipient { person, device, label, agent: item.from_agent };
             return Ok(Some(Self { context: item.context_id, peer }));
         }
-        let Some(row) = sent::get(work.tx, id)?.filter(|row| row.session == Some(session.id))
-        else {
+        let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
             return Err(Halt::refused(Code::NotFound, "replyTo names nothing of this session"));
         };
         let (person, device, label) = (row.to_person, row.to_device, row.to_label);
-        let peer = Target { person, device, label, agent: row.to_agent };
+        let peer = Recipient { person, device, label, agent: row.to_agent };
         Ok(Some(Self { context: row.context_id, peer }))
     }
 
     /// Where a reply to the agent of that name goes: to its device, never to a namesake. None for a reply to another agent.
     ///
     /// Errors: `no_recipients` when the device was removed; `invalid_request` when the address names another device.
-    pub(super) fn pin(&self, engine: &DaemonEngine, address: &Address) -> Step<Option<Target>> {
+    pub(super) fn pin(
+        &self,
+        engine: &DaemonEngine,
+        address: &Address,
+    ) -> CallResult<Option<Recipient>> {
         let peer = &self.peer;
         if address.person != peer.person || Some(&address.session) != peer.agent.as_ref() {
             return Ok(None);
@@ -60,6 +63,6 @@ impl Answered {
         {
             return Err(field("to", "a reply goes to the device of the message that it answers"));
         }
-        Ok(Some(Target::of(device, peer.agent.clone())))
+        Ok(Some(Recipient::of(device, peer.agent.clone())))
     }
 }

@@ -7,45 +7,45 @@ use messaging_ipc::params::msg::Send;
 use serde_json::{Map, Value, json};
 
 use super::About;
-use crate::clients::ancestry::Place;
-use crate::realm::Target;
+use crate::clients::causal_budget::CausalPosition;
+use crate::realm::Recipient;
 use crate::store::sessions::SessionRow;
 use crate::transport::outbound::Mail;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// A message with everything that its call left out.
 pub(super) struct Draft<'a> {
     pub(super) session: &'a SessionRow,
-    pub(super) to: &'a Target,
+    pub(super) to: &'a Recipient,
     pub(super) params: &'a Send,
     pub(super) message_id: String,
     pub(super) context_id: String,
     /// The task that it asks for, or goes on with.
     pub(super) task_id: Option<Ulid>,
     pub(super) reply_to: Option<Ulid>,
-    place: Place,
+    place: CausalPosition,
 }
 
 impl<'a> Draft<'a> {
     /// `answered` is the context of the message that this one answers.
     pub(super) fn new(
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         session: &'a SessionRow,
-        to: &'a Target,
+        to: &'a Recipient,
         params: &'a Send,
         about: &About,
         answered: Option<String>,
-        place: Place,
+        place: CausalPosition,
     ) -> Self {
         let message_id = match &params.message_id {
             Some(id) => id.as_str().to_owned(),
-            None => work.ulid().to_string(),
+            None => cx.ulid().to_string(),
         };
         let (task_id, reply_to, context) = match about {
             About::Nothing => (None, None, None),
             // What goes on with a task answers its request, unless the call names something else.
             About::Task(row) => (Some(row.id), Some(row.request_id), Some(&row.context_id)),
-            About::NewTask { .. } => (Some(work.ulid()), None, None),
+            About::NewTask { .. } => (Some(cx.ulid()), None, None),
         };
         let context_id = match &params.context_id {
             Some(id) => id.as_str().to_owned(),

@@ -20,12 +20,12 @@ use crate::membership::key_directory;
 use crate::people::chats::{self, Draft};
 use crate::people::notices;
 use crate::store::suggestions;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Writes one line.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     call: &Call,
     room: &Room,
     params: &Send,
@@ -38,37 +38,37 @@ pub(super) fn send(
         Some(wish) if *room == Room::Dm(own.clone()) => Some(wish.contact.as_str()),
         Some(_) => return Err(field("request", "it goes with a line to one's own person")),
     };
-    key_directory::check(engine, work, &chats::addressees(work.tx, room)?)?;
-    let key = chats::find(engine, work.tx, room)?;
-    let thread = conv::thread(work, &key, params.reply_to.as_ref())?;
+    key_directory::check(engine, cx, &chats::addressees(cx.tx, room)?)?;
+    let key = chats::find(engine, cx.tx, room)?;
+    let thread = conv::thread(cx, &key, params.reply_to.as_ref())?;
     check_size(text)?;
-    call.refuse_secrets(work)?;
+    call.refuse_secrets(cx)?;
     let asked = json!({
         "room": room, "thread": thread, "text": text,
         "contact": contact,
     });
     let given = params.idempotency_key.as_ref();
     let repeat = Repeat::new(&session.key_hash, given, "idempotencyKey", &asked)?;
-    if let Some(first) = repeat.first(work)? {
+    if let Some(first) = repeat.first(cx)? {
         return Ok(Answer::Now(first));
     }
     let is_new = match contact {
-        Some(email) => check_suggestion(work, &session.name, email)?,
+        Some(email) => check_suggestion(cx, &session.name, email)?,
         None => false,
     };
     let draft = Draft { room: &key, text, thread, agent: Some(&session.name), asks: false };
-    let row = chats::write(engine, work, &draft)?;
+    let row = chats::write(engine, cx, &draft)?;
     if let Some(email) = contact.filter(|_| is_new) {
-        suggestions::insert(work.tx, &row.id, &session.name, email, work.now.wall)?;
-        notices::request(engine, work, &row.id, &own, Some(&session.name))?;
+        suggestions::insert(cx.tx, &row.id, &session.name, email, cx.now.wall)?;
+        notices::request(engine, cx, &row.id, &own, Some(&session.name))?;
     }
     let result = Sent { results: vec![result(params, row.id, row.thread)] };
-    repeat.remember(work, &result)?;
+    repeat.remember(cx, &result)?;
     Ok(Answer::Now(result))
 }
 
 /// The text of a send that is a line and nothing else.
-fn only_text(params: &Send) -> Step<&str> {
+fn only_text(params: &Send) -> CallResult<&str> {
     if params.kind.unwrap_or(TaskOrMessage::Message) == TaskOrMessage::Task {
         return Err(field("kind", "a task is for an agent"));
     }
@@ -97,7 +97,7 @@ fn only_text(params: &Send) -> Step<&str> {
 }
 
 /// Errors: `too_large` for more than a chat line holds.
-pub(in crate::handlers) fn check_size(text: &str) -> Step<()> {
+pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
     if utf16_len(text) > CHAT_CHARS {
         return Err(Halt::refused(Code::TooLarge, "a line is at most 8000 UTF-16 units"));
     }
@@ -107,11 +107,11 @@ pub(in crate::handlers) fn check_size(text: &str) -> Step<()> {
 /// Whether the wish is a suggestion that does not wait already.
 ///
 /// Errors: `rate_limited` when too many wait for the person.
-fn check_suggestion(work: &Work<'_, '_>, agent: &SessionName, email: &str) -> Step<bool> {
-    if suggestions::is_open(work.tx, agent, email)? {
+fn check_suggestion(cx: &Ctx<'_, '_>, agent: &SessionName, email: &str) -> CallResult<bool> {
+    if suggestions::is_open(cx.tx, agent, email)? {
         return Ok(false);
     }
-    let (all, of_agent) = suggestions::counts(work.tx, agent)?;
+    let (all, of_agent) = suggestions::counts(cx.tx, agent)?;
     if all >= SUGGESTIONS || of_agent >= SUGGESTIONS_OF_AGENT {
         return Err(Halt::refused(Code::RateLimited, "too many suggestions wait for the person"));
     }

@@ -18,44 +18,44 @@ use crate::engine::DaemonEngine;
 use crate::store::sent::SentRow;
 use crate::store::tasks::{self as rows, Contents, Delivery, TaskRow};
 use crate::transport::outbound;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Asks for a task. A chain that the recipient would refuse is not sent: the task is rejected here.
 ///
 /// Errors: those of [`outbound::prepare`]; nothing is written then.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     draft: &Draft<'_>,
     parent: Option<&TaskRow>,
-) -> Step<SentRow> {
+) -> CallResult<SentRow> {
     // A request has its task's id from the start.
     let task = draft.task_id.ok_or(Halt::Store(StoreError::Other))?;
     let held = match parent {
-        Some(parent) => Some(rows::grants(work.tx, parent)?.ok_or(StoreError::Corrupt)?),
+        Some(parent) => Some(rows::grants(cx.tx, parent)?.ok_or(StoreError::Corrupt)?),
         None => None,
     };
-    let (chain, summary) = match chain(engine, work, draft, &task, held.as_ref()) {
+    let (chain, summary) = match chain(engine, cx, draft, &task, held.as_ref()) {
         Ok(chain) => chain,
-        Err(failure) => return reject(engine, work, draft, &task, failure.code),
+        Err(failure) => return reject(engine, cx, draft, &task, failure.code),
     };
     let mut payload = draft.payload();
     if let Some(payload) = payload.as_object_mut() {
         payload.insert("kind".into(), "task".into());
         payload.insert("delegation".into(), chain);
     }
-    let prepared = outbound::prepare(engine, work, &draft.mail(&payload))?;
-    let delivery = Delivery { stage: prepared.row.stage, code: None, at: work.wall() };
-    let (mut row, contents) = record(work, draft, &task, &prepared.row, delivery);
+    let prepared = outbound::prepare(engine, cx, &draft.mail(&payload))?;
+    let delivery = Delivery { stage: prepared.row.stage, code: None, at: cx.wall() };
+    let (mut row, contents) = record(cx, draft, &task, &prepared.row, delivery);
     row.chain = Some(jcs::to_value(&summary)?);
-    requester::begin(engine, work, &row, &contents)?;
-    outbound::send(engine, work, prepared)
+    requester::begin(engine, cx, &row, &contents)?;
+    outbound::send(engine, cx, prepared)
 }
 
 /// Signs this hop, and verifies the whole as the recipient will.
 fn chain(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     draft: &Draft<'_>,
     task: &Ulid,
     held: Option<&Value>,
@@ -75,39 +75,39 @@ fn chain(
         task: *task,
         from: &from,
         to: &to,
-        ts: work.wall(),
+        ts: cx.wall(),
         exp: None,
         max_depth: max_depth.and_then(|depth| u8::try_from(depth.value()).ok()),
         scope,
     };
-    extend_chain(held, &request, &ready.keys.identity.signing, &*view, work.wall())
+    extend_chain(held, &request, &ready.keys.identity.signing, &*view, cx.wall())
 }
 
 /// Records a request that is not sent.
 fn reject(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     draft: &Draft<'_>,
     task: &Ulid,
     code: Code,
-) -> Step<SentRow> {
-    let sent = outbound::refused(work, &draft.mail(&Value::Null), code)?;
-    let delivery = Delivery { stage: Stage::Rejected, code: Some(code), at: work.wall() };
-    let (mut row, contents) = record(work, draft, task, &sent, delivery);
+) -> CallResult<SentRow> {
+    let sent = outbound::refused(cx, &draft.mail(&Value::Null), code)?;
+    let delivery = Delivery { stage: Stage::Rejected, code: Some(code), at: cx.wall() };
+    let (mut row, contents) = record(cx, draft, task, &sent, delivery);
     let at = row.created_at;
-    (row.state, row.status) = requester::undelivered(work, &row, Some(code), at);
-    requester::begin(engine, work, &row, &contents)?;
+    (row.state, row.status) = requester::undelivered(cx, &row, Some(code), at);
+    requester::begin(engine, cx, &row, &contents)?;
     Ok(sent)
 }
 
 fn record(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     draft: &Draft<'_>,
     task: &Ulid,
     sent: &SentRow,
     delivery: Delivery,
 ) -> (TaskRow, Contents) {
-    let at = work.wall();
+    let at = cx.wall();
     let contents =
         Contents { request: draft.message(), follow_ups: Vec::new(), artifacts: Vec::new() };
     let status = tasks::submitted(at);

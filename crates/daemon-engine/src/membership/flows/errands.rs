@@ -20,11 +20,11 @@ use crate::handlers;
 use crate::membership::appends::{self, AppendTicket};
 use crate::membership::rotation;
 use crate::turn::calls::CallKey;
-use crate::turn::work::{Work, judged};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Why an entry is appended.
 #[derive(Debug)]
-pub(crate) enum Errand {
+pub(crate) enum AppendPurpose {
     /// An invite was opened; its ticket goes to the caller.
     Invite { reply: Reply, ticket: InviteTicket },
     /// An invite was taken back.
@@ -43,7 +43,7 @@ pub(crate) enum Errand {
     Tidy,
 }
 
-impl Errand {
+impl AppendPurpose {
     fn reply(&self) -> Option<&Reply> {
         match self {
             Self::Invite { reply, .. }
@@ -64,7 +64,7 @@ impl Errand {
 /// The entries that somebody waits for.
 #[derive(Debug)]
 pub(super) struct Errands {
-    waiting: BTreeMap<AppendTicket, Errand>,
+    waiting: BTreeMap<AppendTicket, AppendPurpose>,
     /// Former admins may have left invites open.
     untidy: bool,
 }
@@ -86,14 +86,14 @@ impl Errands {
     pub(super) fn keep(&mut self, waits: impl Fn(AppendTicket) -> bool) {
         self.waiting.retain(|ticket, errand| {
             let kept = waits(*ticket);
-            self.untidy |= !kept && matches!(errand, Errand::Tidy);
+            self.untidy |= !kept && matches!(errand, AppendPurpose::Tidy);
             kept
         });
     }
 
     /// Whether a new encryption key waits to be published.
     pub(super) fn rotates(&self) -> bool {
-        self.waiting.values().any(|errand| matches!(errand, Errand::Rotate))
+        self.waiting.values().any(|errand| matches!(errand, AppendPurpose::Rotate))
     }
 
     /// Whether somebody waits for an entry.
@@ -108,50 +108,57 @@ impl Errands {
 }
 
 /// Appends an entry; whoever the errand names is told how it ended.
-pub(crate) fn append(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, op: Op, errand: Errand) {
-    let ticket = appends::submit(engine, work, op);
+pub(crate) fn append(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    op: Op,
+    errand: AppendPurpose,
+) {
+    let ticket = appends::submit(engine, cx, op);
     engine.flows.errands.waiting.insert(ticket, errand);
 }
 
 /// An entry's end is known.
 pub(crate) fn appended(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     ticket: AppendTicket,
     outcome: Result<RosterHead, Failure>,
 ) -> Result<(), StoreError> {
     let Some(errand) = engine.flows.errands.waiting.remove(&ticket) else { return Ok(()) };
     if let Err(failure) = outcome {
         match errand.reply() {
-            None if matches!(errand, Errand::Rotate) => rotation::refused(engine, work, failure),
-            Some(reply) => reply.refuse(work, failure.into()),
+            None if matches!(errand, AppendPurpose::Rotate) => {
+                rotation::refused(engine, cx, failure)
+            }
+            Some(reply) => reply.refuse(cx, failure.into()),
             // A relay that was away is asked again; any other end needs no second try.
             None => engine.flows.errands.untidy |= failure.code == Code::RelayUnavailable,
         }
         return Ok(());
     }
     match errand {
-        Errand::Invite { reply, ticket } => invited(work, &reply, &ticket),
-        Errand::Revoke { reply } => reply.result(work, &Done::OK),
-        Errand::Rekey { reply, result } => reply.result(work, &result),
-        Errand::Add { reply, machine } | Errand::Role { reply, machine } => {
-            match judged(handlers::one_member(engine, &machine))? {
-                Ok(member) => reply.result(work, &OneMember { member }),
-                Err(refusal) => reply.refuse(work, refusal),
+        AppendPurpose::Invite { reply, ticket } => invited(cx, &reply, &ticket),
+        AppendPurpose::Revoke { reply } => reply.result(cx, &Done::OK),
+        AppendPurpose::Rekey { reply, result } => reply.result(cx, &result),
+        AppendPurpose::Add { reply, machine } | AppendPurpose::Role { reply, machine } => {
+            match split_refusal(handlers::one_member(engine, &machine))? {
+                Ok(member) => reply.result(cx, &OneMember { member }),
+                Err(refusal) => reply.refuse(cx, refusal),
             }
         }
-        Errand::Remove { reply, result } => reply.result(work, &result),
+        AppendPurpose::Remove { reply, result } => reply.result(cx, &result),
         // The roster names the key: that is what is waited for.
-        Errand::Rotate | Errand::Tidy => {}
+        AppendPurpose::Rotate | AppendPurpose::Tidy => {}
     }
     Ok(())
 }
 
-fn invited(work: &mut Work<'_, '_>, reply: &Reply, ticket: &InviteTicket) {
+fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, ticket: &InviteTicket) {
     let text = ticket.encode().ok().and_then(|text| Secret::parse(&text).ok());
     match text {
         Some(text) => reply.result(
-            work,
+            cx,
             &Invited {
                 invite_id: ticket.invite_id,
                 ticket: text,
@@ -160,14 +167,14 @@ fn invited(work: &mut Work<'_, '_>, reply: &Reply, ticket: &InviteTicket) {
             },
         ),
         // An address of the allowed length always leaves room for a ticket.
-        None => reply.refuse(work, Refusal::code(Code::Internal)),
+        None => reply.refuse(cx, Refusal::code(Code::Internal)),
     }
 }
 
 /// The roster has a new head: a removal or demotion by this machine is followed by the revocation of that admin's invites.
 pub(crate) fn roster_changed(
     engine: &mut DaemonEngine,
-    _: &mut Work<'_, '_>,
+    _: &mut Ctx<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     let takes_rights = matches!(
@@ -179,7 +186,7 @@ pub(crate) fn roster_changed(
 }
 
 /// Takes back what former admins left open, as soon as the relay is there.
-pub(super) fn tidy(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if !engine.flows.errands.untidy || !engine.link.takes_mail() {
         return;
     }
@@ -189,8 +196,8 @@ pub(super) fn tidy(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
         return;
     }
     let Some(roster) = ready.realm.team() else { return };
-    for invite_id in orphans(roster, &ready.me.machine, work.wall()) {
-        append(engine, work, Op::InviteRevoke { invite_id }, Errand::Tidy);
+    for invite_id in orphans(roster, &ready.me.machine, cx.wall()) {
+        append(engine, cx, Op::InviteRevoke { invite_id }, AppendPurpose::Tidy);
     }
 }
 

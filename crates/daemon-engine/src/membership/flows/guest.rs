@@ -35,10 +35,10 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::realm;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::transport::link;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::Work;
 
 pub(crate) use claim::claim;
 pub(super) use claim::leave as leave_claim;
@@ -181,13 +181,13 @@ impl Guest {
 /// Stores what a new guest intends, has its keys written, and then dials. A guest that nobody waits for makes room.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
 ) -> Result<(), StoreError> {
-    make_room(engine, work);
-    guest.intent.store(work)?;
+    make_room(engine, cx);
+    guest.intent.store(cx)?;
     let token = engine.save_tokens.next();
-    work.wish(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
+    cx.emit(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
     guest.step = Step::Saving(token);
     engine.flows.guest = Some(guest);
     Ok(())
@@ -196,50 +196,50 @@ pub(super) fn begin(
 /// Goes on with a guest whose keys are written.
 pub(super) fn proceed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     guest: Guest,
 ) -> Result<(), StoreError> {
-    make_room(engine, work);
-    guest.intent.store(work)?;
-    dial(engine, work, guest);
+    make_room(engine, cx);
+    guest.intent.store(cx)?;
+    dial(engine, cx, guest);
     Ok(())
 }
 
 /// Drops a guest that nobody waits for.
-pub(super) fn make_room(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.flows.guest.take().is_some() {
-        link::hang_up(engine, work);
+        link::hang_up(engine, cx);
     }
 }
 
 /// Settles what an earlier process, or an earlier call, left open.
-pub(super) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if engine.flows.guest.is_some() || engine.standing() != Standing::Outside {
+pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.flows.guest.is_some() || engine.standing() != MemberStatus::Outside {
         return Ok(());
     }
-    let mut intent = Intent::load(work.tx)?;
+    let mut intent = Intent::load(cx.tx)?;
     if intent.is_none() && recovery::is_needed(engine) {
         intent = recovery::intent(engine);
         if intent.is_none() {
-            engine.link.report(work, recovery::NO_TEAM_ID);
+            engine.link.report(cx, link::NO_TEAM_ID);
         }
     }
     let Some(intent) = intent else { return Ok(()) };
     match engine.home.keys.clone().filter(|keys| *keys.machine() == intent.machine) {
         Some(keys) => {
-            let guest = Guest::new(Goal::Settle, intent, keys, None, work.mono());
+            let guest = Guest::new(Goal::Settle, intent, keys, None, cx.mono());
             engine.flows.guest = Some(guest);
             Ok(())
         }
         // Its keys were never written, so nothing was ever sent.
-        None => Intent::forget(work),
+        None => Intent::forget(cx),
     }
 }
 
 /// A file write has ended.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -248,23 +248,23 @@ pub(super) fn saved(
         Step::Saving(waited) if waited == token => {
             if ok {
                 engine.home.keys = Some(guest.keys.clone());
-                dial(engine, work, guest);
+                dial(engine, cx, guest);
                 return Ok(());
             }
-            fail(engine, work, guest, Refusal::code(Code::Internal))
+            fail(engine, cx, guest, Refusal::code(Code::Internal))
         }
         Step::Keeping(waited) if waited == token => {
             if ok {
-                return adopt(engine, work, guest);
+                return adopt(engine, cx, guest);
             }
             // A place whose keys are not on the disk is not taken: the keys wait on, and are claimed again.
-            let guest = Guest { goal: Goal::Claim { until: work.mono() }, ..guest };
-            fail(engine, work, guest, Refusal::code(Code::Internal))
+            let guest = Guest { goal: Goal::Claim { until: cx.mono() }, ..guest };
+            fail(engine, cx, guest, Refusal::code(Code::Internal))
         }
         Step::Configuring(waited) if waited == token => {
             // A configuration that could not be written is written at the next start.
-            pairing::outgrown(engine, work);
-            welcome(engine, work, guest);
+            pairing::outgrown(engine, cx);
+            welcome(engine, cx, guest);
             Ok(())
         }
         _ => {
@@ -275,23 +275,23 @@ pub(super) fn saved(
 }
 
 /// Does what is due.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     let Some(mut guest) = engine.flows.guest.take() else { return Ok(()) };
     if guest.answer_by <= now && guest.reply.is_some() {
         let words = "the relay did not answer in time";
         if !guest.must_settle() {
-            return fail(engine, work, guest, Refusal::new(Code::RelayUnavailable, words));
+            return fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words));
         }
         // Nobody waits any more: what was sent is settled, and nothing new is begun.
         guest.goal = Goal::Settle;
         if let Some(reply) = guest.reply.take() {
-            reply.refuse(work, Refusal::new(Code::RelayUnavailable, words));
+            reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
         }
     }
     match &guest.step {
         Step::Resting { until } if *until <= now => {
-            dial(engine, work, guest);
+            dial(engine, cx, guest);
             return Ok(());
         }
         Step::Paging { talk, .. }
@@ -300,8 +300,8 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
         | Step::Syncing { talk, .. }
             if talk.by <= now =>
         {
-            link::hang_up(engine, work);
-            return lost(engine, work, guest);
+            link::hang_up(engine, cx);
+            return lost(engine, cx, guest);
         }
         _ => {}
     }
@@ -310,25 +310,25 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
 }
 
 /// The guest's link is gone.
-pub(super) fn down(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     match engine.flows.guest.take() {
-        Some(guest) => lost(engine, work, guest),
+        Some(guest) => lost(engine, cx, guest),
         None => Ok(()),
     }
 }
 
-fn dial(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, mut guest: Guest) {
+fn dial(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut guest: Guest) {
     guest.step = Step::Dialing;
     guest.refused = None;
     guest.idle_dials = guest.idle_dials.saturating_add(1);
-    engine.link.guest(work, guest.intent.relay.clone());
+    engine.link.guest(cx, guest.intent.relay.clone());
     engine.flows.guest = Some(guest);
 }
 
 /// A conversation ended before its end.
 fn lost(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
 ) -> Result<(), StoreError> {
     let is_stranger = matches!(guest.refused, Some(Code::NotMember | Code::UnknownDevice));
@@ -339,13 +339,13 @@ fn lost(
         }
         // A relay hangs up on a guest after eight frames or ten seconds: what was fetched is kept.
         Step::Paging { .. } | Step::Syncing { .. } if guest.idle_dials == 0 => {
-            dial(engine, work, guest);
+            dial(engine, cx, guest);
             return Ok(());
         }
         _ => {}
     }
     if let Goal::Claim { until } = guest.goal {
-        return claim::lost(engine, work, guest, until);
+        return claim::lost(engine, cx, guest, until);
     }
     match &guest.step {
         // The relay does not know this machine: what was sent has not arrived, or not yet.
@@ -354,18 +354,18 @@ fn lost(
             if matches!(guest.goal, Goal::Settle) {
                 if recovery::is_needed(engine) {
                     // It keeps asking: a relay that lost the team gets it back from the other members.
-                    engine.link.report(work, TURNED_AWAY);
-                } else if work.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
+                    engine.link.report(cx, TURNED_AWAY);
+                } else if cx.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
                     // An entry is taken within the clock skew of its time, and that may have been ahead: after that it
                     // never arrives.
-                    return end(engine, work, guest);
+                    return end(engine, cx, guest);
                 }
-                guest.step = Step::Resting { until: work.mono().plus(LONGEST_REST_MS) };
+                guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
                 engine.flows.guest = Some(guest);
                 return Ok(());
             }
             if guest.idle_dials < MAX_IDLE_DIALS {
-                dial(engine, work, guest);
+                dial(engine, cx, guest);
                 return Ok(());
             }
         }
@@ -377,7 +377,7 @@ fn lost(
     }
     if guest.must_settle() {
         let wait = REST_MS.saturating_mul(1 << guest.idle_dials.min(5)).min(LONGEST_REST_MS);
-        guest.step = Step::Resting { until: work.mono().plus(wait) };
+        guest.step = Step::Resting { until: cx.mono().plus(wait) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
@@ -385,13 +385,13 @@ fn lost(
     let unavailable = Refusal::new(Code::RelayUnavailable, words);
     // Trying again would not help whoever holds a useless invite and is no member.
     let refusal = guest.no_use.clone().unwrap_or(unavailable);
-    fail(engine, work, guest, refusal)
+    fail(engine, cx, guest, refusal)
 }
 
 /// Ends a guest that has no place in the team, and says why.
 fn fail(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     refusal: Refusal,
 ) -> Result<(), StoreError> {
@@ -399,26 +399,26 @@ fn fail(
         // It may be this machine that used the invite: an earlier redeem arrived late. Greeting tells.
         guest.no_use = Some(refusal);
         guest.unsettled = true;
-        dial(engine, work, guest);
+        dial(engine, cx, guest);
         return Ok(());
     }
-    link::hang_up(engine, work);
+    link::hang_up(engine, cx);
     if let Some(reply) = guest.reply.take() {
-        reply.refuse(work, refusal);
+        reply.refuse(cx, refusal);
     }
     let claims = matches!(guest.goal, Goal::Claim { .. });
     if guest.under_way && !claims {
         // The caller knows that it failed; whether it did is still found out, or the team has a member that nobody is.
         guest.goal = Goal::Settle;
-        guest.step = Step::Resting { until: work.mono().plus(LONGEST_REST_MS) };
+        guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
-    end(engine, work, guest)
+    end(engine, cx, guest)
 }
 
 /// Forgets a guest that has no place in the team.
-fn end(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, guest: Guest) -> Result<(), StoreError> {
+fn end(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
     if let Goal::Claim { .. } = guest.goal {
         // It began nothing, but may have interrupted the settling of an earlier try.
         engine.flows.look = true;
@@ -426,40 +426,40 @@ fn end(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, guest: Guest) -> Resu
     }
     if let Some(reply) = guest.reply {
         reply.refuse(
-            work,
+            cx,
             Refusal::new(Code::RelayUnavailable, "the relay does not know this machine"),
         );
     }
-    Intent::forget(work)
+    Intent::forget(cx)
 }
 
 /// The chain names this machine: it is the home's realm from now on.
 fn adopt(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
 ) -> Result<(), StoreError> {
     let is_recovery = recovery::is_needed(engine);
     engine.home.keys = Some(guest.keys.clone());
     let config = guest.intent.config();
-    realm::adopt(engine, work, guest.chain.clone(), &config)?;
+    realm::adopt(engine, cx, guest.chain.clone(), &config)?;
     if is_recovery {
         engine.link.forget_error();
-        recovery::announce(engine, work)?;
+        recovery::announce(engine, cx)?;
     }
-    Intent::forget(work)?;
+    Intent::forget(cx)?;
     let token = engine.save_tokens.next();
     let Intent { relay, person, label, .. } = guest.intent.clone();
-    work.wish(Out::SaveConfig { token, relay, person, label });
+    cx.emit(Out::SaveConfig { token, relay, person, label });
     guest.unsettled = false;
     guest.step = Step::Configuring(token);
     engine.flows.guest = Some(guest);
-    link::join_realm(engine, work);
+    link::join_realm(engine, cx);
     Ok(())
 }
 
 /// Everything is written: the caller is told.
-fn welcome(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, guest: Guest) {
+fn welcome(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) {
     let Guest { goal, intent, reply, .. } = guest;
     let Some(reply) = reply else { return };
     let Intent { team, person, label, machine: device, .. } = intent;
@@ -467,18 +467,18 @@ fn welcome(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, guest: Guest) {
         Goal::Join { .. } => match engine.realm.device(&device) {
             Some(me) => {
                 let role = me.role;
-                reply.result(work, &Joined { team, device, person, label, role });
+                reply.result(cx, &Joined { team, device, person, label, role });
             }
             None => {
                 let words = "this machine was removed while it joined";
-                reply.refuse(work, Refusal::new(Code::NotMember, words));
+                reply.refuse(cx, Refusal::new(Code::NotMember, words));
             }
         },
         Goal::Claim { .. } => {
-            reply.result(work, &Claimed::Joined { team, device, person, label });
+            reply.result(cx, &Claimed::Joined { team, device, person, label });
         }
         Goal::Found { .. } | Goal::Settle => {
-            reply.result(work, &Created { team, device, person, label });
+            reply.result(cx, &Created { team, device, person, label });
         }
     }
 }

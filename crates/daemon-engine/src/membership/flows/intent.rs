@@ -6,7 +6,7 @@ use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
 use crate::store::kv;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// The place that this machine is about to take. It holds no secret: the invite's stays in the caller's ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,14 +29,14 @@ impl Intent {
     }
 
     /// Stores it in the place of any other.
-    pub(super) fn store(&self, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+    pub(super) fn store(&self, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
         let text = serde_json::to_string(self).map_err(|_| StoreError::Other)?;
-        kv::set(work.tx, kv::INTENT, &text)
+        kv::set(cx.tx, kv::INTENT, &text)
     }
 
     /// Forgets the stored intent.
-    pub(super) fn forget(work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-        kv::delete(work.tx, kv::INTENT)
+    pub(super) fn forget(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+        kv::delete(cx.tx, kv::INTENT)
     }
 
     /// What the configuration must say once the place is taken.

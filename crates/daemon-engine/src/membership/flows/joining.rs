@@ -16,19 +16,19 @@ use super::{pairing, recovery};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
-use crate::realm::home::Standing;
-use crate::turn::work::{Halt, Step, Work};
+use crate::realm::home::MemberStatus;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Begins to found a team.
 pub(crate) fn found(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     params: &Create,
-) -> Step<()> {
+) -> CallResult<()> {
     check_free(engine)?;
-    let keys = founders_keys(engine, work)?;
-    let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
+    let keys = founders_keys(engine, cx)?;
+    let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let chain = Roster::from_entries([&genesis])?;
     let team = *chain.team_id().ok_or_else(unfounded)?;
     let intent = Intent {
@@ -38,21 +38,24 @@ pub(crate) fn found(
         label: params.label.clone(),
         machine: *keys.machine(),
     };
-    let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), work.mono());
-    guest::begin(engine, work, guest)?;
+    let guest = Guest::new(Goal::Found { genesis }, intent, keys, Some(reply), cx.mono());
+    guest::begin(engine, cx, guest)?;
     Ok(())
 }
 
 /// The keys of a new team's founder: those that were prepared for it, else the home's.
-pub(super) fn founders_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Step<IdentityFile> {
+pub(super) fn founders_keys(
+    engine: &DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+) -> CallResult<IdentityFile> {
     let prepared = pairing::founding_keys(engine)?.map(|held| held.identity());
-    Ok(prepared.unwrap_or_else(|| own_keys(engine, work)))
+    Ok(prepared.unwrap_or_else(|| own_keys(engine, cx)))
 }
 
 /// The keys that the home has, or new ones. Existing keys are used again and never overwritten: they may be the only copy
 /// of an admin's.
-pub(super) fn own_keys(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> IdentityFile {
-    engine.home.keys.clone().unwrap_or_else(|| IdentityFile::generate(work.rng))
+pub(super) fn own_keys(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> IdentityFile {
+    engine.home.keys.clone().unwrap_or_else(|| IdentityFile::generate(cx.rng))
 }
 
 /// Signs the first entry of a team whose only member and admin has these keys.
@@ -76,32 +79,31 @@ pub(super) fn genesis(
 /// Begins to join a team. A join that was left unfinished goes on with the keys it began with.
 pub(crate) fn join(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     ticket: InviteTicket,
     label: &Label,
-) -> Step<()> {
+) -> CallResult<()> {
     check_free(engine)?;
     let person = PersonId::from(&ticket.person);
-    let unfinished =
-        Intent::load(work.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
-            intent.team == ticket.team
-                && intent.person == person
-                && intent.label == *label
-                && intent.machine == *keys.machine()
-        });
-    let now = work.mono();
+    let unfinished = Intent::load(cx.tx)?.zip(engine.home.keys.clone()).filter(|(intent, keys)| {
+        intent.team == ticket.team
+            && intent.person == person
+            && intent.label == *label
+            && intent.machine == *keys.machine()
+    });
+    let now = cx.mono();
     if let Some((intent, keys)) = unfinished {
         // The relay may already count this machine in, whatever became of the ticket since: that is asked first.
         let intent = Intent { relay: ticket.relay.clone(), ..intent };
         let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
-        guest::proceed(engine, work, guest.unsettled())?;
+        guest::proceed(engine, cx, guest.unsettled())?;
         return Ok(());
     }
-    if ticket.expires <= work.wall() {
+    if ticket.expires <= cx.wall() {
         return Err(Halt::refused(Code::InviteInvalid, "the ticket has expired"));
     }
-    let keys = own_keys(engine, work);
+    let keys = own_keys(engine, cx);
     let intent = Intent {
         relay: ticket.relay.clone(),
         team: ticket.team,
@@ -110,25 +112,27 @@ pub(crate) fn join(
         machine: *keys.machine(),
     };
     let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
-    guest::begin(engine, work, guest)?;
+    guest::begin(engine, cx, guest)?;
     Ok(())
 }
 
 /// A home founds or joins once, and one call at a time.
-pub(crate) fn check_free(engine: &DaemonEngine) -> Step<()> {
+pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let words = match engine.standing() {
-        Standing::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
+        MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
             "another create, join or claim is under way"
         }
-        Standing::Outside if engine.flows.keeping.is_some() || engine.flows.creation.is_some() => {
+        MemberStatus::Outside
+            if engine.flows.keeping.is_some() || engine.flows.creation.is_some() =>
+        {
             "keys are being written or erased"
         }
-        Standing::Outside if recovery::is_needed(engine) => HAS_KEYS,
-        Standing::Outside => return Ok(()),
-        Standing::Member if engine.link.is_turned_away() => TURNED_AWAY,
-        Standing::Member => "this machine is in a team already",
-        Standing::Removed => "this machine was removed from its team; leave it first",
-        Standing::KeysMissing => "this machine's keys are missing; restore identity.json",
+        MemberStatus::Outside if recovery::is_needed(engine) => HAS_KEYS,
+        MemberStatus::Outside => return Ok(()),
+        MemberStatus::Member if engine.link.is_turned_away() => TURNED_AWAY,
+        MemberStatus::Member => "this machine is in a team already",
+        MemberStatus::Removed => "this machine was removed from its team; leave it first",
+        MemberStatus::KeysMissing => "this machine's keys are missing; restore identity.json",
     };
     Err(Halt::refused(Code::InvalidState, words))
 }

@@ -13,10 +13,10 @@ use super::joining::{check_free, own_keys};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::pairing::{PairingFile, Place, Purpose};
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// A write or an erasure of `pairing.json` that a caller waits for.
 #[derive(Debug)]
@@ -42,26 +42,26 @@ impl Keeping {
 /// The founding keys, when they wait already; else they are made, and the caller is told when they are on disk.
 pub(crate) fn prepare(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
-) -> Step<Option<Prepared>> {
+) -> CallResult<Option<Prepared>> {
     check_free(engine)?;
     match &engine.home.pairing {
         Some(PairingFile { purpose: Purpose::Found, keys }) => return Ok(Some(prepared(keys))),
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, work, reply, Purpose::Found);
+    keep(engine, cx, reply, Purpose::Found);
     Ok(None)
 }
 
 /// The admit card of the keys that wait for this very place; else they are made, and the caller is told when they are on disk.
 pub(crate) fn pair(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     place: Place,
-) -> Step<Option<Paired>> {
+) -> CallResult<Option<Paired>> {
     check_free(engine)?;
     match &engine.home.pairing {
         Some(PairingFile { purpose: Purpose::Pair(held), keys }) if *held == place => {
@@ -71,41 +71,36 @@ pub(crate) fn pair(
         Some(_) => return Err(pairing_waits()),
         None => {}
     }
-    keep(engine, work, reply, Purpose::Pair(place));
+    keep(engine, cx, reply, Purpose::Pair(place));
     Ok(None)
 }
 
 /// Drops the keys that wait. A claim that waits with them ends.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
-) -> Step<Option<PairCancelled>> {
-    guest::leave_claim(engine, work);
+) -> CallResult<Option<PairCancelled>> {
+    guest::leave_claim(engine, cx);
     check_free(engine)?;
     if engine.home.pairing.is_none() {
         return Ok(Some(PairCancelled { cancelled: false }));
     }
     let token = engine.save_tokens.next();
-    work.wish(Out::ErasePairing { token });
+    cx.emit(Out::ErasePairing { token });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Erase });
     Ok(None)
 }
 
-fn keep(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, reply: Reply, purpose: Purpose) {
-    let pairing = Box::new(PairingFile { purpose, keys: own_keys(engine, work).identity });
+fn keep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, reply: Reply, purpose: Purpose) {
+    let pairing = Box::new(PairingFile { purpose, keys: own_keys(engine, cx).identity });
     let token = engine.save_tokens.next();
-    work.wish(Out::SavePairing { token, pairing: pairing.clone() });
+    cx.emit(Out::SavePairing { token, pairing: pairing.clone() });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });
 }
 
 /// A file write has ended.
-pub(super) fn saved(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    token: SaveToken,
-    ok: bool,
-) {
+pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
     let Some(Keeping { reply, act, .. }) =
         engine.flows.keeping.take_if(|keeping| keeping.token == token)
     else {
@@ -113,39 +108,39 @@ pub(super) fn saved(
     };
     if !ok {
         // What a failed erasure left is known, and what a failed write left has been told to nobody.
-        return reply.refuse(work, Refusal::code(Code::Internal));
+        return reply.refuse(cx, Refusal::code(Code::Internal));
     }
     match act {
         Act::Write(pairing) => {
             match &pairing.purpose {
-                Purpose::Found => reply.result(work, &prepared(&pairing.keys)),
+                Purpose::Found => reply.result(cx, &prepared(&pairing.keys)),
                 Purpose::Pair(place) => match paired(&pairing.keys, place) {
-                    Ok(paired) => reply.result(work, &paired),
-                    Err(failure) => reply.refuse(work, failure.into()),
+                    Ok(paired) => reply.result(cx, &paired),
+                    Err(failure) => reply.refuse(cx, failure.into()),
                 },
             }
             engine.home.pairing = Some(*pairing);
         }
         Act::Erase => {
             engine.home.pairing = None;
-            reply.result(work, &PairCancelled { cancelled: true });
+            reply.result(cx, &PairCancelled { cancelled: true });
         }
     }
 }
 
 /// This machine has its place: keys that still wait are dropped. Should that fail, the next start does it.
-pub(crate) fn outgrown(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let settled = engine.standing() == Standing::Member;
+pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let settled = engine.standing() == MemberStatus::Member;
     if settled && engine.home.pairing.take().is_some() {
         let token = engine.save_tokens.next();
-        work.wish(Out::ErasePairing { token });
+        cx.emit(Out::ErasePairing { token });
     }
 }
 
 /// The keys that a team is founded with: those that wait for it.
 ///
 /// Errors: `invalid_state` while keys wait for an admin.
-pub(super) fn founding_keys(engine: &DaemonEngine) -> Step<Option<&PairingFile>> {
+pub(super) fn founding_keys(engine: &DaemonEngine) -> CallResult<Option<&PairingFile>> {
     match &engine.home.pairing {
         Some(PairingFile { purpose: Purpose::Pair(_), .. }) => Err(pairing_waits()),
         held => Ok(held.as_ref()),
@@ -155,7 +150,7 @@ pub(super) fn founding_keys(engine: &DaemonEngine) -> Step<Option<&PairingFile>>
 /// The keys that an admin may have admitted.
 ///
 /// Errors: `invalid_state` without any, and while founding keys wait.
-pub(super) fn waiting(engine: &DaemonEngine) -> Step<(&PairingFile, &Place)> {
+pub(super) fn waiting(engine: &DaemonEngine) -> CallResult<(&PairingFile, &Place)> {
     match &engine.home.pairing {
         Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),
         None => {

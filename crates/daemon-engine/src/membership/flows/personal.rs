@@ -22,8 +22,8 @@ use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::realm;
 use crate::store::kv;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// A personal team that waits for a file write.
 #[derive(Debug)]
@@ -40,18 +40,18 @@ pub(super) struct Creation {
 /// Errors: `invalid_state` in a home that has a team, or had one on a relay.
 pub(crate) fn create_personal(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     params: &CreatePersonal,
-) -> Step<()> {
+) -> CallResult<()> {
     check_free(engine)?;
     if engine.config.relay.is_some() {
         let words =
             "config.json names a team's relay, but the database has no team; restore messaging.db";
         return Err(Halt::refused(Code::InvalidState, words));
     }
-    let keys = founders_keys(engine, work)?;
-    let genesis = genesis(&keys, &params.team, &params.person, &params.label, work.wall())?;
+    let keys = founders_keys(engine, cx)?;
+    let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let roster = Roster::from_entries([&genesis])?;
     let created = Created {
         team: *roster.team_id().ok_or_else(unfounded)?,
@@ -59,10 +59,10 @@ pub(crate) fn create_personal(
         person: PersonId::from(&params.person),
         label: params.label.clone(),
     };
-    guest::make_room(engine, work);
-    Intent::forget(work)?;
+    guest::make_room(engine, cx);
+    Intent::forget(cx)?;
     let token = engine.save_tokens.next();
-    work.wish(Out::SaveIdentity { token, identity: Box::new(keys.clone()) });
+    cx.emit(Out::SaveIdentity { token, identity: Box::new(keys.clone()) });
     let unsaved = Some(Box::new((keys, roster)));
     engine.flows.creation = Some(Creation { token, reply, created, unsaved });
     Ok(())
@@ -71,7 +71,7 @@ pub(crate) fn create_personal(
 /// Takes the next step after a file write.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -82,19 +82,19 @@ pub(super) fn saved(
     };
     match unsaved {
         // The team works without the names in the settings.
-        None => reply.result(work, &created),
+        None => reply.result(cx, &created),
         Some(_) if !ok => {
-            reply.refuse(work, Refusal::new(Code::Internal, "the keys could not be saved"));
+            reply.refuse(cx, Refusal::new(Code::Internal, "the keys could not be saved"));
         }
         Some(unsaved) => {
             let (keys, roster) = *unsaved;
             let (person, label) = (created.person.clone(), created.label.clone());
             engine.home.keys = Some(keys);
             let config = kv::IdentityConfig { relay: None, person, label };
-            realm::adopt(engine, work, roster, &config)?;
-            pairing::outgrown(engine, work);
+            realm::adopt(engine, cx, roster, &config)?;
+            pairing::outgrown(engine, cx);
             let token = engine.save_tokens.next();
-            work.wish(Out::SaveNames { token, person: config.person, label: config.label });
+            cx.emit(Out::SaveNames { token, person: config.person, label: config.label });
             engine.flows.creation = Some(Creation { token, reply, created, unsaved: None });
         }
     }

@@ -10,25 +10,22 @@ use messaging_store::StoreError;
 use super::intent::Intent;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, Alert};
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
-
-/// `relay.lastError` of a home that cannot recover, because its settings were written before they held the team's id.
-pub(crate) const NO_TEAM_ID: &str = "config.json does not name the team";
 
 /// Keeps the team's id in the settings.
-pub(crate) fn record_team(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(crate) fn record_team(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let team = engine.realm.team().and(engine.realm.id()).copied();
     if let Some(team) = team.filter(|team| engine.config.team_id != Some(*team)) {
         engine.config.team_id = Some(team);
-        work.wish(Out::SaveTeam { team });
+        cx.emit(Out::SaveTeam { team });
     }
 }
 
 /// Whether the home's keys and settings belong to a team on a relay that its database does not know.
 pub(super) fn is_needed(engine: &DaemonEngine) -> bool {
-    engine.standing() == Standing::Outside
+    engine.standing() == MemberStatus::Outside
         && engine.home.keys.is_some()
         && engine.config.relay.is_some()
         && engine.config.person.is_some()
@@ -47,13 +44,9 @@ pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
 }
 
 /// Tells the person what the recovery could not bring back.
-pub(super) fn announce(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn announce(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let text = "This device was recovered from the relay. Its earlier mail, tasks and permissions, blocks included, were in \
                 the lost database. Check `messaging grant list`.";
-    let (source, at) = ("recovered".to_owned(), work.wall());
-    notices::alert(
-        engine,
-        work,
-        Alert { source, person: None, device: None, text: text.into(), at },
-    )
+    let (source, at) = ("recovered".to_owned(), cx.wall());
+    notices::alert(engine, cx, Alert { source, person: None, device: None, text: text.into(), at })
 }

@@ -24,8 +24,8 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::store::kv;
 use crate::transport::link;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// A change of relay under way.
 #[derive(Debug)]
@@ -55,19 +55,19 @@ enum Stage {
 /// Errors: `invalid_state` while another change is under way.
 pub(crate) fn set_relay(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     relay: RelayUrl,
-) -> Step<()> {
+) -> CallResult<()> {
     if engine.flows.relocation.is_some() {
         return Err(Halt::refused(Code::InvalidState, "another change of relay is under way"));
     }
-    link::hang_up(engine, work);
-    engine.link.guest(work, relay.clone());
+    link::hang_up(engine, cx);
+    engine.link.guest(cx, relay.clone());
     engine.flows.relocation = Some(Relocation {
         reply,
         result: RelaySet { relay, previous: engine.config.relay.clone() },
-        answer_by: work.mono().plus(ANSWER_MS),
+        answer_by: cx.mono().plus(ANSWER_MS),
         stage: Stage::Dialing,
     });
     Ok(())
@@ -83,15 +83,15 @@ impl Relocation {
     pub(super) fn challenged(
         mut self,
         engine: &mut DaemonEngine,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         challenge: &Challenge,
     ) {
         let genesis = engine.realm.team().and_then(|roster| roster.entries().first());
         let Some(genesis) = genesis.filter(|genesis| engine.is_me(genesis.by())) else {
-            return self.greet(engine, work, challenge, None);
+            return self.greet(engine, cx, challenge, None);
         };
         let req = engine.link.req();
-        engine.link.send(work, text::roster_return(&req, genesis.canonical().as_str()));
+        engine.link.send(cx, text::roster_return(&req, genesis.canonical().as_str()));
         self.stage = Stage::Offering { req, challenge: challenge.clone() };
         engine.flows.relocation = Some(self);
     }
@@ -100,25 +100,25 @@ impl Relocation {
     pub(super) fn heard(
         mut self,
         engine: &mut DaemonEngine,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         frame: RelayFrame,
     ) {
         match (std::mem::replace(&mut self.stage, Stage::Dialing), frame) {
             (Stage::Offering { req, challenge }, RelayFrame::RosterOk(ok)) if ok.req == req => {
-                self.greet(engine, work, &challenge, None);
+                self.greet(engine, cx, &challenge, None);
             }
             (Stage::Offering { req, challenge }, RelayFrame::Nack(nack)) if nack.id == req => {
-                self.greet(engine, work, &challenge, genesis_refused(&nack));
+                self.greet(engine, cx, &challenge, genesis_refused(&nack));
             }
             (Stage::Greeting { .. }, RelayFrame::Welcome(welcome)) => {
-                self.welcomed(engine, work, &welcome.head);
+                self.welcomed(engine, cx, &welcome.head);
             }
             (Stage::Greeting { refused }, RelayFrame::Error(error)) => {
                 let refusal = match error.code {
                     Code::NotMember => refused.unwrap_or(Refusal::new(Code::NotMember, UNKNOWN)),
                     code => Refusal::new(Code::RelayUnavailable, link::hello_refused(code)),
                 };
-                self.fail(engine, work, refusal);
+                self.fail(engine, cx, refusal);
             }
             (stage, _) => engine.flows.relocation = Some(Self { stage, ..self }),
         }
@@ -127,63 +127,63 @@ impl Relocation {
     fn greet(
         mut self,
         engine: &mut DaemonEngine,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         challenge: &Challenge,
         refused: Option<Refusal>,
     ) {
-        let Some(hello) = link::hello(engine, challenge, work.wall()) else {
-            return self.fail(engine, work, Refusal::code(Code::NoIdentity));
+        let Some(hello) = link::hello(engine, challenge, cx.wall()) else {
+            return self.fail(engine, cx, Refusal::code(Code::NoIdentity));
         };
-        engine.link.send(work, hello);
+        engine.link.send(cx, hello);
         self.stage = Stage::Greeting { refused };
         engine.flows.relocation = Some(self);
     }
 
-    fn welcomed(mut self, engine: &mut DaemonEngine, work: &mut Work<'_, '_>, head: &RosterHead) {
+    fn welcomed(mut self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, head: &RosterHead) {
         let relation = engine.realm.team().map(|roster| roster.relation(head));
         let fits = matches!(relation, Some(HeadRelation::Consistent | HeadRelation::Ahead));
         let Some(me) = engine.me().filter(|_| fits) else {
             let words = "that relay holds a different history of this team";
-            return self.fail(engine, work, Refusal::new(Code::RosterConflict, words));
+            return self.fail(engine, cx, Refusal::new(Code::RosterConflict, words));
         };
         let (relay, person, label) =
             (self.result.relay.clone(), me.person.clone(), me.label.clone());
         let token = engine.save_tokens.next();
-        work.wish(Out::SaveConfig { token, relay, person, label });
+        cx.emit(Out::SaveConfig { token, relay, person, label });
         self.stage = Stage::Saving(token);
         engine.flows.relocation = Some(self);
     }
 
     /// Refuses the call, and goes back to the relay that the team had.
-    fn fail(self, engine: &mut DaemonEngine, work: &mut Work<'_, '_>, refusal: Refusal) {
-        self.reply.refuse(work, refusal);
+    fn fail(self, engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: Refusal) {
+        self.reply.refuse(cx, refusal);
         engine.link.forget_error();
-        link::join_realm(engine, work);
+        link::join_realm(engine, cx);
     }
 }
 
 /// Gives up on a relay that takes too long.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let is_late = |it: &mut Relocation| it.deadline().is_some_and(|by| by <= work.mono());
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let is_late = |it: &mut Relocation| it.deadline().is_some_and(|by| by <= cx.mono());
     if let Some(relocation) = engine.flows.relocation.take_if(is_late) {
         let words = "the relay did not answer in time";
-        relocation.fail(engine, work, Refusal::new(Code::RelayUnavailable, words));
+        relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
     }
 }
 
 /// Gives up on a relay that cannot be reached, or hung up before its welcome.
-pub(super) fn down(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if let Some(relocation) = engine.flows.relocation.take_if(|it| it.deadline().is_some()) {
         let words =
             engine.link.last_error().map_or("the relay does not answer", |error| error.words);
-        relocation.fail(engine, work, Refusal::new(Code::RelayUnavailable, words));
+        relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
     }
 }
 
 /// Switches to the new relay once the settings name it.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -191,17 +191,17 @@ pub(super) fn saved(
     let Some(relocation) = engine.flows.relocation.take_if(is_ours) else { return Ok(()) };
     if !ok {
         let words = "config.json could not be written";
-        relocation.fail(engine, work, Refusal::new(Code::Internal, words));
+        relocation.fail(engine, cx, Refusal::new(Code::Internal, words));
         return Ok(());
     }
     engine.config.relay = Some(relocation.result.relay.clone());
-    if let Some(config) = kv::identity_config(work.tx)? {
+    if let Some(config) = kv::identity_config(cx.tx)? {
         let relay = engine.config.relay.clone();
-        kv::set_identity_config(work.tx, &kv::IdentityConfig { relay, ..config })?;
+        kv::set_identity_config(cx.tx, &kv::IdentityConfig { relay, ..config })?;
     }
     engine.link.forget_error();
-    link::join_realm(engine, work);
-    relocation.reply.result(work, &relocation.result);
+    link::join_realm(engine, cx);
+    relocation.reply.result(cx, &relocation.result);
     Ok(())
 }
 

@@ -14,7 +14,7 @@ use messaging_store::{FaultPlan, How, StoreError};
 use serde_json::{Value, json};
 
 use crate::identity::IdentityFile;
-use crate::realm::home::Standing;
+use crate::realm::home::MemberStatus;
 use crate::store::kv;
 use crate::tests::bench::{Bench, START, URL};
 use crate::tests::relay::PageTwist;
@@ -61,7 +61,7 @@ fn join(bench: &mut Bench, at: usize, ticket: &str, label: &str) -> Result<Value
     bench.call(at, CONN, "team.join", joining(ticket, label))
 }
 
-fn standing(bench: &Bench, at: usize) -> Standing {
+fn standing(bench: &Bench, at: usize) -> MemberStatus {
     let engine = bench.engine(at);
     engine.standing()
 }
@@ -145,7 +145,7 @@ fn a_relay_that_is_away_or_refuses_leaves_a_clean_home() {
     bench.relay.origin = None;
     bench.relay.entry_nacks.push_back(Code::Forbidden);
     assert_eq!(found(&mut bench), Err("forbidden".into()));
-    assert_eq!(standing(&bench, 0), Standing::Outside);
+    assert_eq!(standing(&bench, 0), MemberStatus::Outside);
     assert!(!intends(&bench, 0));
     bench.advance(120_000);
     assert!(bench.relay.roster.head().is_none(), "nobody goes on by itself");
@@ -251,7 +251,7 @@ fn tickets_that_do_not_admit_say_why() {
     bench.call(0, CONN, "team.revoke", revoke).unwrap();
     let code = join(&mut bench, at, &good.encode().unwrap(), "desk").unwrap_err();
     assert_eq!(code, "invite_invalid");
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     assert!(!intends(&bench, at));
 }
 
@@ -346,7 +346,7 @@ fn a_hostile_relay_gets_nobody_into_its_history() {
     let code = join(&mut bench, at, &real, "desk").unwrap_err();
     assert!(["roster_conflict", "invite_invalid"].contains(&&*code), "{code}");
     bench.relay.roster = honest;
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     assert!(join(&mut bench, at, &real, "desk").is_ok());
 }
 
@@ -409,7 +409,7 @@ fn a_redeem_that_arrives_late_is_found_by_a_machine_that_died_meanwhile() {
     bench.settle();
     restart(&mut bench, at);
     bench.advance(60_000);
-    assert_eq!(standing(&bench, at), Standing::Member);
+    assert_eq!(standing(&bench, at), MemberStatus::Member);
     assert!(!intends(&bench, at));
 }
 
@@ -426,7 +426,7 @@ fn a_join_that_was_refused_while_its_redeem_was_under_way_makes_no_ghost() {
         bench.advance(120_000);
         bench.answer(at, &id).unwrap().ok();
         assert!(bench.relay.page_nacks.is_empty());
-        assert_eq!(standing(&bench, at), Standing::Member, "{code}");
+        assert_eq!(standing(&bench, at), MemberStatus::Member, "{code}");
         assert!(!intends(&bench, at));
         assert_eq!(bench.relay.roster.members().len(), 2);
     }
@@ -448,7 +448,7 @@ fn a_member_whose_first_look_at_the_chain_is_refused_is_no_ghost() {
         bench.advance(120_000);
         assert!(bench.answer(at, &id).is_some(), "{other}");
         assert!(bench.relay.page_nacks.is_empty());
-        assert_eq!(standing(&bench, at), Standing::Member, "{code}");
+        assert_eq!(standing(&bench, at), MemberStatus::Member, "{code}");
         assert_eq!(bench.relay.roster.members().len(), 2);
     }
 }
@@ -463,7 +463,7 @@ fn a_join_that_never_arrived_is_forgotten_when_it_cannot_arrive_any_more() {
     bench.advance(60_000);
     assert!(intends(&bench, at));
     bench.advance(2 * messaging_core::limits::CLOCK_SKEW_MS + 60_000);
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     assert!(!intends(&bench, at));
 }
 
@@ -479,7 +479,7 @@ fn a_joiner_that_was_told_to_wait_becomes_a_member_by_itself() {
     assert_eq!(bench.answer(at, &id), Some(Err("relay_unavailable".into())));
     bench.relay.up = true;
     bench.advance(60_000);
-    assert_eq!(standing(&bench, at), Standing::Member);
+    assert_eq!(standing(&bench, at), MemberStatus::Member);
     assert!(!intends(&bench, at));
 }
 
@@ -522,7 +522,7 @@ fn a_joiner_that_died_is_a_member_although_its_ticket_has_expired_since() {
     bench.relay.up = true;
     let joined = join(&mut bench, at, &ticket, "desk").unwrap();
     assert_eq!(joined["device"], json!(bench.daemons[at].keys.machine()));
-    assert_eq!(standing(&bench, at), Standing::Member);
+    assert_eq!(standing(&bench, at), MemberStatus::Member);
     assert_eq!(bench.relay.roster.members().len(), 2, "one machine, not two");
 }
 
@@ -545,7 +545,7 @@ fn a_joiner_that_died_before_it_was_in_is_told_that_its_invite_is_of_no_use() {
         bench.relay.up = true;
         // Not `relay_unavailable`: the person would try again for ever.
         assert_eq!(join(&mut bench, at, &ticket, "desk"), Err("invite_invalid".into()));
-        assert_eq!(standing(&bench, at), Standing::Outside);
+        assert_eq!(standing(&bench, at), MemberStatus::Outside);
         let next = self::ticket(&mut bench, "bob");
         assert!(join(&mut bench, at, &next, "desk").is_ok(), "revoked: {is_revoked}");
         assert_eq!(bench.relay.roster.members().len(), 2);
@@ -564,13 +564,13 @@ fn join_with_a_death(steps: usize, swallow: bool) -> bool {
     }
     restart(&mut bench, at);
     bench.advance(40_000);
-    if standing(&bench, at) == Standing::Outside {
+    if standing(&bench, at) == MemberStatus::Outside {
         let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
         bench.advance(60_000);
         assert!(bench.answer(at, &id).unwrap().is_ok(), "after {steps} steps");
     }
     bench.advance(5_000);
-    assert_eq!(standing(&bench, at), Standing::Member, "after {steps} steps");
+    assert_eq!(standing(&bench, at), MemberStatus::Member, "after {steps} steps");
     assert!(bench.engine(at).link.is_ready(), "after {steps} steps");
     assert!(!intends(&bench, at));
     assert_eq!(bench.relay.roster.members().len(), 2, "after {steps} steps: no ghost");
@@ -604,7 +604,7 @@ fn a_founder_may_die_at_any_step() {
         }
         restart(&mut bench, 0);
         bench.advance(40_000);
-        if standing(&bench, 0) == Standing::Outside {
+        if standing(&bench, 0) == MemberStatus::Outside {
             // Nothing is half done: the genesis was never taken, and a new call founds a team.
             bench.relay.roster = Roster::new();
             let id = bench.begin(0, CONN, "team.create", founding());
@@ -631,14 +631,14 @@ fn join_with_a_fault(step: u64, how: How) -> bool {
     bench.advance(60_000);
     let answer = bench.answer(at, &id).expect("every call is answered");
     let reached = bench.daemons[at].running.as_ref().unwrap().steps() > step;
-    if standing(&bench, at) == Standing::Outside {
+    if standing(&bench, at) == MemberStatus::Outside {
         assert!(answer.is_err(), "write {step} {how:?}");
         let id = bench.begin(at, CONN, "team.join", joining(&ticket, "desk"));
         bench.advance(60_000);
         assert!(bench.answer(at, &id).unwrap().is_ok(), "write {step} {how:?}");
     }
     bench.advance(60_000);
-    assert_eq!(standing(&bench, at), Standing::Member, "write {step} {how:?}");
+    assert_eq!(standing(&bench, at), MemberStatus::Member, "write {step} {how:?}");
     assert!(bench.engine(at).link.is_ready(), "write {step} {how:?}");
     assert_eq!(bench.relay.roster.members().len(), 2, "write {step} {how:?}");
     reached

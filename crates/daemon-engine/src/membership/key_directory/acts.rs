@@ -13,7 +13,7 @@ use messaging_ipc::results::identity::Erased;
 use messaging_store::StoreError;
 
 use super::login::{Asker, entry};
-use super::parked::{self, Aside};
+use super::parked::{self, ParkedCall};
 use super::replacing::{self, Replacer};
 use super::words::refusal;
 use super::{carry_out, drive, introduce, step, waking};
@@ -21,7 +21,7 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::membership::rotation;
 use crate::turn::calls::CallKey;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Why this device does something at the directory.
 #[derive(Debug)]
@@ -43,7 +43,7 @@ pub(crate) enum Purpose {
     /// Its person is erased.
     Erase(Reply),
     /// A call waits for whom the directory finds, since that time.
-    Find(Aside, Mono),
+    Find(ParkedCall, Mono),
     /// The relay is told about its host's wake ticket.
     Wake(waking::Word),
 }
@@ -56,7 +56,7 @@ impl Purpose {
             | Self::Remove(reply)
             | Self::Erase(reply)
             | Self::Replace(Replacer { reply, .. })
-            | Self::Find(Aside { reply, .. }, _) => Some(reply),
+            | Self::Find(ParkedCall { reply, .. }, _) => Some(reply),
             Self::Login(asker) => asker.as_ref().map(Asker::reply),
             Self::Wake(word) => word.reply(),
             Self::Rotate | Self::Link => None,
@@ -97,19 +97,19 @@ impl Acts {
 /// Errors: what is refused at once.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     act: Act,
     purpose: Purpose,
 ) -> Result<Result<(), Refusal>, StoreError> {
     // A change of the account is not begun only to wait for a relay that is down.
     let is_change =
         matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
-    if is_change && parked::given_up_at(engine, work.mono()) <= work.mono() {
+    if is_change && parked::given_up_at(engine, cx.mono()) <= cx.mono() {
         return Ok(Err(refusal(parked::unanswered(engine).into())));
     }
-    introduce(engine, work)?;
+    introduce(engine, cx)?;
     let mut out = Vec::new();
-    let begun = step(engine, work, &mut out, |client, step| client.begin(step, act));
+    let begun = step(engine, cx, &mut out, |client, step| client.begin(step, act));
     let begun = match begun {
         Some(Ok(job)) => {
             // It may have ended within this very step.
@@ -119,7 +119,7 @@ pub(crate) fn begin(
         Some(Err(refused)) => Err(refusal(refused)),
         None => Err(Refusal::new(Code::InvalidState, "this home is in no key directory")),
     };
-    carry_out(engine, work, out)?;
+    carry_out(engine, cx, out)?;
     Ok(begun)
 }
 
@@ -137,11 +137,11 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 }
 
 /// Refuses the searches that the directory did not answer in time.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= work.mono()).collect();
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= cx.mono()).collect();
     for (job, _) in late {
-        ended(engine, work, job, Err(parked::unanswered(engine).into()))?;
-        drive(engine, work, |client, step| client.cancel(step, job))?;
+        ended(engine, cx, job, Err(parked::unanswered(engine).into()))?;
+        drive(engine, cx, |client, step| client.cancel(step, job))?;
     }
     Ok(())
 }
@@ -149,26 +149,25 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result
 /// An act has ended.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     job: JobId,
     outcome: Result<Done, Refused>,
 ) -> Result<(), StoreError> {
     let Some(purpose) = engine.key_directory.acts.0.remove(&job) else {
         // Nobody waits any more: a write failed meanwhile.
-        return outcome.map_or(Ok(()), |done| replacing::note(work.tx, &done, work.now.wall));
+        return outcome.map_or(Ok(()), |done| replacing::note(cx.tx, &done, cx.now.wall));
     };
     if let Purpose::Wake(word) = purpose {
-        return waking::ended(engine, work, word, outcome.map(drop).map_err(refusal));
+        return waking::ended(engine, cx, word, outcome.map(drop).map_err(refusal));
     }
     match outcome {
-        Ok(result) => done(engine, work, purpose, result),
+        Ok(result) => done(engine, cx, purpose, result),
         Err(refused) => {
             match &purpose {
-                Purpose::Rotate => rotation::refused(engine, work, refused.failure),
-                _ => purpose
-                    .reply()
-                    .into_iter()
-                    .for_each(|reply| reply.refuse(work, refusal(refused))),
+                Purpose::Rotate => rotation::refused(engine, cx, refused.failure),
+                _ => {
+                    purpose.reply().into_iter().for_each(|reply| reply.refuse(cx, refusal(refused)))
+                }
             }
             Ok(())
         }
@@ -177,7 +176,7 @@ pub(super) fn ended(
 
 fn done(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     purpose: Purpose,
     done: Done,
 ) -> Result<(), StoreError> {
@@ -185,37 +184,37 @@ fn done(
     match (purpose, logged) {
         (Purpose::Find(call, _), _) => {
             let Done::Found(found) = done else {
-                call.reply.refuse(work, Refusal::code(Code::Internal));
+                call.reply.refuse(cx, Refusal::code(Code::Internal));
                 return Ok(());
             };
             let found = found.into_iter().map(|found| (&found.person).into()).collect();
-            return parked::found(engine, work, call, found);
+            return parked::found(engine, cx, call, found);
         }
-        (Purpose::Replace(asked), _) => return replacing::went_on(engine, work, asked, done),
+        (Purpose::Replace(asked), _) => return replacing::went_on(engine, cx, asked, done),
         (Purpose::Bind(reply), Some((person, device, seq))) => {
-            reply.result(work, &Bound { person: person.into(), device, seq });
-            replacing::note(work.tx, &done, work.now.wall)?;
+            reply.result(cx, &Bound { person: person.into(), device, seq });
+            replacing::note(cx.tx, &done, cx.now.wall)?;
         }
-        (Purpose::Login(_), _) => replacing::note(work.tx, &done, work.now.wall)?,
+        (Purpose::Login(_), _) => replacing::note(cx.tx, &done, cx.now.wall)?,
         (Purpose::Approve(reply, label), Some((person, device, seq))) => {
-            reply.result(work, &Approved { person: person.into(), device, label, seq });
+            reply.result(cx, &Approved { person: person.into(), device, label, seq });
         }
         (Purpose::Remove(reply), Some((_, device, seq))) => {
-            reply.result(work, &Removed { device, seq });
+            reply.result(cx, &Removed { device, seq });
         }
         (Purpose::Erase(reply), Some((person, ..))) => {
             let devices = if let Done::Erased { devices, .. } = done { devices } else { 0 };
-            reply.result(work, &Erased::Done { person: person.into(), devices: devices as u64 });
+            reply.result(cx, &Erased::Done { person: person.into(), devices: devices as u64 });
         }
         // The realm names the key: that is what is waited for.
         (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
         // New keys have no token yet: it was for others.
         (Purpose::Bind(reply), None) => {
             let words = "this device's keys are being replaced; the token is not for the new ones";
-            reply.refuse(work, Refusal::new(Code::BindingInvalid, words));
+            reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         }
         (Purpose::Approve(reply, _) | Purpose::Remove(reply) | Purpose::Erase(reply), None) => {
-            reply.refuse(work, Refusal::code(Code::Internal));
+            reply.refuse(cx, Refusal::code(Code::Internal));
         }
     }
     Ok(())

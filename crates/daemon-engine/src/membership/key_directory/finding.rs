@@ -13,17 +13,17 @@ use messaging_wire::directory::{Resolve, Search};
 
 use super::acts::{self, Purpose};
 use super::drive;
-use super::parked::Aside;
+use super::parked::ParkedCall;
 use super::words;
 use crate::engine::DaemonEngine;
 use crate::realm::Directory;
 use crate::store::{channels, grants};
-use crate::turn::work::{Halt, Query, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt, Query};
 
 /// Finds out who a person is. In a team that is known.
 ///
-/// Errors: [`Halt::Read`] until they were read for this call; then why they could not be.
-pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> Step<()> {
+/// Errors: [`Halt::NeedsLookup`] until they were read for this call; then why they could not be.
+pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     meet_all(engine, [person], Freshness::Usual)?;
     match engine.key_directory.parked.learned.read.get(person) {
         Some(Err(failure)) if !engine.realm.knows(person) => Err(words::unread(failure).into()),
@@ -33,16 +33,16 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> Step<()> {
 
 /// The same for several persons; who of them cannot be read stays unknown.
 ///
-/// Errors: [`Halt::Read`] until they were read for this call.
+/// Errors: [`Halt::NeedsLookup`] until they were read for this call.
 fn meet_all<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
     fresh: Freshness,
-) -> Step<()> {
+) -> CallResult<()> {
     let tried = &engine.key_directory.parked.learned.read;
     let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
     let unread = unread(engine, persons);
-    if unread.is_empty() { Ok(()) } else { Err(Halt::Read(unread, fresh)) }
+    if unread.is_empty() { Ok(()) } else { Err(Halt::NeedsLookup(unread, fresh)) }
 }
 
 /// Who of these persons was never read.
@@ -58,23 +58,23 @@ fn unread<'p>(
 /// Reads persons whom somebody else named, and watches them; nobody waits for that. Spec: §6.8, C6.8-22
 pub(crate) fn look_up<'p>(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Result<(), StoreError> {
     let unread = unread(engine, persons);
     if unread.is_empty() {
         return Ok(());
     }
-    drive(engine, work, |client, step| client.read(step, unread, Freshness::Usual)).map(drop)
+    drive(engine, cx, |client, step| client.read(step, unread, Freshness::Usual)).map(drop)
 }
 
 /// The directory can be asked again: whoever is in a channel and could not be read before is read now.
 pub(super) fn look_up_members(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
 ) -> Result<(), StoreError> {
-    let members = members(work.tx)?;
-    look_up(engine, work, &members)
+    let members = members(cx.tx)?;
+    look_up(engine, cx, &members)
 }
 
 fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
@@ -83,11 +83,11 @@ fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
 
 /// Whom the directory finds, each of them read; who cannot be read is left out.
 ///
-/// Errors: [`Halt::Find`] and [`Halt::Read`] until that was done for this call. A question that the directory refuses, or does not
+/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until that was done for this call. A question that the directory refuses, or does not
 /// answer, refuses the call.
-pub(crate) fn find(engine: &DaemonEngine, query: Query) -> Step<Vec<PersonId>> {
+pub(crate) fn find(engine: &DaemonEngine, query: Query) -> CallResult<Vec<PersonId>> {
     let Some(found) = &engine.key_directory.parked.learned.found else {
-        return Err(Halt::Find(query));
+        return Err(Halt::NeedsSearch(query));
     };
     // Whoever is found by their address is about to be written to.
     let is_first = matches!(query, Query::Email(_));
@@ -98,7 +98,7 @@ pub(crate) fn find(engine: &DaemonEngine, query: Query) -> Step<Vec<PersonId>> {
 /// Who has this address, as it was verified: the directory cannot put somebody else in their place.
 ///
 /// Errors: as [`find`].
-pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> Step<Vec<PersonId>> {
+pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
     let mut found = find(engine, Query::Email(email.clone()))?;
     let has = |person: &PersonId| {
         let held = engine.realm.profile(person).email;
@@ -109,7 +109,7 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> Step<Vec<Person
     let older = found.iter().filter(|person| !has(person) && !tried.contains_key(*person));
     let older: Vec<_> = older.filter_map(|it| HostedPerson::parse(it.as_str()).ok()).collect();
     if !older.is_empty() {
-        return Err(Halt::Read(older, Freshness::Latest));
+        return Err(Halt::NeedsLookup(older, Freshness::Latest));
     }
     found.retain(has);
     Ok(found)
@@ -120,21 +120,21 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> Step<Vec<Person
 /// A grant that keeps out holds also between the removal of the device that signed it and its next signature.
 pub(crate) fn say_discoverable(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
 ) -> Result<(), StoreError> {
     let Some(own) = engine.realm.directory().and_then(Directory::own) else { return Ok(()) };
-    let grant = grants::get(work.tx, &Subject::Person((&own).into()))?;
+    let grant = grants::get(cx.tx, &Subject::Person((&own).into()))?;
     let wanted = grant.is_none_or(|grant| grant.discoverable != Some(false));
     // It is said when it changed, and on each connection. Nobody waits for it.
     let act = Act::Discoverable(wanted);
-    drive(engine, work, |client, step| client.begin(step, act)).map(drop)
+    drive(engine, cx, |client, step| client.begin(step, act)).map(drop)
 }
 
 /// Puts a call aside until the directory said whom it finds.
 pub(crate) fn park_to_find(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: Aside,
+    cx: &mut Ctx<'_, '_>,
+    call: ParkedCall,
     query: Query,
 ) -> Result<(), StoreError> {
     let reply = call.reply.clone();
@@ -142,8 +142,8 @@ pub(crate) fn park_to_find(
         Query::Email(email) => Act::Resolve(Resolve::Email(email)),
         Query::Start(query, limit) => Act::Search(Search { query, limit }),
     };
-    if let Err(refusal) = acts::begin(engine, work, act, Purpose::Find(call, work.mono()))? {
-        reply.refuse(work, refusal);
+    if let Err(refusal) = acts::begin(engine, cx, act, Purpose::Find(call, cx.mono()))? {
+        reply.refuse(cx, refusal);
     }
     Ok(())
 }

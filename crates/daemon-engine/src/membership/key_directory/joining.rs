@@ -17,8 +17,8 @@ use crate::engine::DaemonEngine;
 use crate::membership::flows;
 use crate::realm::Realm;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// The calls that wait for a relay's word, or for the settings.
 #[derive(Debug, Default)]
@@ -63,11 +63,11 @@ impl Joining {
 /// Errors: `invalid_state` to join when this home is in a realm, or on its way into one.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     url: RelayUrl,
     realm: Option<Hash>,
-) -> Step<()> {
+) -> CallResult<()> {
     if realm.is_some() {
         check_free(engine)?;
     }
@@ -75,12 +75,12 @@ pub(crate) fn ask(
     joining.last += 1;
     // The realm's client numbers its own from 1 on.
     let id = WebId(OWN | joining.last);
-    work.wish(Out::Web { id, ask: Pins::ask(&url) });
+    cx.emit(Out::Web { id, ask: Pins::ask(&url) });
     joining.asked.insert(id, Asked { reply, url, realm });
     Ok(())
 }
 
-fn check_free(engine: &DaemonEngine) -> Step<()> {
+fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let is_in = engine.realm.kind().is_some();
     if is_in || engine.key_directory.joining.saving.is_some() {
         return Err(Halt::refused(Code::InvalidState, "this home is in a realm already"));
@@ -91,7 +91,7 @@ fn check_free(engine: &DaemonEngine) -> Step<()> {
 /// A relay answered, or did not. Says whether it was asked from here.
 pub(super) fn answered(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: WebId,
     answer: Option<&WebAnswer>,
 ) -> bool {
@@ -101,25 +101,25 @@ pub(super) fn answered(
     let pins = match Pins::served(&url, answer) {
         Ok(pins) => pins,
         Err(failure) => {
-            reply.refuse(work, refusal(failure));
+            reply.refuse(cx, refusal(failure));
             return true;
         }
     };
     let Some(realm) = realm else {
-        reply.result(work, &shown(&pins));
+        reply.result(cx, &shown(&pins));
         return true;
     };
     if realm != pins.realm.realm {
         let words = "the relay names another directory than the one that was shown";
-        reply.refuse(work, Refusal::new(Code::BindingInvalid, words));
+        reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         return true;
     }
     if let Err(Halt::Refused(refusal)) = check_free(engine) {
-        reply.refuse(work, refusal);
+        reply.refuse(cx, refusal);
         return true;
     }
     let (token, pins) = (engine.save_tokens.next(), Box::new(pins));
-    work.wish(Out::SaveRealm { token, realm: pins.clone() });
+    cx.emit(Out::SaveRealm { token, realm: pins.clone() });
     engine.key_directory.joining.saving = Some(Saving { token, reply, pins });
     true
 }
@@ -135,7 +135,7 @@ fn refusal(failure: Failure) -> Refusal {
 /// The settings were written: this home is in its realm from now on.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -145,11 +145,11 @@ pub(super) fn saved(
         return Ok(());
     };
     if !ok {
-        reply.refuse(work, Refusal::code(Code::Internal));
+        reply.refuse(cx, Refusal::code(Code::Internal));
         return Ok(());
     }
-    engine.realm = Realm::of_directory(work.tx, (*pins).clone(), work.wall())?;
-    reply.result(work, &shown(&pins));
+    engine.realm = Realm::of_directory(cx.tx, (*pins).clone(), cx.wall())?;
+    reply.result(cx, &shown(&pins));
     engine.config.realm = Some(*pins);
     Ok(())
 }

@@ -10,7 +10,7 @@ use messaging_core::time::Mono;
 use messaging_ipc::error::Refusal;
 use messaging_store::StoreError;
 
-use super::parked::Aside;
+use super::parked::ParkedCall;
 use super::{drive, replacing};
 use crate::engine::DaemonEngine;
 use crate::handlers;
@@ -20,14 +20,14 @@ use crate::people::notices;
 use crate::store::{kv, references};
 use crate::transport::outbox;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
-use crate::turn::work::{Halt, Step, Work};
 
 /// Keys that are being made, and who waits for the first ones.
 #[derive(Debug, Default)]
 pub(super) struct Making {
     written: Option<(SaveToken, Box<IdentityFile>)>,
-    waiting: Vec<Aside>,
+    waiting: Vec<ParkedCall>,
     /// The file could not be written: not again before.
     rest_until: Mono,
 }
@@ -43,7 +43,7 @@ impl Making {
 }
 
 /// Puts a call aside until this home has keys.
-pub(crate) fn park(engine: &mut DaemonEngine, call: Aside) {
+pub(crate) fn park(engine: &mut DaemonEngine, call: ParkedCall) {
     engine.key_directory.making.waiting.push(call);
 }
 
@@ -56,35 +56,35 @@ pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
 
 /// Checks that this device may be bound, as far as its keys go.
 ///
-/// Errors: [`Halt::Keys`] until there are any; `invalid_state` for missing keys, and for a home that runs from an older copy: until
+/// Errors: [`Halt::NeedsKeys`] until there are any; `invalid_state` for missing keys, and for a home that runs from an older copy: until
 /// those are replaced no second device is made beside the old one by accident.
-pub(crate) fn check(engine: &DaemonEngine) -> Step<()> {
+pub(crate) fn check(engine: &DaemonEngine) -> CallResult<()> {
     if engine.home.machine.is_none() {
-        return Err(Halt::Keys);
+        return Err(Halt::NeedsKeys);
     }
     rotation::refuse_alarmed(engine)
 }
 
 /// Takes in keys that are on the disk and that the store does not name: the last process died before that, or a write failed.
-pub(super) fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let known = engine.home.machine.as_ref();
     let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
     match found.cloned() {
-        Some(keys) if engine.realm.directory().is_some() => settle(engine, work, keys),
+        Some(keys) if engine.realm.directory().is_some() => settle(engine, cx, keys),
         _ => Ok(()),
     }
 }
 
 /// Makes keys when some are due.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    resume(engine, work)?;
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    resume(engine, cx)?;
     let making = &engine.key_directory.making;
-    if making.written.is_some() || making.rest_until > work.mono() || !are_due(engine) {
+    if making.written.is_some() || making.rest_until > cx.mono() || !are_due(engine) {
         return Ok(());
     }
-    let keys = Box::new(IdentityFile::generate(work.rng));
+    let keys = Box::new(IdentityFile::generate(cx.rng));
     let token = engine.save_tokens.next();
-    work.wish(Out::SaveIdentity { token, identity: keys.clone() });
+    cx.emit(Out::SaveIdentity { token, identity: keys.clone() });
     engine.key_directory.making.written = Some((token, keys));
     Ok(())
 }
@@ -98,7 +98,7 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 /// A file write has ended. Keys that are on the disk are this home's; others are made again.
 pub(super) fn saved(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     ok: bool,
 ) -> Result<(), StoreError> {
@@ -108,44 +108,44 @@ pub(super) fn saved(
         return Ok(());
     };
     if ok {
-        return settle(engine, work, *keys);
+        return settle(engine, cx, *keys);
     }
-    engine.key_directory.making.rest_until = work.mono().plus(REST_MS);
+    engine.key_directory.making.rest_until = cx.mono().plus(REST_MS);
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
-        call.reply.refuse(work, Refusal::code(Code::Internal));
+        call.reply.refuse(cx, Refusal::code(Code::Internal));
     }
-    replacing::failed(engine, work);
+    replacing::failed(engine, cx);
     Ok(())
 }
 
 /// These keys are this home's.
 fn settle(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     keys: IdentityFile,
 ) -> Result<(), StoreError> {
     let machine = *keys.machine();
     // Whatever fails from here on: these are the ones on the disk.
     engine.home.keys = Some(keys);
-    kv::set(work.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
+    kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
     if let Some(realm) = engine.realm.id() {
-        kv::set(work.tx, kv::REALM_ID, realm.as_str())?;
+        kv::set(cx.tx, kv::REALM_ID, realm.as_str())?;
     }
     let old = engine.home.machine.replace(machine);
     if let Some(old) = old {
-        references::follow(work.tx, &old, &machine, None)?;
-        super::succession::begin(engine, work, old)?;
+        references::follow(cx.tx, &old, &machine, None)?;
+        super::succession::begin(engine, cx, old)?;
         // What the old keys sealed, nobody takes from these.
-        outbox::abandon(engine, work)?;
-        rotation::replaced(engine, work);
+        outbox::abandon(engine, cx)?;
+        rotation::replaced(engine, cx);
     }
     // The client learns of them by this step.
-    drive(engine, work, |client, step| client.tick(step))?;
-    notices::watch(engine, work)?;
+    drive(engine, cx, |client, step| client.tick(step))?;
+    notices::watch(engine, cx)?;
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
-        handlers::again(engine, work, call)?;
+        handlers::again(engine, cx, call)?;
     }
-    replacing::made(engine, work)
+    replacing::made(engine, cx)
 }
 
 /// After a write that failed, ms.

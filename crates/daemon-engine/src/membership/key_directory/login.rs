@@ -21,8 +21,8 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
-use crate::turn::work::Work;
 
 /// Who asked for a sign-in, and is shown its code as soon as there is one.
 #[derive(Debug)]
@@ -42,13 +42,13 @@ impl Asker {
         }
     }
 
-    fn show(&self, work: &mut Work<'_, '_>, login: LoginStart) {
+    fn show(&self, cx: &mut Ctx<'_, '_>, login: LoginStart) {
         match self {
-            Self::Login(reply) => reply.result(work, &login),
+            Self::Login(reply) => reply.result(cx, &login),
             Self::Replace(reply, device) => {
-                reply.result(work, &Replaced::SignIn { device: *device, login });
+                reply.result(cx, &Replaced::SignIn { device: *device, login });
             }
-            Self::Erase(reply) => reply.result(work, &Erased::SignIn { login }),
+            Self::Erase(reply) => reply.result(cx, &Erased::SignIn { login }),
         }
     }
 }
@@ -72,19 +72,19 @@ impl Waiting {
 /// Errors: what is refused before the account service is asked.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     purpose: LoginFor,
     (label, kind): (Option<Label>, Option<DeviceKind>),
     asker: Asker,
 ) -> Result<Result<(), Refusal>, StoreError> {
     let act = Act::Login { purpose, label, kind };
-    acts::begin(engine, work, act, acts::Purpose::Login(Some(asker)))
+    acts::begin(engine, cx, act, acts::Purpose::Login(Some(asker)))
 }
 
 /// Ends the sign-in that waits for its person. One that was approved does what it was for.
-pub(crate) fn cancel(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn cancel(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for job in engine.key_directory.acts.logins() {
-        drive(engine, work, |client, step| client.cancel(step, job))?;
+        drive(engine, cx, |client, step| client.cancel(step, job))?;
     }
     Ok(())
 }
@@ -94,7 +94,7 @@ pub(crate) fn cancel(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Resu
 /// Only of one that its person has not approved yet there is anything to wait for.
 pub(crate) fn look(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     reply: &Reply,
     wait_ms: u64,
 ) -> Option<shapes::LoginState> {
@@ -102,7 +102,7 @@ pub(crate) fn look(
     let is_open =
         matches!(client.login(), LoginState::Starting { .. } | LoginState::Pending { .. });
     if is_open && wait_ms > 0 {
-        let until = work.mono().plus(wait_ms);
+        let until = cx.mono().plus(wait_ms);
         engine.key_directory.logins.0.push((reply.clone(), until));
         return None;
     }
@@ -110,7 +110,7 @@ pub(crate) fn look(
 }
 
 /// A sign-in went on.
-pub(super) fn told(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, state: &LoginState) {
+pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &LoginState) {
     let (word, code) = match state {
         LoginState::Idle | LoginState::Starting { .. } => return,
         LoginState::Pending { .. } => (LoginWord::Pending, None),
@@ -119,30 +119,30 @@ pub(super) fn told(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, state: &L
         LoginState::Cancelled { .. } => (LoginWord::Cancelled, None),
     };
     let purpose = state.purpose().map(named);
-    work.log(LogEvent::LoginState {
+    cx.log(LogEvent::LoginState {
         state: word_of(word),
         purpose: state.purpose().map(purpose_word),
         code,
     });
     let event = Event::Login { state: word, purpose, code };
     for conn in engine.ipc.followers() {
-        work.wish(Out::IpcSend { conn, line: event.line(), answers: false });
+        cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
     }
     if let LoginState::Pending { purpose, shown } = state
         && let Some(asker) = engine.key_directory.acts.shown()
         && let Some(start) = start(engine, *purpose, shown)
     {
-        asker.show(work, start);
+        asker.show(cx, start);
     }
     let view = view(engine, state);
     for (reply, _) in std::mem::take(&mut engine.key_directory.logins.0) {
-        reply.result(work, &view);
+        reply.result(cx, &view);
     }
 }
 
 /// Answers the calls that waited long enough.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let now = work.mono();
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let now = cx.mono();
     let Some(client) = engine.realm.directory().map(|directory| &directory.client) else { return };
     if engine.key_directory.logins.0.iter().all(|(_, until)| *until > now) {
         return;
@@ -150,7 +150,7 @@ pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
     let view = view(engine, client.login());
     let is_over = |(_, until): &mut (Reply, Mono)| *until <= now;
     for (reply, _) in engine.key_directory.logins.0.extract_if(.., is_over) {
-        reply.result(work, &view);
+        reply.result(cx, &view);
     }
 }
 

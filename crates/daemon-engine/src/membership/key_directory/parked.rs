@@ -21,17 +21,17 @@ use crate::engine::DaemonEngine;
 use crate::handlers;
 use crate::realm::host::Access;
 use crate::turn::calls::CallKey;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// A call put aside as it came, to be made again.
-pub(crate) struct Aside {
+pub(crate) struct ParkedCall {
     pub(crate) reply: Reply,
     pub(crate) method: Method,
     pub(crate) access: Access,
     pub(crate) params: Option<Value>,
 }
 
-impl fmt::Debug for Aside {
+impl fmt::Debug for ParkedCall {
     // What a call says may be a letter, or hold a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Aside({})", self.reply.method)
@@ -52,7 +52,7 @@ pub(super) struct Learned {
 /// A call that waits until persons were read.
 #[derive(Debug)]
 struct Parked {
-    call: Aside,
+    call: ParkedCall,
     /// Who is still to be read.
     waits: BTreeSet<HostedPerson>,
     learned: Learned,
@@ -86,13 +86,13 @@ impl Waiting {
 
 /// Checks that what is held of persons is new enough to seal to: in a team it always is.
 ///
-/// Errors: [`Halt::Read`] until they were read for this call; then `directory_unavailable`, or why they could not be read, when
+/// Errors: [`Halt::NeedsLookup`] until they were read for this call; then `directory_unavailable`, or why they could not be read, when
 /// nothing is held of one.
 pub(crate) fn check<'p>(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
-) -> Step<()> {
+) -> CallResult<()> {
     let Some(directory) = engine.realm.directory() else { return Ok(()) };
     let waiting = &engine.key_directory.parked;
     let (mut stale, mut bound, mut late) = (Vec::new(), Freshness::Usual, BTreeMap::new());
@@ -101,7 +101,7 @@ pub(crate) fn check<'p>(
         let Ok(hosted) = HostedPerson::parse(person.as_str()) else { continue };
         let is_first = !waiting.written.contains(*person);
         let wanted = if is_first { Freshness::First } else { Freshness::Usual };
-        if directory.client.is_fresh(&hosted, wanted, work.now) {
+        if directory.client.is_fresh(&hosted, wanted, cx.now) {
             continue;
         }
         match waiting.learned.read.get(*person) {
@@ -119,7 +119,7 @@ pub(crate) fn check<'p>(
         }
     }
     if !stale.is_empty() {
-        return Err(Halt::Read(stale, bound));
+        return Err(Halt::NeedsLookup(stale, bound));
     }
     let written = persons.into_iter().filter(|person| !late.contains_key(*person)).cloned();
     let written: Vec<PersonId> = written.collect();
@@ -137,7 +137,7 @@ pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshn
 /// too old, they are read.
 pub(crate) fn may_go_out(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
     bound: Freshness,
 ) -> Result<bool, StoreError> {
@@ -146,35 +146,35 @@ pub(crate) fn may_go_out(
     else {
         return Ok(true);
     };
-    if succession::holds_back(engine, work.tx, person)? {
+    if succession::holds_back(engine, cx.tx, person)? {
         return Ok(false);
     }
     // Whoever was erased never comes back.
-    if directory.client.is_erased(&hosted) || directory.client.is_fresh(&hosted, bound, work.now) {
+    if directory.client.is_erased(&hosted) || directory.client.is_fresh(&hosted, bound, cx.now) {
         return Ok(true);
     }
-    drive(engine, work, |client, step| client.read(step, [hosted], bound))?;
+    drive(engine, cx, |client, step| client.read(step, [hosted], bound))?;
     Ok(false)
 }
 
 /// Puts a call aside until somebody was read.
 pub(crate) fn park(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: Aside,
+    cx: &mut Ctx<'_, '_>,
+    call: ParkedCall,
     (persons, bound): (Vec<HostedPerson>, Freshness),
 ) -> Result<(), StoreError> {
     // What it learned before is known still.
     let learned = std::mem::take(&mut engine.key_directory.parked.learned);
     let waits = persons.iter().cloned().collect();
-    engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: work.mono() });
-    drive(engine, work, |client, step| client.read(step, persons, bound)).map(drop)
+    engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: cx.mono() });
+    drive(engine, cx, |client, step| client.read(step, persons, bound)).map(drop)
 }
 
 /// Somebody was read, or could not be.
 pub(super) fn read(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &HostedPerson,
     outcome: Result<(), Failure>,
 ) -> Result<(), StoreError> {
@@ -183,12 +183,12 @@ pub(super) fn read(
             parked.learned.read.insert(person.into(), outcome);
         }
     }
-    resume(engine, work)
+    resume(engine, cx)
 }
 
 /// Makes the calls again that wait for nobody any more.
-fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.mono();
+fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.mono();
     let (ready, waiting) =
         std::mem::take(&mut engine.key_directory.parked.calls).into_iter().partition::<Vec<_>, _>(
             |parked| parked.waits.is_empty() || given_up_at(engine, parked.since) <= now,
@@ -198,7 +198,7 @@ fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), Stor
         for person in std::mem::take(&mut parked.waits) {
             parked.learned.read.insert(person.into(), Err(unanswered(engine)));
         }
-        again(engine, work, parked.call, parked.learned)?;
+        again(engine, cx, parked.call, parked.learned)?;
     }
     Ok(())
 }
@@ -206,30 +206,30 @@ fn resume(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), Stor
 /// Makes a call again that waited for whom the directory finds.
 pub(super) fn found(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: Aside,
+    cx: &mut Ctx<'_, '_>,
+    call: ParkedCall,
     found: Vec<PersonId>,
 ) -> Result<(), StoreError> {
-    again(engine, work, call, Learned { found: Some(found), ..Learned::default() })
+    again(engine, cx, call, Learned { found: Some(found), ..Learned::default() })
 }
 
 /// Makes a call again that has learned something.
 fn again(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    call: Aside,
+    cx: &mut Ctx<'_, '_>,
+    call: ParkedCall,
     learned: Learned,
 ) -> Result<(), StoreError> {
     engine.key_directory.parked.learned = learned;
-    let done = handlers::again(engine, work, call);
+    let done = handlers::again(engine, cx, call);
     engine.key_directory.parked.learned = Learned::default();
     done
 }
 
 /// Does what is due.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if deadline(engine).is_some_and(|at| at <= work.mono()) {
-        return resume(engine, work);
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if deadline(engine).is_some_and(|at| at <= cx.mono()) {
+        return resume(engine, cx);
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::store::kv;
 use crate::turn::calls::CallKey;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Who asked, and how the new device is to be called.
 #[derive(Clone, Debug)]
@@ -65,20 +65,20 @@ impl Ended {
 /// Begins a replacement, or goes on with it.
 pub(crate) fn go_on(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     asked: Replacer,
     token: Option<String>,
 ) -> Result<(), StoreError> {
-    if let Some(ended) = untold(engine, work.tx, work.wall())? {
-        kv::delete(work.tx, kv::REPLACED)?;
-        answer(work, &asked.reply, ended);
+    if let Some(ended) = untold(engine, cx.tx, cx.wall())? {
+        kv::delete(cx.tx, kv::REPLACED)?;
+        answer(cx, &asked.reply, ended);
         return Ok(());
     }
     let (label, kind) = engine.named(asked.label.clone(), None);
     let act = Act::Replace { token, label, kind };
     let reply = asked.reply.clone();
-    if let Err(refusal) = acts::begin(engine, work, act, acts::Purpose::Replace(asked))? {
-        reply.refuse(work, refusal);
+    if let Err(refusal) = acts::begin(engine, cx, act, acts::Purpose::Replace(asked))? {
+        reply.refuse(cx, refusal);
     }
     Ok(())
 }
@@ -95,28 +95,28 @@ pub(crate) fn untold(
     Ok(Some(ended).filter(|_| counts))
 }
 
-fn answer(work: &mut Work<'_, '_>, reply: &Reply, ended: Ended) {
+fn answer(cx: &mut Ctx<'_, '_>, reply: &Reply, ended: Ended) {
     let Ended { person, device, predecessor, seq, .. } = ended;
-    reply.result(work, &Replaced::Done { person: person.into(), device, predecessor, seq });
+    reply.result(cx, &Replaced::Done { person: person.into(), device, predecessor, seq });
 }
 
 /// It went on by a step.
 pub(super) fn went_on(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     asked: Replacer,
     done: Done,
 ) -> Result<(), StoreError> {
     match done {
         Done::Replacing(Replacing::MakeKeys) => engine.key_directory.replacing.0.push(asked),
         Done::Replacing(Replacing::Token { device, .. }) => {
-            return wants_token(engine, work, asked, device);
+            return wants_token(engine, cx, asked, device);
         }
         // The new keys are bound; the old ones are still to be removed.
-        Done::Entry { .. } => return go_on(engine, work, asked, None),
-        done => match Ended::of(&done, work.wall()) {
-            Some(ended) => answer(work, &asked.reply, ended),
-            None => asked.reply.refuse(work, Refusal::code(Code::Internal)),
+        Done::Entry { .. } => return go_on(engine, cx, asked, None),
+        done => match Ended::of(&done, cx.wall()) {
+            Some(ended) => answer(cx, &asked.reply, ended),
+            None => asked.reply.refuse(cx, Refusal::code(Code::Internal)),
         },
     }
     Ok(())
@@ -125,17 +125,17 @@ pub(super) fn went_on(
 /// The host brings a token by itself; elsewhere a person signs in.
 fn wants_token(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     Replacer { reply, label }: Replacer,
     device: MachineId,
 ) -> Result<(), StoreError> {
     if engine.has_host() {
-        reply.result(work, &Replaced::Token { device });
+        reply.result(cx, &Replaced::Token { device });
         return Ok(());
     }
     let asker = Asker::Replace(reply.clone(), device);
-    if let Err(refusal) = login::begin(engine, work, LoginFor::Replace, (label, None), asker)? {
-        reply.refuse(work, refusal);
+    if let Err(refusal) = login::begin(engine, cx, LoginFor::Replace, (label, None), asker)? {
+        reply.refuse(cx, refusal);
     }
     Ok(())
 }
@@ -148,17 +148,17 @@ pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreErr
 }
 
 /// There are new keys: whoever waits for them goes on.
-pub(super) fn made(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
-        go_on(engine, work, asked, None)?;
+        go_on(engine, cx, asked, None)?;
     }
     Ok(())
 }
 
 /// The new keys could not be written.
-pub(super) fn failed(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(super) fn failed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
-        asked.reply.refuse(work, Refusal::code(Code::Internal));
+        asked.reply.refuse(cx, Refusal::code(Code::Internal));
     }
 }
 

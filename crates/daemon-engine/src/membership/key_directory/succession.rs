@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::DaemonEngine;
 use crate::store::{kv, outbox};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Whose place this device took, and when. The client forgets that with the directory's answer, an epoch too early.
 #[derive(Serialize, Deserialize)]
@@ -23,15 +23,15 @@ struct Predecessor {
 /// New keys take the place of a device's. Keys that nobody could write to have no tasks: those before them still count.
 pub(super) fn begin(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     device: MachineId,
 ) -> Result<(), StoreError> {
     if engine.realm.device(&device).is_none() {
         return Ok(());
     }
-    let old = Predecessor { device, until: work.wall() };
+    let old = Predecessor { device, until: cx.wall() };
     let text = serde_json::to_string(&old).map_err(|_| StoreError::Other)?;
-    kv::set(work.tx, kv::PREDECESSOR, &text)
+    kv::set(cx.tx, kv::PREDECESSOR, &text)
 }
 
 /// Whether what goes to a person waits for the old device's removal: all of it then, so that it keeps its order.

@@ -17,7 +17,7 @@ use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::kv;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// How far the latest wish is.
 #[derive(Debug, Default)]
@@ -54,29 +54,29 @@ const OWED: &str = "owed";
 /// Leaves a ticket at the relay, at once or with the next welcome; it takes the place of the one before.
 pub(crate) fn arm(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     arm: &Arm,
 ) -> Result<(), StoreError> {
     let text = serde_json::to_string(arm).map_err(|_| StoreError::Other)?;
-    kv::set(work.tx, kv::WAKE_PENDING, &text)?;
+    kv::set(cx.tx, kv::WAKE_PENDING, &text)?;
     engine.key_directory.waking.wish += 1;
-    tell(engine, work, Some((reply, arm.awaiting.len() as u64)))
+    tell(engine, cx, Some((reply, arm.awaiting.len() as u64)))
 }
 
 /// Forgets the ticket here and at the relay. Nothing happens when neither has one.
-pub(crate) fn disarm(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    kv::delete(work.tx, kv::WAKE_PENDING)?;
-    if kv::get(work.tx, kv::WAKE_ARMED)?.is_some() {
-        kv::set(work.tx, kv::WAKE_ARMED, OWED)?;
+pub(crate) fn disarm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    kv::delete(cx.tx, kv::WAKE_PENDING)?;
+    if kv::get(cx.tx, kv::WAKE_ARMED)?.is_some() {
+        kv::set(cx.tx, kv::WAKE_ARMED, OWED)?;
     }
     engine.key_directory.waking.wish += 1;
-    tell(engine, work, None)
+    tell(engine, cx, None)
 }
 
 /// The relay takes this device's words again.
-pub(super) fn linked(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, work, None) }
+pub(super) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, cx, None) }
 }
 
 /// This device was removed: the relay has forgotten its ticket.
@@ -88,34 +88,34 @@ pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
 /// Tells the relay what it has still to hear.
 fn tell(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     asker: Option<(Reply, u64)>,
 ) -> Result<(), StoreError> {
-    let act = match kv::get(work.tx, kv::WAKE_PENDING)? {
+    let act = match kv::get(cx.tx, kv::WAKE_PENDING)? {
         Some(text) => {
             let raw = json::parse(text.as_bytes(), text.len()).map_err(|_| StoreError::Corrupt)?;
             Act::Arm(Box::new(json::decode(&raw).map_err(|_| StoreError::Corrupt)?))
         }
-        None if kv::get(work.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => Act::Disarm,
+        None if kv::get(cx.tx, kv::WAKE_ARMED)?.as_deref() == Some(OWED) => Act::Disarm,
         None => return Ok(()),
     };
     let word =
         Word { wish: engine.key_directory.waking.wish, arms: matches!(act, Act::Arm(_)), asker };
     engine.key_directory.waking.is_out = true;
-    match acts::begin(engine, work, act, Purpose::Wake(word.clone()))? {
+    match acts::begin(engine, cx, act, Purpose::Wake(word.clone()))? {
         // From now on the relay may have it, whatever becomes of the answer.
-        Ok(()) if word.arms && kv::get(work.tx, kv::WAKE_ARMED)?.is_none() => {
-            kv::set(work.tx, kv::WAKE_ARMED, HELD)
+        Ok(()) if word.arms && kv::get(cx.tx, kv::WAKE_ARMED)?.is_none() => {
+            kv::set(cx.tx, kv::WAKE_ARMED, HELD)
         }
         Ok(()) => Ok(()),
-        Err(refusal) => ended(engine, work, word, Err(refusal)),
+        Err(refusal) => ended(engine, cx, word, Err(refusal)),
     }
 }
 
 /// The relay answered, or could not be asked.
 pub(super) fn ended(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     word: Word,
     outcome: Result<(), Refusal>,
 ) -> Result<(), StoreError> {
@@ -127,17 +127,17 @@ pub(super) fn ended(
         Some(_) if is_silent => "pending",
         Some(code) => code.as_str(),
     };
-    work.log(if arms {
+    cx.log(if arms {
         LogEvent::WakeArmed { outcome: name }
     } else {
         LogEvent::WakeDisarmed { outcome: name }
     });
     if let Some((reply, awaiting)) = asker {
         match outcome {
-            Err(refusal) if !is_silent => reply.refuse(work, refusal),
+            Err(refusal) if !is_silent => reply.refuse(cx, refusal),
             outcome => {
                 let relay = if outcome.is_ok() { WakeState::Armed } else { WakeState::Pending };
-                reply.result(work, &WakeArmed { relay, awaiting });
+                reply.result(cx, &WakeArmed { relay, awaiting });
             }
         }
     }
@@ -149,15 +149,15 @@ pub(super) fn ended(
         // It is said again with the next welcome.
         _ if is_silent => Ok(()),
         (true, None) => {
-            kv::delete(work.tx, kv::WAKE_PENDING)?;
-            kv::set(work.tx, kv::WAKE_ARMED, HELD)
+            kv::delete(cx.tx, kv::WAKE_PENDING)?;
+            kv::set(cx.tx, kv::WAKE_ARMED, HELD)
         }
         (true, Some(_)) => {
-            kv::delete(work.tx, kv::WAKE_PENDING)?;
+            kv::delete(cx.tx, kv::WAKE_PENDING)?;
             // The one before is still there, and may have to be taken back.
-            tell(engine, work, None)
+            tell(engine, cx, None)
         }
-        (false, _) => kv::delete(work.tx, kv::WAKE_ARMED),
+        (false, _) => kv::delete(cx.tx, kv::WAKE_ARMED),
     }
 }
 

@@ -25,11 +25,11 @@ use super::{NewLine, file};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::realm::{Device, Target, nobody};
+use crate::realm::{Device, Recipient, nobody};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
-use crate::turn::work::{Halt, Step, Work, judged};
+use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 
 /// Founds a channel with these persons beside one's own.
 ///
@@ -37,15 +37,15 @@ use crate::turn::work::{Halt, Step, Work, judged};
 /// for somebody without a device; `rate_limited` for the pace.
 pub(crate) fn create(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     name: ChannelName,
     others: &[PersonId],
-) -> Step<RoomKey> {
+) -> CallResult<RoomKey> {
     let own = own(engine)?;
-    if channels::by_local(work.tx, &name)?.is_some() {
+    if channels::by_local(cx.tx, &name)?.is_some() {
         return Err(Refusal::field("name", "a channel is held under this name").into());
     }
-    if channels::count(work.tx)? >= CHANNELS {
+    if channels::count(cx.tx)? >= CHANNELS {
         return Err(Refusal::field("name", "this machine holds as many channels as it may").into());
     }
     let mut persons = vec![own.person.clone()];
@@ -53,20 +53,20 @@ pub(crate) fn create(
     let persons = listed(persons)?;
     all_reached(engine, others)?;
     let record = ChannelRecord {
-        id: work.ulid(),
+        id: cx.ulid(),
         name: name.clone(),
         creator: own.person,
         persons: persons.to_vec(),
     };
     let targets = post::machines(engine, &record.persons);
-    post::check_pace(engine, work, &targets)?;
-    let change = work.ulid();
+    post::check_pace(engine, cx, &targets)?;
+    let change = cx.ulid();
     let op = ChannelOp::Create { persons, creator: record.creator.clone() };
-    let copies = sealed(engine, work, &change, &record, vec![(targets, op)])?;
+    let copies = sealed(engine, cx, &change, &record, vec![(targets, op)])?;
     let room = RoomKey::Channel(record.id);
     let text = format!("{} created #{name}", engine.realm.who(&record.creator));
-    channels::insert(work.tx, &ChannelRow { record, local: name, created_at: work.wall() })?;
-    tell(engine, work, change, &room, text, copies)?;
+    channels::insert(cx.tx, &ChannelRow { record, local: name, created_at: cx.wall() })?;
+    tell(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -76,12 +76,12 @@ pub(crate) fn create(
 /// past the limit; `rate_limited` for the pace.
 pub(crate) fn invite(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     local: &ChannelName,
     persons: &[PersonId],
-) -> Step<RoomKey> {
+) -> CallResult<RoomKey> {
     let own = own(engine)?.person;
-    let held = held(work, local)?;
+    let held = held(cx, local)?;
     let persons = listed(persons.to_vec())?;
     all_reached(engine, &persons)?;
     let (record, added) =
@@ -94,16 +94,16 @@ pub(crate) fn invite(
     }
     let members = post::machines(engine, &held.record.persons);
     let invited = post::machines(engine, persons.iter());
-    let everybody: Vec<Target> = members.iter().chain(&invited).cloned().collect();
-    post::check_pace(engine, work, &everybody)?;
-    let change = work.ulid();
+    let everybody: Vec<Recipient> = members.iter().chain(&invited).cloned().collect();
+    post::check_pace(engine, cx, &everybody)?;
+    let change = cx.ulid();
     let whole = whole(engine, &record)?;
     let text = format!("{} added {}", engine.realm.who(&own), names(engine, &persons));
     let letters = vec![(members, ChannelOp::Invite { persons }), (invited, whole)];
-    let copies = sealed(engine, work, &change, &record, letters)?;
+    let copies = sealed(engine, cx, &change, &record, letters)?;
     let room = RoomKey::Channel(record.id);
-    channels::set_persons(work.tx, &record)?;
-    tell(engine, work, change, &room, text, copies)?;
+    channels::set_persons(cx.tx, &record)?;
+    tell(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -113,13 +113,13 @@ pub(crate) fn invite(
 /// nor an admin; `invalid_request` for oneself; `rate_limited` for the pace.
 pub(crate) fn remove(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     local: &ChannelName,
     persons: &[PersonId],
-) -> Step<RoomKey> {
+) -> CallResult<RoomKey> {
     let me = own(engine)?;
     let (own, admin) = (me.person, me.role == Role::Admin);
-    let held = held(work, local)?;
+    let held = held(cx, local)?;
     if !held.record.has(&own) {
         return Err(Halt::refused(Code::NotFound, "you are no member of this channel"));
     }
@@ -139,14 +139,14 @@ pub(crate) fn remove(
             _ => Refusal::field("persons", "one leaves a channel oneself").into(),
         })?;
     let targets = post::machines(engine, &held.record.persons);
-    post::check_pace(engine, work, &targets)?;
-    let change = work.ulid();
+    post::check_pace(engine, cx, &targets)?;
+    let change = cx.ulid();
     let text = format!("{} removed {}", engine.realm.who(&own), names(engine, &persons));
     let letters = vec![(targets, ChannelOp::Remove { persons })];
-    let copies = sealed(engine, work, &change, &record, letters)?;
+    let copies = sealed(engine, cx, &change, &record, letters)?;
     let room = RoomKey::Channel(record.id);
-    channels::set_persons(work.tx, &record)?;
-    tell(engine, work, change, &room, text, copies)?;
+    channels::set_persons(cx.tx, &record)?;
+    tell(engine, cx, change, &room, text, copies)?;
     Ok(room)
 }
 
@@ -155,19 +155,19 @@ pub(crate) fn remove(
 /// Errors: `not_found` for a channel that is not held; `rate_limited` for the pace.
 pub(crate) fn leave(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     local: &ChannelName,
-) -> Step<()> {
+) -> CallResult<()> {
     let own = own(engine)?.person;
-    let held = held(work, local)?;
+    let held = held(cx, local)?;
     let targets = post::machines(engine, &held.record.persons);
-    post::check_pace(engine, work, &targets)?;
-    let change = work.ulid();
+    post::check_pace(engine, cx, &targets)?;
+    let change = cx.ulid();
     let letters = vec![(targets, ChannelOp::Leave)];
-    let copies = sealed(engine, work, &change, &held.record, letters)?;
+    let copies = sealed(engine, cx, &change, &held.record, letters)?;
     // There is no line of it here that a copy could tell about.
-    post::send_unrecorded(engine, work, copies)?;
-    forget(engine, work, &held, &own)?;
+    post::send_unrecorded(engine, cx, copies)?;
+    forget(engine, cx, &held, &own)?;
     Ok(())
 }
 
@@ -179,7 +179,7 @@ pub(crate) fn leave(
 /// `docs/decisions/0040-channels-for-a-new-machine.md`.
 pub(crate) fn introduce(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     newcomer: &Device,
 ) -> Result<(), StoreError> {
     let person = &newcomer.person;
@@ -187,12 +187,12 @@ pub(crate) fn introduce(
     if machine == newcomer.machine {
         return Ok(());
     }
-    for ChannelRow { record, .. } in channels::all(work.tx)? {
+    for ChannelRow { record, .. } in channels::all(cx.tx)? {
         let first_other = record.persons.iter().find(|member| *member != person);
         if !record.has(person) || (own != *person && first_other != Some(&own)) {
             continue;
         }
-        if !offer(engine, work, newcomer, &record)? {
+        if !offer(engine, cx, newcomer, &record)? {
             break;
         }
     }
@@ -203,14 +203,14 @@ pub(crate) fn introduce(
 /// release told newcomers, or those who would have told it had reached their pace.
 pub(super) fn mend(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     machine: &MachineId,
     channel: &Ulid,
 ) -> Result<(), StoreError> {
-    let Some(held) = channels::get(work.tx, channel)? else { return Ok(()) };
+    let Some(held) = channels::get(cx.tx, channel)? else { return Ok(()) };
     let Some(device) = engine.realm.device(machine).cloned() else { return Ok(()) };
     if held.record.has(&device.person) {
-        offer(engine, work, &device, &held.record)?;
+        offer(engine, cx, &device, &held.record)?;
     }
     Ok(())
 }
@@ -218,25 +218,25 @@ pub(super) fn mend(
 /// Sends a machine the whole record of a channel. Returns whether the pace allows it.
 fn offer(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     machine: &Device,
     record: &ChannelRecord,
 ) -> Result<bool, StoreError> {
-    let to = vec![Target::of(machine, None)];
-    if judged(post::check_pace(engine, work, &to))?.is_err() {
+    let to = vec![Recipient::of(machine, None)];
+    if split_refusal(post::check_pace(engine, cx, &to))?.is_err() {
         return Ok(false);
     }
-    let change = work.ulid();
+    let change = cx.ulid();
     let copies =
-        whole(engine, record).and_then(|op| sealed(engine, work, &change, record, vec![(to, op)]));
-    if let Ok(copies) = judged(copies)? {
-        post::send_unrecorded(engine, work, copies)?;
+        whole(engine, record).and_then(|op| sealed(engine, cx, &change, record, vec![(to, op)]));
+    if let Ok(copies) = split_refusal(copies)? {
+        post::send_unrecorded(engine, cx, copies)?;
     }
     Ok(true)
 }
 
 /// The whole record, for somebody who does not hold the channel. Who is out of the realm is not in it.
-fn whole(engine: &DaemonEngine, record: &ChannelRecord) -> Step<ChannelOp> {
+fn whole(engine: &DaemonEngine, record: &ChannelRecord) -> CallResult<ChannelOp> {
     let persons = record.persons.iter().filter(|person| !engine.realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
     Ok(ChannelOp::Create { persons, creator: record.creator.clone() })
@@ -246,8 +246,8 @@ fn own(engine: &DaemonEngine) -> Result<Device, Failure> {
     engine.ready().map(|ready| ready.me.clone())
 }
 
-fn held(work: &Work<'_, '_>, local: &ChannelName) -> Step<ChannelRow> {
-    channels::by_local(work.tx, local)?
+fn held(cx: &Ctx<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
+    channels::by_local(cx.tx, local)?
         .ok_or_else(|| Halt::refused(Code::NotFound, "no channel is held under this name"))
 }
 
@@ -256,46 +256,46 @@ fn listed(persons: Vec<PersonId>) -> Result<Persons, Halt> {
         .map_err(|_| Refusal::field("persons", "1 to 32 persons, none of them twice").into())
 }
 
-fn all_reached(engine: &DaemonEngine, persons: &[PersonId]) -> Step<()> {
+fn all_reached(engine: &DaemonEngine, persons: &[PersonId]) -> CallResult<()> {
     if persons.iter().all(|person| engine.realm.has(person)) { Ok(()) } else { Err(nobody()) }
 }
 
 /// Seals what each group of machines is told.
 fn sealed(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     change: &Ulid,
     record: &ChannelRecord,
-    letters: Vec<(Vec<Target>, ChannelOp)>,
-) -> Step<Vec<Copy>> {
-    let mut all: Vec<(Target, Rc<Value>)> = Vec::new();
+    letters: Vec<(Vec<Recipient>, ChannelOp)>,
+) -> CallResult<Vec<Copy>> {
+    let mut all: Vec<(Recipient, Rc<Value>)> = Vec::new();
     for (targets, op) in letters {
         let word = op.as_str();
         let payload = Rc::new(post::payload(change, word, None, Some(post::op(record, op)?)));
         all.extend(targets.into_iter().map(|to| (to, Rc::clone(&payload))));
     }
-    Ok(post::seal(engine, work, None, all))
+    Ok(post::seal(engine, cx, None, all))
 }
 
 /// Files this machine's own notice of its change, and sends it.
 fn tell(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     change: Ulid,
     room: &RoomKey,
     text: String,
     copies: Vec<Copy>,
 ) -> Result<(), Halt> {
     let me = own(engine)?;
-    notice(engine, work, (change, work.wall()), room.clone(), &me, text)?;
-    post::send(engine, work, &change, copies)?;
+    notice(engine, cx, (change, cx.wall()), room.clone(), &me, text)?;
+    post::send(engine, cx, &change, copies)?;
     Ok(())
 }
 
 /// The line about a change that `by` made.
 fn notice(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     (id, at): (Ulid, Ms),
     room: RoomKey,
     by: &Device,
@@ -319,7 +319,7 @@ fn notice(
         at,
         silent: true,
     };
-    file(engine, work, line).map(drop)
+    file(engine, cx, line).map(drop)
 }
 
 /// What an operation that arrived asks of the caller.
@@ -333,15 +333,15 @@ pub(crate) enum Applied {
 /// Judges an operation that `sender` sent, and applies it. A refusal has written nothing.
 pub(crate) fn apply(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     sender: &Device,
     conv: &ChannelConv,
     change: Ulid,
 ) -> Result<Result<Applied, Code>, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
-    let held = channels::get(work.tx, &conv.id)?;
-    let names_held = channels::local_names(work.tx)?;
+    let held = channels::get(cx.tx, &conv.id)?;
+    let names_held = channels::local_names(cx.tx)?;
     let by = sender.person.clone();
     let verdict = channel::judge(
         conv,
@@ -350,7 +350,7 @@ pub(crate) fn apply(
             sender: &by,
             admin: sender.role == Role::Admin,
             held: held.as_ref().map(|held| &held.record),
-            left: channels::was_left(work.tx, &conv.id, work.wall())?,
+            left: channels::was_left(cx.tx, &conv.id, cx.wall())?,
             count: names_held.len(),
             taken: &|name| names_held.contains(name),
             admissible: &|person| engine.realm.admits(person),
@@ -366,7 +366,7 @@ pub(crate) fn apply(
         Verdict::Post => return Ok(Ok(Applied::Post(room))),
         Verdict::Deleted => {
             if let Some(held) = &held {
-                forget(engine, work, held, &by)?;
+                forget(engine, cx, held, &by)?;
             }
             return Ok(Ok(Applied::Done));
         }
@@ -379,13 +379,13 @@ pub(crate) fn apply(
             } else {
                 format!("{who} added {}", engine.realm.who(&own))
             };
-            key_directory::look_up(engine, work, &record.persons)?;
-            channels::insert(work.tx, &ChannelRow { record, local, created_at: work.wall() })?;
+            key_directory::look_up(engine, cx, &record.persons)?;
+            channels::insert(cx.tx, &ChannelRow { record, local, created_at: cx.wall() })?;
             text
         }
         Verdict::Invited { record, added } => {
-            key_directory::look_up(engine, work, &added)?;
-            channels::set_persons(work.tx, &record)?;
+            key_directory::look_up(engine, cx, &added)?;
+            channels::set_persons(cx.tx, &record)?;
             match &conv.op {
                 ChannelOp::Invite { persons } if added.is_empty() => {
                     format!("{who} added {}", names(engine, persons))
@@ -394,16 +394,16 @@ pub(crate) fn apply(
             }
         }
         Verdict::Left { record } => {
-            channels::set_persons(work.tx, &record)?;
+            channels::set_persons(cx.tx, &record)?;
             format!("{who} left")
         }
         Verdict::Removed { record, removed } => {
-            channels::set_persons(work.tx, &record)?;
+            channels::set_persons(cx.tx, &record)?;
             format!("{who} removed {}", names(engine, &removed))
         }
     };
-    let at = envelope.ts.min(work.wall());
-    notice(engine, work, (change, at), room, sender, text)?;
+    let at = envelope.ts.min(cx.wall());
+    notice(engine, cx, (change, at), room, sender, text)?;
     Ok(Ok(Applied::Done))
 }
 
@@ -411,18 +411,18 @@ pub(crate) fn apply(
 /// steps, with [`forget_rest`]; nobody is shown a line of a channel that is not held.
 fn forget(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     held: &ChannelRow,
     by: &PersonId,
 ) -> Result<(), StoreError> {
     let room = RoomKey::Channel(held.record.id);
-    lines::forget_room(work.tx, &room, LINES_AT_ONCE)?;
-    rooms::forget_cursor(work.tx, &room)?;
-    notices::forget_room(work.tx, &room)?;
-    channels::delete(work.tx, &held.record.id)?;
-    channels::remember_left(work.tx, &held.record.id, work.now.wall.plus(FORGET_MS))?;
-    let seq = lines::next_seq(work.tx)?;
-    kv::set(work.tx, kv::CHAT_DELETED_SEQ, &seq.to_string())?;
+    lines::forget_room(cx.tx, &room, LINES_AT_ONCE)?;
+    rooms::forget_cursor(cx.tx, &room)?;
+    notices::forget_room(cx.tx, &room)?;
+    channels::delete(cx.tx, &held.record.id)?;
+    channels::remember_left(cx.tx, &held.record.id, cx.now.wall.plus(FORGET_MS))?;
+    let seq = lines::next_seq(cx.tx)?;
+    kv::set(cx.tx, kv::CHAT_DELETED_SEQ, &seq.to_string())?;
     let event = Event::Conv {
         conversation: Room::Channel(held.local.clone()),
         id: None,
@@ -431,27 +431,27 @@ fn forget(
         change: ConvChange::Channel,
         deleted: Some(True),
     };
-    subscriptions::conv(engine, work, &event);
+    subscriptions::conv(engine, cx, &event);
     Ok(())
 }
 
 /// Deletes some of the lines that channels left behind. Returns whether there may be more.
-pub(crate) fn forget_rest(work: &mut Work<'_, '_>) -> Result<bool, StoreError> {
-    Ok(lines::forget_left(work.tx, LINES_AT_ONCE)? == LINES_AT_ONCE)
+pub(crate) fn forget_rest(cx: &mut Ctx<'_, '_>) -> Result<bool, StoreError> {
+    Ok(lines::forget_left(cx.tx, LINES_AT_ONCE)? == LINES_AT_ONCE)
 }
 
 /// A machine left the realm: a person who is out of it is in no channel any more.
 pub(crate) fn drop_gone(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     if !engine.realm.is_gone(person) {
         return Ok(());
     }
-    for held in channels::all(work.tx)? {
+    for held in channels::all(cx.tx)? {
         if held.record.has(person) {
-            channels::set_persons(work.tx, &held.record.without(std::slice::from_ref(person)))?;
+            channels::set_persons(cx.tx, &held.record.without(std::slice::from_ref(person)))?;
         }
     }
     Ok(())

@@ -17,12 +17,12 @@ use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::{self, LineRow};
 use crate::store::rooms::RoomKey;
 use crate::transport::outbox;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What the relay or the clock did to an envelope, should it carry a line.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Ulid,
     stage: Stage,
     code: Option<Code>,
@@ -33,8 +33,8 @@ pub(crate) fn advance(
         // That it is on the relay changes nothing, and the rest is its recipient's word.
         _ => return Ok(()),
     };
-    match copies::get(work.tx, envelope)? {
-        Some(copy) => settle(engine, work, copy, state, code),
+    match copies::get(cx.tx, envelope)? {
+        Some(copy) => settle(engine, cx, copy, state, code),
         None => Ok(()),
     }
 }
@@ -42,24 +42,24 @@ pub(crate) fn advance(
 /// Tells the subscribers of a line that the relay put off one of its copies.
 pub(crate) fn put_off(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Ulid,
 ) -> Result<(), StoreError> {
-    let Some(copy) = copies::get(work.tx, envelope)? else { return Ok(()) };
-    let row = lines::get(work.tx, &copy.line)?;
+    let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
+    let row = lines::get(cx.tx, &copy.line)?;
     let Some(mut row) = row.filter(|row| row.state == Some(LineState::Sent)) else { return Ok(()) };
-    row.change_seq = lines::next_seq(work.tx)?;
-    lines::set_state(work.tx, &row)?;
-    changed(engine, work, &row)
+    row.change_seq = lines::next_seq(cx.tx)?;
+    lines::set_state(cx.tx, &row)?;
+    changed(engine, cx, &row)
 }
 
 /// Adds to a line why it waits, or why it was refused.
-pub(crate) fn explain(work: &Work<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
+pub(crate) fn explain(cx: &Ctx<'_, '_>, line: &mut ChatLine) -> Result<(), StoreError> {
     match line.state {
-        Some(LineState::Sent) => line.waiting = outbox::waiting(work, &line.id)?,
+        Some(LineState::Sent) => line.waiting = outbox::waiting(cx, &line.id)?,
         Some(LineState::Refused) => {
             let first = line.refused.iter().flatten().next();
-            let copies = copies::of_line(work.tx, &line.id)?;
+            let copies = copies::of_line(cx.tx, &line.id)?;
             let mut theirs = copies.iter().filter(|copy| Some(&copy.person) == first);
             line.code = theirs.find_map(|copy| copy.code);
         }
@@ -71,11 +71,11 @@ pub(crate) fn explain(work: &Work<'_, '_>, line: &mut ChatLine) -> Result<(), St
 /// Applies a receipt that `from` signed. Returns whether it is about a copy that was sent there.
 pub(crate) fn receipt(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     from: &MachineId,
     receipt: &Receipt,
 ) -> Result<bool, StoreError> {
-    let Some(copy) = copies::get(work.tx, &receipt.reference)? else { return Ok(false) };
+    let Some(copy) = copies::get(cx.tx, &receipt.reference)? else { return Ok(false) };
     if copy.device != *from {
         return Ok(false);
     }
@@ -89,9 +89,9 @@ pub(crate) fn receipt(
     // A copy settles once, and `held` may be said again and again: whoever says it must not make this machine send each time.
     let settles = !copy.state.is_settled() && state.is_settled();
     let (line, envelope) = (copy.line, copy.envelope);
-    settle(engine, work, copy, state, receipt.code)?;
+    settle(engine, cx, copy, state, receipt.code)?;
     if settles {
-        mend(engine, work, &line, &envelope)?;
+        mend(engine, cx, &line, &envelope)?;
     }
     Ok(true)
 }
@@ -101,13 +101,13 @@ pub(crate) fn receipt(
 /// and this machine not have heard of it.
 fn mend(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     line: &Ulid,
     settled: &Ulid,
 ) -> Result<(), StoreError> {
-    let Some(row) = lines::get(work.tx, line)? else { return Ok(()) };
+    let Some(row) = lines::get(cx.tx, line)? else { return Ok(()) };
     let RoomKey::Channel(channel) = &row.room else { return Ok(()) };
-    let copies = copies::of_line(work.tx, line)?;
+    let copies = copies::of_line(cx.tx, line)?;
     // Then nobody else could say it.
     let is_alone = copies.iter().all(|copy| copy.person == row.person);
     let lacks =
@@ -126,7 +126,7 @@ fn mend(
             !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
         };
         if is_due {
-            super::channels::mend(engine, work, &copy.device, channel)?;
+            super::channels::mend(engine, cx, &copy.device, channel)?;
         }
     }
     Ok(())
@@ -135,27 +135,27 @@ fn mend(
 /// A machine is no member any more: what waits for it will not come.
 pub(crate) fn gone(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     machine: &MachineId,
 ) -> Result<(), StoreError> {
     let code = engine.realm.stranger();
-    for copy in copies::open_to(work.tx, machine)? {
-        settle(engine, work, copy, CopyState::Rejected, Some(code))?;
+    for copy in copies::open_to(cx.tx, machine)? {
+        settle(engine, cx, copy, CopyState::Rejected, Some(code))?;
     }
     Ok(())
 }
 
 /// Ends the copies that nobody confirmed in time.
-pub(crate) fn expire(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    for copy in copies::overdue(work.tx, work.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
-        settle(engine, work, copy, CopyState::Expired, None)?;
+pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
+        settle(engine, cx, copy, CopyState::Expired, None)?;
     }
     Ok(())
 }
 
 fn settle(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut copy: CopyRow,
     state: CopyState,
     code: Option<Code>,
@@ -165,31 +165,31 @@ fn settle(
     }
     copy.state = state;
     copy.code = code;
-    copies::set_state(work.tx, &copy)?;
-    review(engine, work, &copy.line, &copy.person)
+    copies::set_state(cx.tx, &copy)?;
+    review(engine, cx, &copy.line, &copy.person)
 }
 
 /// Looks at a line again after a copy to `person` changed.
 pub(super) fn review(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     line: &Ulid,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    let Some(row) = lines::get(work.tx, line)? else { return Ok(()) };
-    let copies = copies::of_line(work.tx, line)?;
+    let Some(row) = lines::get(cx.tx, line)? else { return Ok(()) };
+    let copies = copies::of_line(cx.tx, line)?;
     let others: Vec<&CopyRow> = copies.iter().filter(|copy| copy.person != row.person).collect();
     if row.notice {
-        refused_change(engine, work, &row, person, &others)
+        refused_change(engine, cx, &row, person, &others)
     } else {
-        state(engine, work, row, &others)
+        state(engine, cx, row, &others)
     }
 }
 
 /// How far a line came: to everybody, not to somebody, or neither yet.
 fn state(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut row: LineRow,
     others: &[&CopyRow],
 ) -> Result<(), StoreError> {
@@ -217,13 +217,13 @@ fn state(
         return Ok(());
     }
     if state == LineState::Refused && row.state != Some(state) {
-        news::line_refused(work, &row)?;
+        news::line_refused(cx, &row)?;
     }
     row.state = Some(state);
     row.refused = refused;
-    row.change_seq = lines::next_seq(work.tx)?;
-    lines::set_state(work.tx, &row)?;
-    changed(engine, work, &row)
+    row.change_seq = lines::next_seq(cx.tx)?;
+    lines::set_state(cx.tx, &row)?;
+    changed(engine, cx, &row)
 }
 
 /// Whether a person gets no copy: none of their machines takes one, or they declined what they were asked on one of them.
@@ -241,7 +241,7 @@ fn is_held(copies: &[&CopyRow]) -> bool {
 /// Says in the channel that a change of it reached no machine of a person.
 fn refused_change(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     change: &LineRow,
     person: &PersonId,
     others: &[&CopyRow],
@@ -251,14 +251,14 @@ fn refused_change(
         return Ok(());
     }
     let RoomKey::Channel(id) = &change.room else { return Ok(()) };
-    let Some(name) = channels::local_name(work.tx, id)? else { return Ok(()) };
+    let Some(name) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let why = match theirs.find_map(|copy| copy.code) {
         None => "expired",
         Some(Code::Forbidden) => "forbidden (who was in it before can be added after eight days)",
         Some(code) => code.as_str(),
     };
     let line = NewLine {
-        id: work.ulid(),
+        id: cx.ulid(),
         room: change.room.clone(),
         person: change.person.clone(),
         device: change.device,
@@ -270,10 +270,10 @@ fn refused_change(
         notice: true,
         truncated: false,
         state: None,
-        at: work.wall(),
+        at: cx.wall(),
         silent: true,
     };
-    file(engine, work, line).map(drop)
+    file(engine, cx, line).map(drop)
 }
 
 /// How many are ended in one turn.

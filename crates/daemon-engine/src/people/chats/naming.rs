@@ -9,20 +9,20 @@ use messaging_store::StoreError;
 use super::{changed, fold};
 use crate::engine::DaemonEngine;
 use crate::store::lines;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Writes a person's name where a notice line has their id.
 pub(crate) fn name(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let name = engine.realm.who(person);
-    for mut row in lines::notices_with(work.tx, person)? {
+    for mut row in lines::notices_with(cx.tx, person)? {
         let Some(text) = named(&row.text, person.as_str(), &name) else { continue };
-        (row.text, row.change_seq) = (text, lines::next_seq(work.tx)?);
-        lines::set_text(work.tx, &row, &fold(&row.text))?;
-        changed(engine, work, &row)?;
+        (row.text, row.change_seq) = (text, lines::next_seq(cx.tx)?);
+        lines::set_text(cx.tx, &row, &fold(&row.text))?;
+        changed(engine, cx, &row)?;
     }
     Ok(())
 }

@@ -18,14 +18,14 @@ use serde_json::{Map, Value, json};
 
 use super::{NewLine, delivery, file};
 use crate::engine::DaemonEngine;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::channels;
 use crate::store::copies::{self, CopyRow, CopyState};
 use crate::store::lines::LineRow;
 use crate::store::rooms::RoomKey;
-use crate::transport::outbound::{self, Letter, Sealed};
+use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::transport::outbox;
-use crate::turn::work::{Step, Work};
+use crate::turn::ctx::{CallResult, Ctx};
 
 /// A line that the person, or one of their agents, writes.
 pub(crate) struct Draft<'a> {
@@ -45,19 +45,19 @@ pub(crate) struct Draft<'a> {
 /// of a machine and a full outbox. Nothing is written then.
 pub(crate) fn write(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     draft: &Draft<'_>,
-) -> Step<LineRow> {
+) -> CallResult<LineRow> {
     let ready = engine.ready()?;
     let (own, device, label) = (ready.me.person.clone(), ready.me.machine, ready.me.label.clone());
-    let id = work.ulid();
+    let id = cx.ulid();
     let (targets, conv) = match draft.room {
         RoomKey::Dm(person) => {
             let conv = draft.asks.then(|| jcs::to_value(&Conv::Request {})).transpose()?;
             (machines(engine, [person]), conv)
         }
         RoomKey::Channel(channel) => {
-            let held = channels::get(work.tx, channel)?
+            let held = channels::get(cx.tx, channel)?
                 .ok_or(Failure::new(Code::NotFound, "the channel is gone"))?;
             let conv = op(&held.record, ChannelOp::Post)?;
             (machines(engine, &held.record.persons), Some(conv))
@@ -66,34 +66,34 @@ pub(crate) fn write(
     let others: BTreeSet<PersonId> =
         targets.iter().map(|to| &to.person).filter(|person| **person != own).cloned().collect();
     if draft.agent.is_some() {
-        let wait = engine.pace.agents_wait(&others, work.mono());
+        let wait = engine.pace.agents_wait(&others, cx.mono());
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }
     }
-    check_pace(engine, work, &targets)?;
+    check_pace(engine, cx, &targets)?;
     // What an agent writes to nobody's machine is held to the pace of one, too.
     let stays_here = draft.agent.is_some() && targets.is_empty();
     if stays_here {
-        let wait = engine.pace.wait([&device], work.mono());
+        let wait = engine.pace.wait([&device], cx.mono());
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }
-        engine.pace.count(device, work.mono());
+        engine.pace.count(device, cx.mono());
     }
     let payload = Rc::new(payload(&id, draft.text, draft.thread.as_ref(), conv));
     let letters = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
-    let copies = seal(engine, work, draft.agent, letters);
+    let copies = seal(engine, cx, draft.agent, letters);
     if draft.agent.is_some() {
         for person in &others {
-            engine.pace.count_agents(person, work.mono());
+            engine.pace.count_agents(person, cx.mono());
         }
     }
     let to_oneself = matches!(draft.room, RoomKey::Dm(person) if *person == own);
-    let at = work.wall();
+    let at = cx.wall();
     let row = file(
         engine,
-        work,
+        cx,
         NewLine {
             id,
             room: draft.room.clone(),
@@ -116,7 +116,7 @@ pub(crate) fn write(
             silent: false,
         },
     )?;
-    send(engine, work, &id, copies)?;
+    send(engine, cx, &id, copies)?;
     Ok(row)
 }
 
@@ -124,13 +124,13 @@ pub(crate) fn write(
 pub(super) fn machines<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
-) -> Vec<Target> {
+) -> Vec<Recipient> {
     let own = engine.home.machine;
     persons
         .into_iter()
         .flat_map(|person| engine.realm.devices_of(person))
         .filter(|member| Some(member.machine) != own)
-        .map(|member| Target::of(member, None))
+        .map(|member| Recipient::of(member, None))
         .collect()
 }
 
@@ -139,17 +139,17 @@ pub(super) fn machines<'p>(
 /// Errors: `rate_limited`, with when to try again.
 pub(super) fn check_pace(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
-    targets: &[Target],
-) -> Step<()> {
+    cx: &Ctx<'_, '_>,
+    targets: &[Recipient],
+) -> CallResult<()> {
     if targets.is_empty() {
         return Ok(());
     }
-    let wait = engine.pace.wait(targets.iter().map(|to| &to.device), work.mono());
+    let wait = engine.pace.wait(targets.iter().map(|to| &to.device), cx.mono());
     if wait > 0 {
         return Err(Refusal::rate_limited(wait).into());
     }
-    outbox::check_open(engine, work.tx)
+    outbox::check_open(engine, cx.tx)
 }
 
 /// What an operation on a channel says beside its message.
@@ -178,22 +178,22 @@ pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option
 
 /// One envelope to one machine, or why there is none.
 pub(super) struct Copy {
-    to: Target,
+    to: Recipient,
     sealed: Result<Sealed, Code>,
 }
 
 /// Seals each letter; nothing is written. A machine to which nothing can be sealed refuses its copy, and nobody else's.
 pub(super) fn seal(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     agent: Option<&SessionName>,
-    letters: Vec<(Target, Rc<Value>)>,
+    letters: Vec<(Recipient, Rc<Value>)>,
 ) -> Vec<Copy> {
-    let at = work.wall();
+    let at = cx.wall();
     letters
         .into_iter()
         .map(|(to, payload)| {
-            let letter = Letter {
+            let letter = Unsealed {
                 kind: SealedType::Message,
                 from_agent: agent,
                 to: &to,
@@ -201,7 +201,7 @@ pub(super) fn seal(
                 payload: &payload,
                 at,
             };
-            let sealed = outbound::seal_letter(engine, work, &letter);
+            let sealed = outbound::seal_letter(engine, cx, &letter);
             Copy { sealed: sealed.map_err(|failure| failure.code), to }
         })
         .collect()
@@ -210,7 +210,7 @@ pub(super) fn seal(
 /// Queues the copies of a line or of a change, and records them with it.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     line: &Ulid,
     copies: Vec<Copy>,
 ) -> Result<(), StoreError> {
@@ -220,7 +220,7 @@ pub(super) fn send(
             Ok(sealed) => (sealed.id, CopyState::Sent, None, sealed.exp),
             Err(code) => {
                 failed.insert(to.person.clone());
-                (work.ulid(), CopyState::Rejected, Some(*code), work.wall().plus(TTL_MS))
+                (cx.ulid(), CopyState::Rejected, Some(*code), cx.wall().plus(TTL_MS))
             }
         };
         let row = CopyRow {
@@ -232,11 +232,11 @@ pub(super) fn send(
             code,
             exp,
         };
-        copies::insert(work.tx, &row)?;
-        queue(engine, work, &to, sealed)?;
+        copies::insert(cx.tx, &row)?;
+        queue(engine, cx, &to, sealed)?;
     }
     for person in failed {
-        delivery::review(engine, work, line, &person)?;
+        delivery::review(engine, cx, line, &person)?;
     }
     Ok(())
 }
@@ -244,23 +244,23 @@ pub(super) fn send(
 /// Queues copies that nothing is recorded of.
 pub(super) fn send_unrecorded(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     copies: Vec<Copy>,
 ) -> Result<(), StoreError> {
-    copies.into_iter().try_for_each(|Copy { to, sealed }| queue(engine, work, &to, sealed))
+    copies.into_iter().try_for_each(|Copy { to, sealed }| queue(engine, cx, &to, sealed))
 }
 
 fn queue(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    to: &Target,
+    cx: &mut Ctx<'_, '_>,
+    to: &Recipient,
     sealed: Result<Sealed, Code>,
 ) -> Result<(), StoreError> {
-    engine.pace.count(to.device, work.mono());
+    engine.pace.count(to.device, cx.mono());
     match sealed {
         Ok(sealed) => {
             let recipient = (&to.device, &to.person);
-            outbound::queue(engine, work, recipient, SealedType::Message, &sealed)
+            outbound::queue(engine, cx, recipient, SealedType::Message, &sealed)
         }
         Err(_) => Ok(()),
     }

@@ -15,7 +15,7 @@ use crate::realm;
 use crate::store::channels::{self, ChannelRow};
 use crate::store::lines::LineRow;
 use crate::store::rooms::{self, RoomKey};
-use crate::turn::work::{Halt, Step};
+use crate::turn::ctx::{CallResult, Halt};
 
 /// The names of channels, each looked up once.
 #[derive(Debug, Default)]
@@ -57,7 +57,7 @@ pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, 
 /// The room that a client names, to write in.
 ///
 /// Errors: `not_found` for a person without a device, and a channel that is not held.
-pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> Step<RoomKey> {
+pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
         Room::Dm(person) if engine.realm.has(person) => Ok(RoomKey::Dm(person.clone())),
         Room::Dm(person) => Err(match realm::misnamed(&engine.realm, person) {
@@ -74,7 +74,7 @@ pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> Step<
 /// The room that a client names, to read in: also what was said with somebody who left.
 ///
 /// Errors: as [`find`].
-pub(crate) fn known(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> Step<RoomKey> {
+pub(crate) fn known(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     if let Room::Dm(person) = room {
         let key = RoomKey::Dm(person.clone());
         if rooms::last(view, &key)?.is_some() {

@@ -25,7 +25,7 @@ use crate::store::contacts::{self, ContactRow};
 use crate::store::held::{self, HeldRow};
 use crate::store::suggestions::{self, SuggestionRow};
 use crate::transport::receipts;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What an answer is about.
 pub(crate) enum Answered {
@@ -46,7 +46,7 @@ pub(crate) fn find(
     answer: Answer,
     all: bool,
     now: Ms,
-) -> Step<Answered> {
+) -> CallResult<Answered> {
     if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now) {
         if answer == Answer::Accept {
             return Err(not_of_the_kind("an ask is answered once, always, decline or block"));
@@ -76,34 +76,34 @@ pub(crate) fn find(
 /// refused with its code, and counts as answered.
 pub(crate) fn answer(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     id: &Ulid,
     answer: Answer,
     all: bool,
-) -> Step<Vec<Ulid>> {
-    let now = work.wall();
-    let (person, rows) = match find(work.tx, id, answer, all, now)? {
+) -> CallResult<Vec<Ulid>> {
+    let now = cx.wall();
+    let (person, rows) = match find(cx.tx, id, answer, all, now)? {
         Answered::Suggestion(row) => {
-            suggestions::delete(work.tx, &row.id)?;
-            notices::answered(work, &row.id)?;
+            suggestions::delete(cx.tx, &row.id)?;
+            notices::answered(cx, &row.id)?;
             return Ok(vec![row.id]);
         }
         Answered::Contact(row) => {
-            match said(engine, work, &row.person, answer)? {
+            match said(engine, cx, &row.person, answer)? {
                 // What is said about them answers them.
-                Some(grant) => grants::keep(engine, work, &grant)?,
-                None => requests::decline(engine, work, &row)?,
+                Some(grant) => grants::keep(engine, cx, &grant)?,
+                None => requests::decline(engine, cx, &row)?,
             }
             return Ok(vec![row.id]);
         }
         Answered::Asks { person, rows } => (person, rows),
     };
-    if let Some(grant) = said(engine, work, &person, answer)? {
-        grants::keep(engine, work, &grant)?;
+    if let Some(grant) = said(engine, cx, &person, answer)? {
+        grants::keep(engine, cx, &grant)?;
     }
     let mut answered = Vec::new();
     for row in rows {
-        settle(engine, work, &row, answer)?;
+        settle(engine, cx, &row, answer)?;
         answered.push(row.id);
     }
     Ok(answered)
@@ -112,12 +112,12 @@ pub(crate) fn answer(
 /// What the person says about the sender with this answer, signed; every level that it is not about stays as it is.
 fn said(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
     answer: Answer,
-) -> Step<Option<VerifiedGrant>> {
+) -> CallResult<Option<VerifiedGrant>> {
     let subject = Subject::Person(person.clone());
-    let held = grants::current(work, &subject)?;
+    let held = grants::current(cx, &subject)?;
     let levels = match answer {
         Answer::Always => Levels { ask: Some(AskLevel::Open), ..held },
         Answer::Accept => Levels { chat: Some(ChatLevel::Open), ..held },
@@ -128,25 +128,25 @@ fn said(
         // They left: there is nobody to say anything about.
         return Ok(None);
     }
-    grants::prepare(engine, work, &subject, levels).map(Some)
+    grants::prepare(engine, cx, &subject, levels).map(Some)
 }
 
 /// Answers one request.
 fn settle(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &HeldRow,
     answer: Answer,
 ) -> Result<(), StoreError> {
     // Only what is delivered is opened: what is damaged can be declined.
     let contents = match answer {
         Answer::Once | Answer::Always => {
-            Some(held::contents(work.tx, row)?.ok_or(StoreError::Corrupt)?)
+            Some(held::contents(cx.tx, row)?.ok_or(StoreError::Corrupt)?)
         }
         Answer::Decline | Answer::Block | Answer::Accept => None,
     };
-    held::delete(work.tx, row)?;
-    notices::answered(work, &row.id)?;
+    held::delete(cx.tx, row)?;
+    notices::answered(cx, &row.id)?;
     let sender = engine.realm.device(&row.device);
     if sender.is_none_or(|device| device.person != row.person) {
         // The sender left: nobody is told.
@@ -157,17 +157,17 @@ fn settle(
         Some((envelope, payload)) => {
             let message: MessagePayload =
                 json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
-            match class(engine, work, row, &message, answer)? {
+            match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
                     let released = Released { envelope, payload, message, class };
-                    inbound::release(engine, work, released)?.err()
+                    inbound::release(engine, cx, released)?.err()
                 }
                 Err(code) => Some(code),
             }
         }
     };
     match refusal {
-        Some(code) => receipts::send(engine, work, &row.device, &Receipt::rejected(row.id, code)),
+        Some(code) => receipts::send(engine, cx, &row.device, &Receipt::rejected(row.id, code)),
         None => Ok(()),
     }
 }
@@ -176,21 +176,21 @@ fn settle(
 /// was blocked meanwhile is declined.
 fn class(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     row: &HeldRow,
     message: &MessagePayload,
     answer: Answer,
 ) -> Result<Result<ConsentClass, Code>, StoreError> {
-    let now = work.wall();
+    let now = cx.wall();
     let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
-    if policy(engine, work.tx, &own, &row.person, now)?.1.chat == EffectiveChat::Blocked {
+    if policy(engine, cx.tx, &own, &row.person, now)?.1.chat == EffectiveChat::Blocked {
         return Ok(Err(Code::Declined));
     }
     if answer == Answer::Once {
         return Ok(Ok(ConsentClass::Guarded));
     }
     let chain = chain_persons(message);
-    Ok(match judge(engine, work.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
+    Ok(match judge(engine, cx.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
         Decision::Deliver { class, .. } => Ok(class),
         // The person just said that it is open.
         Decision::Hold => Ok(ConsentClass::Guarded),

@@ -17,32 +17,32 @@ use serde_json::{Value, json};
 use super::{counts, is_own, policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::cards::{self, Asks};
 use crate::store::{grants, kv};
-use crate::transport::outbound::{self, Letter};
-use crate::turn::work::{Work, judged};
+use crate::transport::outbound::{self, Unsealed};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// What this person says about somebody changed on this device, or they asked for it: each of their devices is sent a card.
 ///
 /// Somebody who is blocked is sent none: a block is not announced. Nor is a stranger, who would not keep it.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    let Some(card) = sign(engine, work, person)? else { return Ok(()) };
-    send(engine, work, person, "card", &json!({"card": card.raw()}))
+    let Some(card) = sign(engine, cx, person)? else { return Ok(()) };
+    send(engine, cx, person, "card", &json!({"card": card.raw()}))
 }
 
 /// The same about whomever a grant is about; a channel has no card, nor has one for oneself.
 pub(crate) fn tell_about(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     subject: &Subject,
 ) -> Result<(), StoreError> {
     match subject {
-        Subject::Person(person) => tell(engine, work, person),
+        Subject::Person(person) => tell(engine, cx, person),
         Subject::Channel(_) => Ok(()),
     }
 }
@@ -50,7 +50,7 @@ pub(crate) fn tell_about(
 /// Signs a card for somebody; none for oneself, and for somebody who is a stranger, blocked, or has no device to read it.
 fn sign(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     to: &PersonId,
 ) -> Result<Option<VerifiedCard>, StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(None) };
@@ -58,18 +58,18 @@ fn sign(
     if own == to || !engine.realm.has(to) {
         return Ok(None);
     }
-    let now = work.wall();
-    let (relation, policy) = policy(engine, work.tx, own, to, now)?;
+    let now = cx.wall();
+    let (relation, policy) = policy(engine, cx.tx, own, to, now)?;
     if !exchanges(relation, &policy) {
         return Ok(None);
     }
     let Some(realm) = ready.realm.id() else { return Ok(None) };
-    let grant = grants::get(work.tx, &Subject::Person(to.clone()))?;
+    let grant = grants::get(cx.tx, &Subject::Person(to.clone()))?;
     let grant = grant.filter(|grant| counts(engine, own, grant));
     // Past the last one used, also when the clock went back: whoever holds that one would keep it.
-    let last = kv::number(work.tx, kv::CARD_SEQ)?;
+    let last = kv::number(cx.tx, kv::CARD_SEQ)?;
     let seq = now.0.max(last.saturating_add(1));
-    kv::set(work.tx, kv::CARD_SEQ, &seq.to_string())?;
+    kv::set(cx.tx, kv::CARD_SEQ, &seq.to_string())?;
     let draft = CardDraft {
         realm: *realm,
         from: own,
@@ -91,28 +91,28 @@ fn exchanges(relation: Relation, policy: &EffectivePolicy) -> bool {
 /// Sends one datum about cards to each current device of a person.
 fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     to: &PersonId,
     what: &str,
     data: &Value,
 ) -> Result<(), StoreError> {
-    let targets: Vec<Target> =
-        engine.realm.devices_of(to).map(|member| Target::of(member, None)).collect();
+    let targets: Vec<Recipient> =
+        engine.realm.devices_of(to).map(|member| Recipient::of(member, None)).collect();
     for target in targets {
         let message =
-            json!({"messageId": work.ulid(), "role": "ROLE_USER", "parts": [{"data": data}]});
+            json!({"messageId": cx.ulid(), "role": "ROLE_USER", "parts": [{"data": data}]});
         let payload =
             json!({"kind": "message", "message": message, "conv": {"kind": "card", "what": what}});
-        let letter = Letter {
+        let letter = Unsealed {
             kind: SealedType::Message,
             from_agent: None,
             to: &target,
             reply_to: None,
             payload: &payload,
-            at: work.wall(),
+            at: cx.wall(),
         };
         // A device whose key nobody can seal to goes without.
-        judged(outbound::post(engine, work, &letter))?.ok();
+        split_refusal(outbound::post(engine, cx, &letter))?.ok();
     }
     Ok(())
 }
@@ -121,65 +121,65 @@ fn send(
 /// holds by default they know themselves.
 pub(crate) fn wanted(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
 ) -> Result<(), StoreError> {
     let person = &envelope.from.person;
     let Some((_, own)) = engine.own() else { return Ok(()) };
-    let grant = grants::get(work.tx, &Subject::Person(person.clone()))?;
+    let grant = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let says = grant.is_some_and(|grant| counts(engine, &own, &grant));
-    if !says || !may_ask(work, person, Asks::In)? {
+    if !says || !may_ask(cx, person, Asks::In)? {
         return Ok(());
     }
-    cards::asked(work.tx, person, Asks::In, work.wall())?;
-    tell(engine, work, person)
+    cards::asked(cx.tx, person, Asks::In, cx.wall())?;
+    tell(engine, cx, person)
 }
 
 /// Asks a person's devices for their card, unless that was done within the last day. Says whether they were asked.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
-    if !may_ask(work, person, Asks::Out)? {
+    if !may_ask(cx, person, Asks::Out)? {
         return Ok(false);
     }
-    cards::asked(work.tx, person, Asks::Out, work.wall())?;
-    send(engine, work, person, "get", &json!({"get": true}))?;
+    cards::asked(cx.tx, person, Asks::Out, cx.wall())?;
+    send(engine, cx, person, "get", &json!({"get": true}))?;
     Ok(true)
 }
 
 /// Whether a day has passed. What was noted while the clock was ahead holds nobody up.
-fn may_ask(work: &Work<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, StoreError> {
-    let now = work.wall();
-    let last = cards::asked_at(work.tx, person, asks)?;
+fn may_ask(cx: &Ctx<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, StoreError> {
+    let now = cx.wall();
+    let last = cards::asked_at(cx.tx, person, asks)?;
     Ok(last.is_none_or(|last| last > now || now.since(last) >= DAY_MS))
 }
 
 /// A card arrived. It is kept or not; whoever sent it hears nothing of that.
 pub(crate) fn receive(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     raw: &Value,
 ) -> Result<(), StoreError> {
-    if let Err(code) = take(engine, work, &envelope.from.person, raw)? {
-        work.log(LogEvent::CardSkipped { device: envelope.from.device, code });
+    if let Err(code) = take(engine, cx, &envelope.from.person, raw)? {
+        cx.log(LogEvent::CardSkipped { device: envelope.from.device, code });
     }
     Ok(())
 }
 
 fn take(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     from: &PersonId,
     raw: &Value,
 ) -> Result<Result<(), Code>, StoreError> {
     let (Some((_, own)), Some(realm)) = (engine.own(), engine.realm.id()) else {
         return Ok(Err(engine.realm.stranger()));
     };
-    let now = work.wall();
-    let (relation, policy) = policy(engine, work.tx, &own, from, now)?;
+    let now = cx.wall();
+    let (relation, policy) = policy(engine, cx.tx, &own, from, now)?;
     if !exchanges(relation, &policy) {
         return Ok(Err(Code::Refused));
     }
@@ -191,9 +191,9 @@ fn take(
         return Ok(Err(engine.realm.stranger()));
     }
     // One of a device that was removed counts as absent, whatever its number.
-    let held = held(engine, work.tx, from)?;
+    let held = held(engine, cx.tx, from)?;
     if held.is_none_or(|held| card.seq > held.seq) {
-        cards::put(work.tx, &card, now)?;
+        cards::put(cx.tx, &card, now)?;
     }
     Ok(Ok(()))
 }
@@ -210,7 +210,7 @@ fn held(
 /// A person refused what this machine sent them: their card is not what they think any more, and they are asked afresh.
 pub(crate) fn rejected(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     by: &MachineId,
     code: Option<Code>,
 ) -> Result<(), StoreError> {
@@ -223,8 +223,8 @@ pub(crate) fn rejected(
     if engine.own().is_none_or(|(_, own)| own == person) {
         return Ok(());
     }
-    cards::delete(work.tx, &person)?;
-    ask(engine, work, &person).map(drop)
+    cards::delete(cx.tx, &person)?;
+    ask(engine, cx, &person).map(drop)
 }
 
 /// What a person says this one may send them, and when they signed it. Trust that ended is left out.

@@ -13,7 +13,7 @@ use crate::membership::key_directory;
 use crate::people::notices::{self, Alert};
 use crate::realm;
 use crate::store::grants;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// Signs the grant that replaces what is held about a subject; nothing is written.
 ///
@@ -22,71 +22,71 @@ use crate::turn::work::{Halt, Step, Work};
 /// `rate_limited` for one grant too many.
 pub(crate) fn prepare(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     subject: &Subject,
     levels: Levels,
-) -> Step<VerifiedGrant> {
-    let held = grants::get(work.tx, subject)?;
+) -> CallResult<VerifiedGrant> {
+    let held = grants::get(cx.tx, subject)?;
     if let (Subject::Person(person), None) = (subject, &held)
         && !engine.realm.knows(person)
     {
         return Err(realm::nobody());
     }
-    if held.is_none() && grants::count(work.tx)? >= GRANTS_PER_PERSON as u64 {
+    if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
         return Err(Halt::refused(Code::RateLimited, "as many grants as there may be"));
     }
     let ready = engine.ready()?;
     let own = &ready.me.person;
     let realm = ready.realm.id().ok_or(StoreError::Other)?;
-    let now = work.wall();
-    let lapsed = grants::last_lapsed(work.tx, subject)?.map(|lapsed| lapsed.ts);
+    let now = cx.wall();
+    let lapsed = grants::last_lapsed(cx.tx, subject)?.map(|lapsed| lapsed.ts);
     let before = held.map(|held| held.ts).max(lapsed);
     let ts = before.map_or(now, |before| now.max(before.plus(1)));
-    let draft = GrantDraft { realm: *realm, id: work.ulid(), person: own, ts, subject, levels };
+    let draft = GrantDraft { realm: *realm, id: cx.ulid(), person: own, ts, subject, levels };
     Ok(draft.sign(&ready.keys.identity.signing)?)
 }
 
 /// Keeps a grant that was prepared in this turn, and tells the person's other devices, and whomever it is about.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
-    keep_untold(engine, work, grant)?;
-    cards::tell_about(engine, work, &grant.subject)
+    keep_untold(engine, cx, grant)?;
+    cards::tell_about(engine, cx, &grant.subject)
 }
 
 /// The same without a word to whomever it is about.
 pub(super) fn keep_untold(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
-    grants::put(work.tx, grant)?;
-    grants::reviewed(work.tx, grant)?;
-    sync::tell(engine, work, Sync::Grant, std::slice::from_ref(grant))?;
+    grants::put(cx.tx, grant)?;
+    grants::reviewed(cx.tx, grant)?;
+    sync::tell(engine, cx, Sync::Grant, std::slice::from_ref(grant))?;
     if grant.subject == Subject::Person(grant.person.clone()) {
-        key_directory::say_discoverable(engine, work)?;
+        key_directory::say_discoverable(engine, cx)?;
     }
-    requests::said(engine, work, grant)
+    requests::said(engine, cx, grant)
 }
 
 /// Sends what this device dated ahead again when its time has come: until then the others took it for one from the future.
 /// So it is with what was signed while the clock was ahead, or right after (§6.9).
 pub(crate) fn tell_again(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
 ) -> Result<(), StoreError> {
     let Some((own, _)) = engine.own() else { return Ok(()) };
-    let now = work.wall();
-    let come = grants::come(work.tx, &own, now)?;
-    if come.is_empty() { Ok(()) } else { sync::tell(engine, work, Sync::Grant, &come) }
+    let now = cx.wall();
+    let come = grants::come(cx.tx, &own, now)?;
+    if come.is_empty() { Ok(()) } else { sync::tell(engine, cx, Sync::Grant, &come) }
 }
 
 /// Tells the person of trust that ends soon, once for each grant.
-pub(crate) fn warn(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.wall();
-    for grant in grants::trusting(work.tx)? {
+pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.wall();
+    for grant in grants::trusting(cx.tx)? {
         let (Some(until), Subject::Person(person)) = (grant.trusts_until(now), &grant.subject)
         else {
             continue;
@@ -99,8 +99,8 @@ pub(crate) fn warn(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(),
                 text: sentences::trust_ends(until),
                 at: now,
             };
-            notices::alert(engine, work, alert)?;
-            grants::warned(work.tx, &grant.subject)?;
+            notices::alert(engine, cx, alert)?;
+            grants::warned(cx.tx, &grant.subject)?;
         }
     }
     Ok(())
@@ -111,8 +111,8 @@ const TRUST_WARNING_MS: u64 = 7 * 86_400_000;
 
 /// What is said about a person now; nothing is no level. Trust that ended is not said again: a grant that is signed now must end
 /// later than now.
-pub(super) fn current(work: &Work<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
-    let held = grants::get(work.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
-    let trusted_until = held.trusted_until.filter(|until| *until > work.wall());
+pub(super) fn current(cx: &Ctx<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
+    let held = grants::get(cx.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
+    let trusted_until = held.trusted_until.filter(|until| *until > cx.wall());
     Ok(Levels { trusted_until, ..held })
 }

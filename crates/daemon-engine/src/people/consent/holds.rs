@@ -22,7 +22,7 @@ use crate::store::held::{self, HeldRow, Shown};
 use crate::store::inbox::ItemKind;
 use crate::store::sessions::SessionId;
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// An ask that the person is to answer.
 pub(crate) struct Asked<'a> {
@@ -47,12 +47,12 @@ pub(crate) struct Asked<'a> {
 /// there may be.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     asked: &Asked<'_>,
 ) -> Result<Result<(), Code>, StoreError> {
     let envelope = asked.envelope;
     let person = &envelope.from.person;
-    let (of_person, in_all) = held::counts(work.tx, person)?;
+    let (of_person, in_all) = held::counts(cx.tx, person)?;
     if of_person >= HELD_PER_SENDER as u64 || in_all >= HELD_TOTAL as u64 {
         return Ok(Err(Code::RateLimited));
     }
@@ -64,13 +64,13 @@ pub(crate) fn keep(
         kind: asked.kind,
         task: asked.message.message.task_id,
         shown: Some(shown(asked)),
-        at: work.wall(),
+        at: cx.wall(),
         exp: envelope.exp,
     };
-    held::insert(work.tx, &row, asked.wire, asked.payload)?;
-    receipts::send(engine, work, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
-    notices::request(engine, work, &row.id, person, Some(asked.from))?;
-    work.log(LogEvent::InboundHeld { device: row.device });
+    held::insert(cx.tx, &row, asked.wire, asked.payload)?;
+    receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
+    notices::request(engine, cx, &row.id, person, Some(asked.from))?;
+    cx.log(LogEvent::InboundHeld { device: row.device });
     Ok(Ok(()))
 }
 
@@ -92,22 +92,22 @@ fn shown(asked: &Asked<'_>) -> Shown {
 /// hears that it has ended. Says whether such a task waited.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     device: &MachineId,
     task: &Ulid,
 ) -> Result<bool, StoreError> {
-    let rows = held::of_task(work.tx, device, task)?;
+    let rows = held::of_task(cx.tx, device, task)?;
     for row in &rows {
-        held::delete(work.tx, row)?;
+        held::delete(cx.tx, row)?;
         if let Some(shown) = &row.shown {
-            executor::never_began(engine, work, device, (task, &row.id, &shown.context))?;
+            executor::never_began(engine, cx, device, (task, &row.id, &shown.context))?;
         }
     }
     Ok(!rows.is_empty())
 }
 
 /// Drops what ended unanswered. Its sender's own clock settles the other side.
-pub(crate) fn expire(work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.wall();
-    held::expire(work.tx, now).map(drop)
+pub(crate) fn expire(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.wall();
+    held::expire(cx.tx, now).map(drop)
 }

@@ -15,31 +15,31 @@ use crate::engine::DaemonEngine;
 use crate::people::notices::{self, Alert};
 use crate::realm::Device;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Lets a person's permissions lapse if this was their last device.
 pub(crate) fn left(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     device: &Device,
 ) -> Result<(), StoreError> {
     if engine.realm.team().is_none() || engine.realm.has(&device.person) {
         return Ok(());
     }
-    match grants::get(work.tx, &Subject::Person(device.person.clone()))? {
-        Some(grant) => lapse(engine, work, &grant),
+    match grants::get(cx.tx, &Subject::Person(device.person.clone()))? {
+        Some(grant) => lapse(engine, cx, &grant),
         None => Ok(()),
     }
 }
 
 /// Lets lapse what was granted to a name before it last left: a grant that another device sent late, or an older version kept.
-pub(super) fn review(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let departures = engine.realm.team().map(departures).unwrap_or_default();
     for (person, left_at) in departures {
         let is_absent = !engine.realm.has(&person);
-        let grant = grants::get(work.tx, &Subject::Person(person))?;
+        let grant = grants::get(cx.tx, &Subject::Person(person))?;
         if let Some(grant) = grant.filter(|grant| is_absent || grant.ts < left_at) {
-            lapse(engine, work, &grant)?;
+            lapse(engine, cx, &grant)?;
         }
     }
     Ok(())
@@ -48,24 +48,24 @@ pub(super) fn review(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(
 /// Tells the person of new keys under a name that left earlier, or that they trust.
 pub(crate) fn came(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     device: &Device,
 ) -> Result<(), StoreError> {
     let Some(roster) = engine.realm.team() else { return Ok(()) };
     let Device { person, label, machine, .. } = device;
-    let grant = grants::get(work.tx, &Subject::Person(person.clone()))?;
+    let grant = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let text = if engine.realm.devices_of(person).count() == 1
         && departures(roster).contains_key(person)
     {
         format!(
             "{person} is in the team again, with new keys on '{label}'. Check that it is the same person before you allow them anything."
         )
-    } else if grant.is_some_and(|grant| grant.trusts_until(work.wall()).is_some()) {
+    } else if grant.is_some_and(|grant| grant.trusts_until(cx.wall()).is_some()) {
         format!("{person}, whom you trust, has a new device '{label}'. Its agents are trusted too.")
     } else {
         return Ok(());
     };
-    alert(engine, work, format!("came{machine}"), person, text)
+    alert(engine, cx, format!("came{machine}"), person, text)
 }
 
 /// When each name last had no device left.
@@ -87,40 +87,40 @@ fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
 /// Moves a grant's widening levels to the review list. Its blocks stay.
 fn lapse(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let (Ok(ready), Subject::Person(person)) = (engine.ready(), &grant.subject) else {
         return Ok(());
     };
-    let resigned = resign(grant, &ready.keys.identity.signing, work.wall().max(grant.ts), false);
+    let resigned = resign(grant, &ready.keys.identity.signing, cx.wall().max(grant.ts), false);
     let Some(Resigned { grant: kept, lapsed }) = resigned.ok().filter(|it| !it.lapsed.is_empty())
     else {
         return Ok(());
     };
     match kept {
-        Some(kept) => grants::put(work.tx, &kept)?,
-        None => grants::delete(work.tx, &grant.subject)?,
+        Some(kept) => grants::put(cx.tx, &kept)?,
+        None => grants::delete(cx.tx, &grant.subject)?,
     }
     let said = LapsedLevels { ts: grant.ts, id: grant.id, levels: lapsed };
-    grants::review(work.tx, &Lapsed { subject: grant.subject.clone(), said, at: work.wall() })?;
+    grants::review(cx.tx, &Lapsed { subject: grant.subject.clone(), said, at: cx.wall() })?;
     let text = format!(
         "{person} left the team, so the permissions that you gave them have lapsed. See `messaging grant review`."
     );
-    alert(engine, work, format!("left{}", grant.id), person, text)
+    alert(engine, cx, format!("left{}", grant.id), person, text)
 }
 
 fn alert(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     source: String,
     person: &PersonId,
     text: String,
 ) -> Result<(), StoreError> {
-    let at = work.wall();
+    let at = cx.wall();
     notices::alert(
         engine,
-        work,
+        cx,
         Alert { source, person: Some(person.clone()), device: None, text, at },
     )
 }

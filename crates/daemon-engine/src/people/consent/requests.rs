@@ -30,7 +30,7 @@ use crate::store::contacts::{self, ContactRow};
 use crate::store::lines;
 use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What the person's consent makes of a message request that came.
 pub(crate) enum Taken {
@@ -45,7 +45,7 @@ pub(crate) enum Taken {
 /// Judges a message request, and holds a stranger's for the person. No agent hears of it.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     wire: &Value,
     payload: &Value,
@@ -54,14 +54,14 @@ pub(crate) fn receive(
         // Everybody in a team may write to each other already.
         return Ok(Taken::Refused(Code::InvalidRequest));
     }
-    let (person, now) = (&envelope.from.person, work.wall());
-    match judge(engine, work.tx, person, &Arrived::Request, now)? {
+    let (person, now) = (&envelope.from.person, cx.wall());
+    match judge(engine, cx.tx, person, &Arrived::Request, now)? {
         Decision::Deliver { .. } => return Ok(Taken::Line),
         Decision::Refuse(code) => return Ok(Taken::Refused(code)),
         Decision::Hold => {}
     }
-    let waits = contacts::of_person(work.tx, person, now)?.is_some();
-    if waits || contacts::count(work.tx, now)? >= HELD_TOTAL as u64 {
+    let waits = contacts::of_person(cx.tx, person, now)?.is_some();
+    if waits || contacts::count(cx.tx, now)? >= HELD_TOTAL as u64 {
         return Ok(Taken::Refused(Code::RateLimited));
     }
     let row = ContactRow {
@@ -71,31 +71,31 @@ pub(crate) fn receive(
         at: now,
         exp: envelope.exp,
     };
-    contacts::insert(work.tx, &row, wire, payload)?;
-    receipts::send(engine, work, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
-    notices::request(engine, work, &row.id, person, None)?;
-    work.log(LogEvent::InboundHeld { device: row.device });
+    contacts::insert(cx.tx, &row, wire, payload)?;
+    receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
+    notices::request(engine, cx, &row.id, person, None)?;
+    cx.log(LogEvent::InboundHeld { device: row.device });
     Ok(Taken::Held)
 }
 
 /// The person said something about somebody, here or on another device: that answers what they asked.
 pub(crate) fn said(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
     let accepts = match grant.chat {
         Some(ChatLevel::Open) => true,
         Some(ChatLevel::Blocked) => {
-            crate::agents::tasks::endings::blocked(engine, work, person)?;
+            crate::agents::tasks::endings::blocked(engine, cx, person)?;
             false
         }
         Some(ChatLevel::Muted) | None => return Ok(()),
     };
-    match contacts::of_person(work.tx, person, work.wall())? {
-        Some(row) if accepts => accept(engine, work, &row),
-        Some(row) => decline(engine, work, &row),
+    match contacts::of_person(cx.tx, person, cx.wall())? {
+        Some(row) if accepts => accept(engine, cx, &row),
+        Some(row) => decline(engine, cx, &row),
         None => Ok(()),
     }
 }
@@ -103,13 +103,13 @@ pub(crate) fn said(
 /// What was asked becomes the first line of whoever asked. Of a damaged request nothing is left to read: it ends as declined.
 fn accept(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &ContactRow,
 ) -> Result<(), StoreError> {
-    let Some((at, said)) = words(work.tx, row)? else { return decline(engine, work, row) };
-    end(work, row)?;
+    let Some((at, said)) = words(cx.tx, row)? else { return decline(engine, cx, row) };
+    end(cx, row)?;
     if let Ok(id) = Ulid::parse(said.message_id.as_str())
-        && lines::get(work.tx, &id)?.is_none()
+        && lines::get(cx.tx, &id)?.is_none()
     {
         let line = NewLine {
             id,
@@ -124,28 +124,28 @@ fn accept(
             notice: false,
             truncated: false,
             state: None,
-            at: at.min(work.wall()),
+            at: at.min(cx.wall()),
             silent: false,
         };
-        chats::file(engine, work, line)?;
+        chats::file(engine, cx, line)?;
     }
     let receipt = Receipt::of(row.id, ReceiptStage::Delivered);
-    receipts::send(engine, work, &row.device, &receipt)
+    receipts::send(engine, cx, &row.device, &receipt)
 }
 
 /// Ends a request without a line; its sender is told so, unless they left.
 pub(super) fn decline(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     row: &ContactRow,
 ) -> Result<(), StoreError> {
-    end(work, row)?;
-    receipts::send(engine, work, &row.device, &Receipt::rejected(row.id, Code::Declined))
+    end(cx, row)?;
+    receipts::send(engine, cx, &row.device, &Receipt::rejected(row.id, Code::Declined))
 }
 
-fn end(work: &mut Work<'_, '_>, row: &ContactRow) -> Result<(), StoreError> {
-    contacts::delete(work.tx, row)?;
-    notices::answered(work, &row.id)
+fn end(cx: &mut Ctx<'_, '_>, row: &ContactRow) -> Result<(), StoreError> {
+    contacts::delete(cx.tx, row)?;
+    notices::answered(cx, &row.id)
 }
 
 /// What somebody asks, and when they sent it; none when that is damaged.
@@ -168,51 +168,51 @@ pub(super) fn text(view: &View<'_>, row: &ContactRow) -> Result<Option<String>, 
 /// more persons than may be asked a day, and for the pace of lines. Nothing is written then.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     person: &PersonId,
     text: &str,
-) -> Step<Ulid> {
-    let (own, now) = (engine.ready()?.me.person.clone(), work.wall());
-    if policy(engine, work.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
+) -> CallResult<Ulid> {
+    let (own, now) = (engine.ready()?.me.person.clone(), cx.wall());
+    if policy(engine, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
         return Err(Halt::refused(Code::InvalidState, "you block them; lift that first"));
     }
-    check_pace(work, person)?;
+    check_pace(cx, person)?;
     let subject = Subject::Person(person.clone());
-    let held = grants::current(work, &subject)?;
+    let held = grants::current(cx, &subject)?;
     let grant = match held.chat {
         Some(_) => None,
         None => {
             let levels = Levels { chat: Some(ChatLevel::Open), ..held };
-            Some(grants::prepare(engine, work, &subject, levels)?)
+            Some(grants::prepare(engine, cx, &subject, levels)?)
         }
     };
     let room = RoomKey::Dm(person.clone());
     let draft = Draft { room: &room, text, thread: None, agent: None, asks: true };
-    let line = chats::write(engine, work, &draft)?.id;
-    contacts::asked(work.tx, person, &line, now)?;
+    let line = chats::write(engine, cx, &draft)?.id;
+    contacts::asked(cx.tx, person, &line, now)?;
     match grant {
         // Whoever asks this person at the same time is accepted with it, and told so.
-        Some(grant) if contacts::of_person(work.tx, person, now)?.is_some() => {
-            grants::keep(engine, work, &grant)?;
+        Some(grant) if contacts::of_person(cx.tx, person, now)?.is_some() => {
+            grants::keep(engine, cx, &grant)?;
         }
         // Nobody else would keep a card of a stranger. Spec: §6.9
-        Some(grant) => grants::keep_untold(engine, work, &grant)?,
+        Some(grant) => grants::keep_untold(engine, cx, &grant)?,
         None => {}
     }
     Ok(line)
 }
 
 /// One request waits for a person, and so many persons are asked a day. What was noted while the clock was ahead holds nobody up.
-fn check_pace(work: &Work<'_, '_>, person: &PersonId) -> Step<()> {
-    let now = work.wall();
-    if let Some(last) = contacts::unanswered(work.tx, person)?
+fn check_pace(cx: &Ctx<'_, '_>, person: &PersonId) -> CallResult<()> {
+    let now = cx.wall();
+    if let Some(last) = contacts::unanswered(cx.tx, person)?
         && last <= now
         && now.since(last) < TTL_MS
     {
         return Err(Refusal::rate_limited(last.plus(TTL_MS).since(now)).into());
     }
     let today = Ms(now.0 - now.0 % DAY_MS);
-    if contacts::asked_since(work.tx, person, today, now)? >= REQUESTS_PER_DAY {
+    if contacts::asked_since(cx.tx, person, today, now)? >= REQUESTS_PER_DAY {
         return Err(Refusal::rate_limited(today.plus(DAY_MS).since(now)).into());
     }
     Ok(())

@@ -17,43 +17,43 @@ use super::{counts, is_own, requests};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
-use crate::transport::outbound::{self, Letter};
-use crate::turn::work::{Work, judged};
+use crate::transport::outbound::{self, Unsealed};
+use crate::turn::ctx::{Ctx, split_refusal};
 
 /// Sends grants to each of the person's other current devices.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     what: Sync,
     grants: &[VerifiedGrant],
 ) -> Result<(), StoreError> {
     for target in others(engine) {
-        send(engine, work, &target, what, grants)?;
+        send(engine, cx, &target, what, grants)?;
     }
     Ok(())
 }
 
 /// The person's other current devices.
-pub(super) fn others(engine: &DaemonEngine) -> Vec<Target> {
+pub(super) fn others(engine: &DaemonEngine) -> Vec<Recipient> {
     let Some((machine, person)) = engine.own() else { return Vec::new() };
     let devices = engine.realm.devices_of(&person).filter(|member| member.machine != machine);
-    devices.map(|member| Target::of(member, None)).collect()
+    devices.map(|member| Recipient::of(member, None)).collect()
 }
 
 /// Sends grants to one device, in as many envelopes as needed.
 pub(super) fn send(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    to: &Target,
+    cx: &mut Ctx<'_, '_>,
+    to: &Recipient,
     what: Sync,
     grants: &[VerifiedGrant],
 ) -> Result<(), StoreError> {
     for some in grants.chunks(GRANTS_PER_SYNC) {
         let raw: Vec<&Value> = some.iter().map(VerifiedGrant::raw).collect();
         let message = json!({
-            "messageId": work.ulid(), "role": "ROLE_USER", "parts": [{"data": {"grants": raw}}]
+            "messageId": cx.ulid(), "role": "ROLE_USER", "parts": [{"data": {"grants": raw}}]
         });
         let what = match what {
             Sync::Grant => "grant",
@@ -61,16 +61,16 @@ pub(super) fn send(
         };
         let payload =
             json!({"kind": "message", "message": message, "conv": {"kind": "self", "what": what}});
-        let letter = Letter {
+        let letter = Unsealed {
             kind: SealedType::Message,
             from_agent: None,
             to,
             reply_to: None,
             payload: &payload,
-            at: work.wall(),
+            at: cx.wall(),
         };
         // A device whose key nobody can seal to does not hear of it; what it is sent later is everything.
-        judged(outbound::post(engine, work, &letter))?.ok();
+        split_refusal(outbound::post(engine, cx, &letter))?.ok();
     }
     Ok(())
 }
@@ -79,35 +79,35 @@ pub(super) fn send(
 /// and the rest is merged. Nothing is answered; what comes back of what a removed device had replaced is told to all of them.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Envelope,
     raw: &[Value],
 ) -> Result<(), StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(()) };
     let mut again = Vec::new();
     for raw in raw {
-        match merge(engine, work, &own, raw)? {
+        match merge(engine, cx, &own, raw)? {
             Ok(part) => again.extend(part),
-            Err(code) => work.log(LogEvent::GrantSkipped { device: envelope.from.device, code }),
+            Err(code) => cx.log(LogEvent::GrantSkipped { device: envelope.from.device, code }),
         }
     }
-    super::names::review(engine, work)?;
+    super::names::review(engine, cx)?;
     // One of them may be about this person themself.
-    key_directory::say_discoverable(engine, work)?;
-    if again.is_empty() { Ok(()) } else { tell(engine, work, Sync::Grant, &again) }
+    key_directory::say_discoverable(engine, cx)?;
+    if again.is_empty() { Ok(()) } else { tell(engine, cx, Sync::Grant, &again) }
 }
 
 /// What lapsed here while nothing later was said, for a device that may hold something older.
 pub(super) fn lapses(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(Vec::new()) };
     let (own, key) = (&ready.me.person, &ready.keys.identity.signing);
     let realm = ready.realm.id().ok_or(StoreError::Other)?;
-    let now = work.wall();
+    let now = cx.wall();
     let mut lapses = Vec::new();
-    for (subject, LapsedLevels { ts, id, .. }) in grants::lapsed(work.tx)? {
+    for (subject, LapsedLevels { ts, id, .. }) in grants::lapsed(cx.tx)? {
         let levels = Levels::default();
         let draft = GrantDraft { realm: *realm, id, person: own, ts, subject: &subject, levels };
         let place = draft.sign(key);
@@ -120,12 +120,12 @@ pub(super) fn lapses(
 /// Returns that part.
 fn lapse(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     lapsed: &VerifiedGrant,
 ) -> Result<Option<VerifiedGrant>, StoreError> {
     let place = (lapsed.ts, lapsed.id);
-    let known = grants::last_lapsed(work.tx, &lapsed.subject)?;
-    let held = grants::get(work.tx, &lapsed.subject)?;
+    let known = grants::last_lapsed(cx.tx, &lapsed.subject)?;
+    let held = grants::get(cx.tx, &lapsed.subject)?;
     if known.is_some_and(|known| (known.ts, known.id) >= place)
         || held.as_ref().is_some_and(|held| (held.ts, held.id) > place)
     {
@@ -133,19 +133,19 @@ fn lapse(
     }
     let said = LapsedLevels { ts: lapsed.ts, id: lapsed.id, levels: Levels::default() };
     let subject = lapsed.subject.clone();
-    grants::review(work.tx, &Lapsed { subject, said, at: work.wall() })?;
+    grants::review(cx.tx, &Lapsed { subject, said, at: cx.wall() })?;
     // The grant itself waits for this machine to see that its signer was removed.
     let Some(held) = held.filter(|held| (held.ts, held.id) < place) else { return Ok(None) };
     if held.levels().widening().is_empty() && !held.is_clear() {
         return Ok(None);
     }
     let Ok(ready) = engine.ready() else { return Ok(None) };
-    let at = work.wall().max(held.ts);
+    let at = cx.wall().max(held.ts);
     let part = resign(&held, &ready.keys.identity.signing, at, false);
     let part = part.ok().and_then(|part| part.grant);
     match &part {
-        Some(part) => grants::put(work.tx, part)?,
-        None => grants::delete(work.tx, &held.subject)?,
+        Some(part) => grants::put(cx.tx, part)?,
+        None => grants::delete(cx.tx, &held.subject)?,
     }
     Ok(part)
 }
@@ -156,10 +156,10 @@ fn lapse(
 /// had lifted it: blocks never lapse. A part of a grant is signed by this device.
 fn standing(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     grant: VerifiedGrant,
 ) -> Result<Option<VerifiedGrant>, StoreError> {
-    let lapsed = grants::last_lapsed(work.tx, &grant.subject)?;
+    let lapsed = grants::last_lapsed(cx.tx, &grant.subject)?;
     if lapsed.is_none_or(|lapsed| (grant.ts, grant.id) >= (lapsed.ts, lapsed.id)) {
         return Ok(Some(grant));
     }
@@ -167,12 +167,12 @@ fn standing(
     if levels.restricting().is_empty() || levels.widening().is_empty() {
         return Ok(Some(grant).filter(|_| !levels.restricting().is_empty()));
     }
-    let held = grants::get(work.tx, &grant.subject)?;
+    let held = grants::get(cx.tx, &grant.subject)?;
     if held.is_some_and(|held| (held.ts, held.id) >= (grant.ts, grant.id)) {
         return Ok(None);
     }
     let Ok(ready) = engine.ready() else { return Ok(None) };
-    let at = work.wall().max(grant.ts);
+    let at = cx.wall().max(grant.ts);
     let part = resign(&grant, &ready.keys.identity.signing, at, false);
     Ok(part.ok().and_then(|part| part.grant))
 }
@@ -181,7 +181,7 @@ fn standing(
 /// been replaced by something that lapsed.
 fn merge(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     own: &PersonId,
     raw: &Value,
 ) -> Result<Result<Option<VerifiedGrant>, Code>, StoreError> {
@@ -194,19 +194,19 @@ fn merge(
         return Ok(Err(engine.realm.stranger()));
     }
     // One from the future would win over every later change.
-    if grant.ts > work.wall().plus(CLOCK_SKEW_MS) {
+    if grant.ts > cx.wall().plus(CLOCK_SKEW_MS) {
         return Ok(Err(Code::Expired));
     }
     if grant.is_clear() && grant.resigned_at.is_some() {
-        return lapse(engine, work, &grant).map(Ok);
+        return lapse(engine, cx, &grant).map(Ok);
     }
-    let held = grants::get(work.tx, &grant.subject)?;
-    if held.is_none() && grants::count(work.tx)? >= GRANTS_PER_PERSON as u64 {
+    let held = grants::get(cx.tx, &grant.subject)?;
+    if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
         return Ok(Err(Code::RateLimited));
     }
-    let lapsed = grants::last_lapsed(work.tx, &grant.subject)?;
+    let lapsed = grants::last_lapsed(cx.tx, &grant.subject)?;
     let is_older = lapsed.is_some_and(|lapsed| (grant.ts, grant.id) < (lapsed.ts, lapsed.id));
-    let grant = match standing(engine, work, grant)? {
+    let grant = match standing(engine, cx, grant)? {
         Some(grant) => grant,
         None => return Ok(Ok(None)),
     };
@@ -214,9 +214,9 @@ fn merge(
     if held.is_some_and(|held| prefer(&grant, &held, current) != Ordering::Greater) {
         return Ok(Ok(None));
     }
-    grants::put(work.tx, &grant)?;
-    grants::reviewed(work.tx, &grant)?;
-    requests::said(engine, work, &grant)?;
+    grants::put(cx.tx, &grant)?;
+    grants::reviewed(cx.tx, &grant)?;
+    requests::said(engine, cx, &grant)?;
     // Whoever heard of what replaced it has to hear of it again.
     Ok(Ok(Some(grant).filter(|_| is_older)))
 }

@@ -6,31 +6,31 @@ use messaging_store::StoreError;
 use super::Alert;
 use crate::engine::DaemonEngine;
 use crate::realm;
-use crate::realm::home::{RESTORED, Standing, TWO_HISTORIES};
+use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES};
 use crate::store::kv;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Tells of an alarm that arose, and forgets one that is over, so that it is told again should it come back.
-pub(crate) fn watch(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let missing = engine.standing() == Standing::KeysMissing;
+pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let missing = engine.standing() == MemberStatus::KeysMissing;
     let contradicted =
         engine.realm.directory().is_some_and(realm::Directory::has_contradicted_itself);
     let alarms = [
         (missing, kv::KEYS_MISSING_AT, "keys_missing", KEYS_MISSING),
         (engine.is_restored(), kv::RESTORED_AT, "restored", RESTORED),
         (contradicted, kv::DIRECTORY_AT, "directory", TWO_HISTORIES),
-        (engine.link.has_twin(work.mono()), kv::TWIN_AT, "twin", TWIN),
+        (engine.link.has_twin(cx.mono()), kv::TWIN_AT, "twin", TWIN),
     ];
     for (stands, key, name, text) in alarms {
-        let told = kv::get(work.tx, key)?.is_some();
+        let told = kv::get(cx.tx, key)?.is_some();
         if stands && !told {
-            let at = work.wall();
-            kv::set(work.tx, key, &at.0.to_string())?;
+            let at = cx.wall();
+            kv::set(cx.tx, key, &at.0.to_string())?;
             let source = format!("{name}_{}", at.0);
             let alert = Alert { source, person: None, device: None, text: text.to_owned(), at };
-            super::alert(engine, work, alert)?;
+            super::alert(engine, cx, alert)?;
         } else if told && !stands {
-            kv::delete(work.tx, key)?;
+            kv::delete(cx.tx, key)?;
         }
     }
     Ok(())

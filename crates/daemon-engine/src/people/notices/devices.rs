@@ -13,26 +13,26 @@ use super::Alert;
 use crate::engine::DaemonEngine;
 use crate::realm::{Change, Event};
 use crate::store::{kv, notices};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// Begins a new home: what is told starts after its own admission.
-pub(crate) fn begin(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(own) = engine.home.machine else { return Ok(()) };
     let admitted = engine.realm.admitted(&own).unwrap_or(0);
-    kv::set(work.tx, kv::DEVICE_CURSOR, &admitted.to_string())?;
-    tell(engine, work)
+    kv::set(cx.tx, kv::DEVICE_CURSOR, &admitted.to_string())?;
+    tell(engine, cx)
 }
 
 /// Tells of every change since the last time. A home that never told begins where its directory admitted it; one of a team, which is
 /// then older than these alerts, with its roster as it is.
-pub(crate) fn tell(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some((own, last)) = engine.home.machine.zip(engine.realm.last_place()) else {
         return Ok(());
     };
     let in_directory = engine.realm.directory().is_some();
-    let told = match kv::get(work.tx, kv::DEVICE_CURSOR)? {
+    let told = match kv::get(cx.tx, kv::DEVICE_CURSOR)? {
         Some(_) => {
-            let told = kv::number(work.tx, kv::DEVICE_CURSOR)?;
+            let told = kv::number(cx.tx, kv::DEVICE_CURSOR)?;
             if told >= last {
                 return Ok(());
             }
@@ -46,11 +46,11 @@ pub(crate) fn tell(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(),
             && let Some(bound) = engine.realm.admitted(&device.device)
         {
             // That it came may have been told before anybody knew what for: the person has one thing to see.
-            notices::ack(work.tx, &format!("a_{}", source(bound)), work.now.wall)?;
+            notices::ack(cx.tx, &format!("a_{}", source(bound)), cx.now.wall)?;
         }
-        super::alert(engine, work, alert(event, work.wall()))?;
+        super::alert(engine, cx, alert(event, cx.wall()))?;
     }
-    kv::set(work.tx, kv::DEVICE_CURSOR, &last.to_string())
+    kv::set(cx.tx, kv::DEVICE_CURSOR, &last.to_string())
 }
 
 /// What makes the notice's id, which is `a_<source>`.

@@ -10,11 +10,11 @@ use messaging_core::ids::{Label, MachineId};
 use messaging_ipc::shapes::{NoticeChange, NoticeDevice, Removal, RemovalReason, Via, Vouch};
 
 use super::Directory;
-use crate::realm::{Change, Event, Stay};
+use crate::realm::{Change, DeviceSpan, Event};
 
 impl Directory {
     /// Every device of the persons held, and those they had, by its id.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, Stay> {
+    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
         persons.flat_map(|(_, held)| stays(held)).collect()
     }
@@ -101,7 +101,7 @@ fn vouched_before(held: &VerifiedPerson, place: u64) -> BTreeSet<MachineId> {
         .collect()
 }
 
-fn device(change: NoticeChange, entry: &LogEntry, stay: &Stay) -> NoticeDevice {
+fn device(change: NoticeChange, entry: &LogEntry, stay: &DeviceSpan) -> NoticeDevice {
     NoticeDevice {
         change,
         device: stay.machine,
@@ -118,14 +118,14 @@ fn device(change: NoticeChange, entry: &LogEntry, stay: &Stay) -> NoticeDevice {
 }
 
 /// The devices that a person has and had.
-fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, Stay> {
-    let mut stays: BTreeMap<MachineId, Stay> = BTreeMap::new();
+fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceSpan> {
+    let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
     for logged in held.log.entries() {
         let entry = &logged.entry;
         match entry.op() {
             LogOp::Bind { label, kind } => {
                 let (vouch, approver) = vouched_by(entry, &stays);
-                let stay = Stay {
+                let stay = DeviceSpan {
                     machine: *entry.device(),
                     person: entry.person().into(),
                     label: label.clone(),
@@ -157,7 +157,7 @@ fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, Stay> {
     stays
 }
 
-fn vouched_by(entry: &LogEntry, stays: &BTreeMap<MachineId, Stay>) -> (Vouch, Option<Label>) {
+fn vouched_by(entry: &LogEntry, stays: &BTreeMap<MachineId, DeviceSpan>) -> (Vouch, Option<Label>) {
     match entry.authority() {
         Authority::Device { approver, .. } => {
             (Vouch::Device, stays.get(approver).map(|stay| stay.label.clone()))

@@ -12,8 +12,8 @@ use serde_json::Value;
 use super::Supervisor;
 use crate::events::{HostsId, LogEvent};
 use crate::store::spent;
+use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::ConnId;
-use crate::turn::work::{Step, Work};
 
 /// What admits a call beside its socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,12 +35,12 @@ impl Supervisor {
     /// and `grant_invalid`, both logged.
     pub(crate) fn admit(
         &mut self,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         conn: ConnId,
         method: Method,
         params: Option<&Value>,
         grant: Option<&Value>,
-    ) -> Step<Access> {
+    ) -> CallResult<Access> {
         if method.is_agent() {
             return Ok(Access::Whole);
         }
@@ -50,12 +50,12 @@ impl Supervisor {
             class: class(row.class),
             in_host_scope: row.scope == Scope::Host,
             params,
-            now: work.wall(),
+            now: cx.wall(),
         };
         // Whatever is no text is no grant either, and was meant as one.
         let grant = grant.map(|grant| grant.as_str().unwrap_or_default());
         let taken = match self.host.action_key.verify_grant(grant, &call) {
-            Ok(grant) => self.spend(work, conn, &grant)?.map(|()| grant),
+            Ok(grant) => self.spend(cx, conn, &grant)?.map(|()| grant),
             Err(failure) => Err(failure),
         };
         match taken {
@@ -65,16 +65,16 @@ impl Supervisor {
                     GrantScope::Method => ("method", Access::Whole),
                     GrantScope::Host => {
                         let wall = Ms(grant.exp.saturating_mul(1_000));
-                        let mono = work.mono().plus(wall.since(work.wall()));
+                        let mono = cx.mono().plus(wall.since(cx.wall()));
                         ("host", Access::Host { until: Now { wall, mono } })
                     }
                 };
                 let (dev, mbr) = (id(&grant.dev), id(&grant.mbr));
-                work.log(LogEvent::GrantAllowed { method: row.name, scope, dev, mbr });
+                cx.log(LogEvent::GrantAllowed { method: row.name, scope, dev, mbr });
                 Ok(access)
             }
             Err(Failure { code, at: reason }) => {
-                work.log(LogEvent::GrantRefused { method: row.name, reason });
+                cx.log(LogEvent::GrantRefused { method: row.name, reason });
                 Err(refusal(code, reason).into())
             }
         }
@@ -83,12 +83,12 @@ impl Supervisor {
     /// Spends a grant on a connection. One of host scope may come again there, and nowhere else.
     fn spend(
         &mut self,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         conn: ConnId,
         grant: &Grant,
     ) -> Result<Result<(), Failure>, StoreError> {
-        let (now, until) = (work.wall(), grant.is_over_at());
-        let is_new = spent::spend(work.tx, &grant.jti, until)?;
+        let (now, until) = (cx.wall(), grant.is_over_at());
+        let is_new = spent::spend(cx.tx, &grant.jti, until)?;
         let invalid = |reason| Ok(Err(Failure::new(Code::GrantInvalid, reason)));
         match grant.scope {
             GrantScope::Method if is_new => Ok(Ok(())),

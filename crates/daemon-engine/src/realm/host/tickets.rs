@@ -11,7 +11,7 @@ use messaging_ipc::params::session::Register;
 use super::Supervisor;
 use crate::events::LogEvent;
 use crate::store::sessions::{self, SessionRow, Tenure};
-use crate::turn::work::{Halt, Step, Work};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// What a client hears whose ticket ended; with `ticket_invalid`.
 pub(crate) const LAPSED: &str = "the session's ticket ended: register again with a fresh ticket";
@@ -23,14 +23,14 @@ impl Supervisor {
     /// wake, `forbidden` for a terminal's mailbox.
     pub(crate) fn ticket(
         &self,
-        work: &mut Work<'_, '_>,
+        cx: &mut Ctx<'_, '_>,
         params: &Register,
-    ) -> Step<(SessionName, Tenure)> {
+    ) -> CallResult<(SessionName, Tenure)> {
         let ticket = params.ticket.as_ref().map(|ticket| ticket.expose());
         let name = params.name.as_ref().map(SessionName::as_str);
-        let read = self.host.action_key.verify_ticket(ticket, name, work.wall());
+        let read = self.host.action_key.verify_ticket(ticket, name, cx.wall());
         let SessionTicket { agt, name, exp } =
-            read.map_err(|failure| refused(work, failure.code, failure.at))?;
+            read.map_err(|failure| refused(cx, failure.code, failure.at))?;
         if params.host.is_some() {
             let words = "the host that runs the daemon wakes its agents itself";
             return Err(Refusal::field("host", words).into());
@@ -48,15 +48,15 @@ impl Supervisor {
 ///
 /// Errors: `ticket_invalid`, logged.
 pub(crate) fn check_key(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     known: Option<&SessionRow>,
     name: &SessionName,
     tenure: &Tenure,
-) -> Step<()> {
+) -> CallResult<()> {
     match known {
-        Some(row) if !is_of(row, tenure) => Err(refused(work, Code::TicketInvalid, "agent")),
+        Some(row) if !is_of(row, tenure) => Err(refused(cx, Code::TicketInvalid, "agent")),
         Some(row) if row.closed_at.is_none() && row.name != *name => {
-            Err(refused(work, Code::TicketInvalid, "name"))
+            Err(refused(cx, Code::TicketInvalid, "name"))
         }
         Some(_) | None => Ok(()),
     }
@@ -66,13 +66,13 @@ pub(crate) fn check_key(
 ///
 /// Errors: `ticket_invalid` for a name of another agent, `invalid_state` for one that a live session has; both logged.
 pub(crate) fn predecessor(
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     name: &SessionName,
     tenure: &Tenure,
-) -> Step<Option<SessionRow>> {
-    match sessions::by_name(work.tx, name)? {
-        Some(holder) if !is_of(&holder, tenure) => Err(refused(work, Code::TicketInvalid, "agent")),
-        Some(holder) if holder.kept_at.is_none() => Err(refused(work, Code::InvalidState, "name")),
+) -> CallResult<Option<SessionRow>> {
+    match sessions::by_name(cx.tx, name)? {
+        Some(holder) if !is_of(&holder, tenure) => Err(refused(cx, Code::TicketInvalid, "agent")),
+        Some(holder) if holder.kept_at.is_none() => Err(refused(cx, Code::InvalidState, "name")),
         holder => Ok(holder),
     }
 }
@@ -82,8 +82,8 @@ fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
     row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
 }
 
-fn refused(work: &mut Work<'_, '_>, code: Code, reason: &'static str) -> Halt {
-    work.log(LogEvent::TicketRefused { reason });
+fn refused(cx: &mut Ctx<'_, '_>, code: Code, reason: &'static str) -> Halt {
+    cx.log(LogEvent::TicketRefused { reason });
     match code {
         Code::TicketRequired => {
             Halt::refused(code, "a session needs a ticket of the host that runs the daemon")

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::{evidence, kv};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// One standing alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +69,7 @@ fn proves(envelope: &str, roster: &Roster) -> bool {
 /// one signer.
 pub(crate) fn raise(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     envelope: &Checked,
     seq: u64,
     ours: Hash,
@@ -86,12 +86,12 @@ pub(crate) fn raise(
         return Ok(());
     }
     let kind = evidence::Kind::Diverged;
-    let row = evidence::keep(work.tx, kind, work.wall(), envelope.text().as_str())?;
-    work.log(LogEvent::RosterDiverged { seq, device });
+    let row = evidence::keep(cx.tx, kind, cx.wall(), envelope.text().as_str())?;
+    cx.log(LogEvent::RosterDiverged { seq, device });
     let envelope_id = envelope.envelope().id;
-    let at = work.wall();
+    let at = cx.wall();
     let alarm = Divergence { device, person, seq, ours, theirs, at, envelope_id, evidence: row };
     standing.push(alarm);
     let text = serde_json::to_string(standing).map_err(|_| StoreError::Other)?;
-    kv::set(work.tx, kv::DIVERGENCE, &text)
+    kv::set(cx.tx, kv::DIVERGENCE, &text)
 }

@@ -14,7 +14,7 @@ use crate::membership::changes::{on_device_added, on_device_removed};
 use crate::membership::{appends, flows};
 use crate::people::notices;
 use crate::store::{evidence, kv, roster};
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What became of an entry.
 #[derive(Debug, PartialEq, Eq)]
@@ -72,28 +72,28 @@ fn touched(op: &Op) -> Option<&MachineId> {
 /// Takes an entry from a page or a broadcast (`live`), stores it when it is the next one, and does what follows from it.
 pub(crate) fn enter(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     raw: &Value,
     live: Option<Live>,
 ) -> Result<Entered, StoreError> {
     match engine.realm.apply(raw, live) {
         Ok(applied) => {
-            store(work, &applied.entry)?;
-            work.log(LogEvent::RosterApplied {
+            store(cx, &applied.entry)?;
+            cx.log(LogEvent::RosterApplied {
                 seq: applied.entry.seq(),
                 op: applied.entry.op().name(),
             });
-            changed(engine, work, &applied)?;
+            changed(engine, cx, &applied)?;
             Ok(Entered::Applied)
         }
-        Err(failure) => judge_refused(engine, work, raw, failure),
+        Err(failure) => judge_refused(engine, cx, raw, failure),
     }
 }
 
 /// Says what an entry is that did not extend the chain. Spec: §4 "Sequencing and forks"
 fn judge_refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     raw: &Value,
     failure: Failure,
 ) -> Result<Entered, StoreError> {
@@ -111,14 +111,14 @@ fn judge_refused(
         match roster.check_at(raw) {
             Ok(EntryStanding::Held | EntryStanding::Next) => return Ok(Entered::Held),
             Ok(EntryStanding::Fork) => {
-                evidence::keep(work.tx, evidence::Kind::Fork, work.wall(), &raw.to_string())?;
-                work.log(LogEvent::RosterFork { seq });
+                evidence::keep(cx.tx, evidence::Kind::Fork, cx.wall(), &raw.to_string())?;
+                cx.log(LogEvent::RosterFork { seq });
                 return Ok(Entered::Fork);
             }
             Err(_) => {}
         }
     }
-    work.log(LogEvent::RosterRefused { seq, code: failure.code });
+    cx.log(LogEvent::RosterRefused { seq, code: failure.code });
     Ok(Entered::Refused(failure))
 }
 
@@ -131,14 +131,14 @@ fn holds(roster: &Roster, seq: u64, raw: &Value) -> bool {
     }
 }
 
-fn store(work: &mut Work<'_, '_>, entry: &Entry) -> Result<(), StoreError> {
-    roster::append(work.tx, entry.seq(), entry.hash(), entry.canonical().as_str())
+fn store(cx: &mut Ctx<'_, '_>, entry: &Entry) -> Result<(), StoreError> {
+    roster::append(cx.tx, entry.seq(), entry.hash(), entry.canonical().as_str())
 }
 
 /// What follows from a new head.
 fn changed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     applied: &Applied,
 ) -> Result<(), StoreError> {
     if let Some(team) = engine.realm.as_team_mut() {
@@ -147,21 +147,21 @@ fn changed(
             team.online.remove(&removed.machine);
         }
     }
-    engine.consent.look();
+    engine.consent.mark_due();
     engine.rotation.changed();
     if let Some(removed) = &applied.removed {
-        on_device_removed(engine, work, &removed.into())?;
+        on_device_removed(engine, cx, &removed.into())?;
     }
     if let Op::MemberAdd { member } | Op::InviteRedeem { member, .. } = applied.entry.op() {
-        on_device_added(engine, work, &member.machine)?;
+        on_device_added(engine, cx, &member.machine)?;
     }
     if matches!(applied.entry.op(), Op::MemberRekey { .. }) && engine.is_cut_off() {
-        engine.link.report(work, CUT_OFF);
+        engine.link.report(cx, CUT_OFF);
     }
-    notices::tell(engine, work)?;
-    notices::watch(engine, work)?;
-    appends::applied(engine, work, applied)?;
-    flows::roster_changed(engine, work, applied)
+    notices::tell(engine, cx)?;
+    notices::watch(engine, cx)?;
+    appends::applied(engine, cx, applied)?;
+    flows::roster_changed(engine, cx, applied)
 }
 
 /// Adopts a verified roster as this home's realm: the end of creating or joining a team.
@@ -169,25 +169,25 @@ fn changed(
 /// The keys are stored already. The chain, the machine and what the configuration must say stand in one transaction.
 pub(crate) fn adopt(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     verified: Roster,
     config: &kv::IdentityConfig,
 ) -> Result<(), StoreError> {
-    roster::clear(work.tx)?;
+    roster::clear(cx.tx)?;
     for entry in verified.entries() {
-        store(work, entry)?;
+        store(cx, entry)?;
     }
     let Some((keys, team)) = engine.home.keys.as_ref().zip(verified.team_id()) else {
         return Err(StoreError::Other);
     };
     let machine = *keys.machine();
-    kv::set(work.tx, kv::REALM_ID, team.as_str())?;
-    kv::set(work.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
-    kv::set_identity_config(work.tx, config)?;
+    kv::set(cx.tx, kv::REALM_ID, team.as_str())?;
+    kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
+    kv::set_identity_config(cx.tx, config)?;
     engine.realm = Realm::of(Team { roster: verified, ..Team::default() });
     engine.home.machine = Some(machine);
     engine.config.relay.clone_from(&config.relay);
-    notices::begin(engine, work)
+    notices::begin(engine, cx)
 }
 
 /// What an admin's rekey means to this machine.

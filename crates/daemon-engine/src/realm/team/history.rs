@@ -9,15 +9,15 @@ use messaging_core::roster::{Entry, Op, Role};
 use messaging_ipc::shapes::{NoticeChange, NoticeDevice, Removal, RemovalReason, Vouch};
 
 use super::Team;
-use crate::realm::{Change, Event, Stay};
+use crate::realm::{Change, DeviceSpan, Event};
 
 impl Team {
     /// Every machine that ever was in the team, by its id. Cost: one walk over the chain.
-    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, Stay> {
-        let mut stays: BTreeMap<MachineId, Stay> = BTreeMap::new();
+    pub(in crate::realm) fn stays(&self) -> BTreeMap<MachineId, DeviceSpan> {
+        let mut stays: BTreeMap<MachineId, DeviceSpan> = BTreeMap::new();
         for entry in self.roster.entries() {
             if let Some(member) = entry.op().admits() {
-                let stay = Stay {
+                let stay = DeviceSpan {
                     machine: member.machine,
                     person: (&member.person).into(),
                     label: member.label.clone(),
@@ -64,7 +64,7 @@ impl Team {
             return Vec::new();
         }
         let stays = self.stays();
-        let Some(Stay { person, .. }) = stays.get(own) else { return Vec::new() };
+        let Some(DeviceSpan { person, .. }) = stays.get(own) else { return Vec::new() };
         let event = |(entry, what, machine): (&Arc<Entry>, What, MachineId)| {
             let stay = stays.get(&machine).filter(|stay| stay.person == *person)?;
             let label = stay.label.clone();

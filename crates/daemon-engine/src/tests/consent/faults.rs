@@ -21,14 +21,14 @@ struct Case {
 
 /// How a write goes wrong.
 #[derive(Clone, Copy, Debug)]
-enum Trouble {
+enum StoreHealth {
     /// It fails, and the daemon goes on.
     Fails(How),
     /// It is not made, nor is any after it: the daemon dies.
     Dies,
 }
 
-impl Trouble {
+impl StoreHealth {
     fn plan(self, step: u64) -> FaultPlan {
         match self {
             Self::Fails(how) => FaultPlan::nth(step, how, StoreError::Full),
@@ -131,7 +131,7 @@ fn check(town: &mut Town, id: &str, case: Case, what: &str) {
 }
 
 /// One trouble at each write of one answer.
-fn at_every_write(case: Case, trouble: Trouble) {
+fn at_every_write(case: Case, trouble: StoreHealth) {
     let (mut town, id) = asked(case);
     let before = stands(&town);
     assert_eq!(before[0], 1, "it is held");
@@ -147,7 +147,7 @@ fn at_every_write(case: Case, trouble: Trouble) {
         let (mut town, id) = asked(case);
         town.bench.set_faults(DESK, trouble.plan(step));
         let first = answer(&mut town, &id, case);
-        if matches!(trouble, Trouble::Dies) {
+        if matches!(trouble, StoreHealth::Dies) {
             restart(&mut town);
         }
         town.bench.set_faults(DESK, FaultPlan::none());
@@ -169,7 +169,7 @@ fn at_every_write(case: Case, trouble: Trouble) {
 fn an_answer_in_which_a_write_fails_is_given_wholly_or_not_at_all() {
     for answer in ["once", "always", "decline", "block"] {
         for how in [How::Lost, How::AppliedButReportedLost, How::EndsTransaction] {
-            at_every_write(Case { task: true, answer }, Trouble::Fails(how));
+            at_every_write(Case { task: true, answer }, StoreHealth::Fails(how));
         }
     }
 }
@@ -178,7 +178,7 @@ fn an_answer_in_which_a_write_fails_is_given_wholly_or_not_at_all() {
 fn an_answer_in_which_the_daemon_dies_is_given_wholly_or_not_at_all() {
     for answer in ["once", "always", "decline", "block"] {
         for task in [false, true] {
-            at_every_write(Case { task, answer }, Trouble::Dies);
+            at_every_write(Case { task, answer }, StoreHealth::Dies);
         }
     }
 }

@@ -10,14 +10,14 @@ use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, RosterPage, RosterSync};
 use serde_json::Value;
 
-use super::talk::ready;
-use super::{Phase, Wait, fail, lack};
+use super::frames::ready;
+use super::{Phase, Wait, backfill, fail};
 use crate::engine::DaemonEngine;
 use crate::inbound;
 use crate::membership::appends;
 use crate::realm::{self, Entered};
 use crate::transport::outbox;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// A page that was asked for.
 #[derive(Debug)]
@@ -47,7 +47,7 @@ struct Plan {
 /// gets from the other. Spec: §7 "Welcome, client side"
 pub(super) fn catch_up(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     head: &RosterHead,
 ) -> Result<(), StoreError> {
     let own = engine.realm.head().map_or(0, |head| head.seq);
@@ -55,99 +55,99 @@ pub(super) fn catch_up(
         return Ok(());
     };
     if relation == HeadRelation::Consistent && head.seq < own {
-        lack::give_back(engine, work, head.seq);
+        backfill::give_back(engine, cx, head.seq);
         // What others sent is judged meanwhile.
-        return if engine.link.is_ready() { Ok(()) } else { ready(engine, work) };
+        return if engine.link.is_ready() { Ok(()) } else { ready(engine, cx) };
     }
-    lack::over(engine);
+    backfill::over(engine);
     match relation {
         HeadRelation::Ahead => {
-            ask(engine, work, own, head.seq);
+            ask(engine, cx, own, head.seq);
             Ok(())
         }
-        HeadRelation::Consistent => ready(engine, work),
-        HeadRelation::Diverged { .. } => contradicted(engine, work, head.seq),
+        HeadRelation::Consistent => ready(engine, cx),
+        HeadRelation::Diverged { .. } => contradicted(engine, cx, head.seq),
     }
 }
 
 /// The relay has another entry at `seq` than this chain. The link is kept: what members say of it can still be heard.
 pub(super) fn contradicted(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     seq: u64,
 ) -> Result<(), StoreError> {
-    engine.link.report(work, CONTRADICTS);
-    ready(engine, work)?;
+    engine.link.report(cx, CONTRADICTS);
+    ready(engine, cx)?;
     if engine.link.is_ready() {
-        probe(engine, work, seq, seq);
+        probe(engine, cx, seq, seq);
     }
     Ok(())
 }
 
 /// Fetches the entries up to `target`, for an envelope whose sender has seen them. One that is under way goes on first.
-pub(crate) fn sync_to(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, target: u64) {
+pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u64) {
     match &mut engine.link.sync {
         // What waits longer than a probe takes asks again.
         Some(Sync { plan, .. }) if plan.probe => {}
         Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
         None => {
             let own = engine.realm.head().map_or(0, |head| head.seq);
-            ask(engine, work, own, target);
+            ask(engine, cx, own, target);
         }
     }
 }
 
 /// Fetches what is new, after the relay refused an envelope for its head.
-pub(crate) fn sync_for_outbox(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    sync_past_head(engine, work);
+pub(crate) fn sync_for_outbox(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    sync_past_head(engine, cx);
 }
 
 /// Fetches what is new, after the relay refused an entry for its head.
-pub(crate) fn sync_for_append(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    sync_past_head(engine, work);
+pub(crate) fn sync_for_append(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    sync_past_head(engine, cx);
 }
 
-fn sync_past_head(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+fn sync_past_head(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let own = engine.realm.head().map_or(0, |head| head.seq);
-    sync_to(engine, work, own.saturating_add(1));
+    sync_to(engine, cx, own.saturating_add(1));
 }
 
-fn ask(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, after: u64, target: u64) {
+fn ask(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: u64, target: u64) {
     let pages = target.saturating_sub(after).div_ceil(ROSTER_PAGE_ENTRIES as u64).max(1);
     let plan = Plan { after, target, asked: target, pages, probe: false };
-    request(engine, work, plan);
+    request(engine, cx, plan);
 }
 
 /// Asks for the relay's entry at `seq`: should this chain have another one there, members were shown two histories.
-fn probe(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, seq: u64, asked: u64) {
+fn probe(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, seq: u64, asked: u64) {
     let after = seq.saturating_sub(1);
-    request(engine, work, Plan { after, target: seq, asked, pages: 1, probe: true });
+    request(engine, cx, Plan { after, target: seq, asked, pages: 1, probe: true });
 }
 
-fn request(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, plan: Plan) {
+fn request(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, plan: Plan) {
     let req = engine.link.req();
     let frame = ClientFrame::RosterSync(RosterSync { req: req.clone(), after: Some(plan.after) });
-    engine.link.send(work, frame.print());
-    let by = work.mono().plus(PAGE_MS);
+    engine.link.send(cx, frame.print());
+    let by = cx.mono().plus(PAGE_MS);
     engine.link.sync = Some(Sync { req, by, plan });
 }
 
 /// Entries came: a page that was asked for, or a broadcast.
 pub(super) fn page(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     page: RosterPage,
 ) -> Result<(), StoreError> {
     match (&page.req, &engine.link.sync) {
-        (None, _) => broadcast(engine, work, &page.entries),
-        (Some(req), Some(sync)) if *req == sync.req => take_page(engine, work, page),
+        (None, _) => broadcast(engine, cx, &page.entries),
+        (Some(req), Some(sync)) if *req == sync.req => take_page(engine, cx, page),
         _ => Ok(()),
     }
 }
 
 fn take_page(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     page: RosterPage,
 ) -> Result<(), StoreError> {
     let Some(Sync { mut plan, .. }) = engine.link.sync.take() else { return Ok(()) };
@@ -155,24 +155,24 @@ fn take_page(
         if raw.get("seq").and_then(Value::as_u64) != plan.after.checked_add(1) {
             break;
         }
-        match realm::enter(engine, work, raw, None)? {
+        match realm::enter(engine, cx, raw, None)? {
             Entered::Applied | Entered::Held => plan.after = plan.after.saturating_add(1),
             Entered::Fork => {
-                engine.link.report(work, FORK);
-                return finish(engine, work, plan.asked);
+                engine.link.report(cx, FORK);
+                return finish(engine, cx, plan.asked);
             }
             Entered::Gap | Entered::Refused(_) if plan.probe => {
-                engine.link.report(work, CONTRADICTS);
-                return finish(engine, work, plan.asked);
+                engine.link.report(cx, CONTRADICTS);
+                return finish(engine, cx, plan.asked);
             }
             Entered::Refused(Failure { code: Code::RosterConflict, .. }) => {
                 // It follows another entry than this chain's last one.
                 let own = engine.realm.head().map_or(0, |head| head.seq);
-                probe(engine, work, own, plan.asked);
+                probe(engine, cx, own, plan.asked);
                 return Ok(());
             }
             Entered::Gap | Entered::Refused(_) => {
-                return fail(engine, work, JUNK, Wait::Long);
+                return fail(engine, cx, JUNK, Wait::Long);
             }
         }
         if !matches!(engine.link.phase, Phase::Welcomed { .. }) {
@@ -182,54 +182,50 @@ fn take_page(
     }
     if plan.probe && plan.after >= plan.target {
         // The last entry is the same: what the relay sent after it is none of the team's.
-        return fail(engine, work, JUNK, Wait::Long);
+        return fail(engine, cx, JUNK, Wait::Long);
     }
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);
     if plan.after < plan.target && page.more && last == Some(plan.after) && plan.pages > 1 {
-        request(engine, work, Plan { pages: plan.pages - 1, ..plan });
+        request(engine, cx, Plan { pages: plan.pages - 1, ..plan });
         return Ok(());
     }
     if plan.after < plan.target && plan.asked < plan.target {
-        ask(engine, work, plan.after, plan.target);
+        ask(engine, cx, plan.after, plan.target);
         return Ok(());
     }
     if plan.after < plan.asked && !plan.probe {
-        engine.link.report(work, WITHHELD);
+        engine.link.report(cx, WITHHELD);
     }
-    finish(engine, work, plan.asked)
+    finish(engine, cx, plan.asked)
 }
 
 /// No more pages come: whoever waited for the roster, up to `asked`, goes on with what there is.
-fn finish(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    asked: u64,
-) -> Result<(), StoreError> {
+fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result<(), StoreError> {
     if let Phase::Welcomed { roster_first: true, .. } = engine.link.phase {
-        return ready(engine, work);
+        return ready(engine, cx);
     }
-    outbox::synced(engine, work)?;
-    appends::synced(engine, work)?;
-    inbound::synced(engine, work, asked)
+    outbox::synced(engine, cx)?;
+    appends::synced(engine, cx)?;
+    inbound::synced(engine, cx, asked)
 }
 
 /// A new entry, told as it happened. Spec: §4 "Live entries"
 fn broadcast(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     entries: &[Value],
 ) -> Result<(), StoreError> {
     for raw in entries {
-        match realm::enter(engine, work, raw, Some(Live::broadcast(work.wall())))? {
-            Entered::Applied => inbound::resume(engine, work)?,
+        match realm::enter(engine, cx, raw, Some(Live::broadcast(cx.wall())))? {
+            Entered::Applied => inbound::resume(engine, cx)?,
             Entered::Held => {}
             Entered::Gap => {
                 if let Some(seq) = raw.get("seq").and_then(Value::as_u64) {
-                    sync_to(engine, work, seq);
+                    sync_to(engine, cx, seq);
                 }
             }
-            Entered::Fork => engine.link.report(work, FORK),
-            Entered::Refused(_) => engine.link.report(work, JUNK),
+            Entered::Fork => engine.link.report(cx, FORK),
+            Entered::Refused(_) => engine.link.report(cx, JUNK),
         }
     }
     Ok(())

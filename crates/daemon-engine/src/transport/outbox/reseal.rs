@@ -15,29 +15,29 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use crate::engine::DaemonEngine;
-use crate::realm::Target;
+use crate::realm::Recipient;
 use crate::store::outbox::{self, SealKeys};
 use crate::store::tasks;
-use crate::transport::outbound::{self, Letter, Sealed};
-use crate::turn::work::Work;
+use crate::transport::outbound::{self, Sealed, Unsealed};
+use crate::turn::ctx::Ctx;
 
 /// Seals the misdated rows again. All rows after the first are included, because updates of a task are ordered by their dates.
-pub(super) fn misdated(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
-    let now = work.wall();
-    let rows = outbox::since_misdated(work.tx, now.plus(CLOCK_SKEW_MS))?;
+pub(super) fn misdated(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let now = cx.wall();
+    let rows = outbox::since_misdated(cx.tx, now.plus(CLOCK_SKEW_MS))?;
     // A millisecond apart, and all before whatever is sent next.
     let mut at = now.minus(rows.len() as u64);
     for row in rows.iter().filter(|row| !engine.outbox.in_flight.contains_key(&row.id)) {
-        let old = outbox::envelope(work.tx, row.seq)?.zip(outbox::seal_keys(work.tx, row.seq)?);
-        match old.and_then(|(text, keys)| again(engine, work, &text, &keys, at).ok()) {
+        let old = outbox::envelope(cx.tx, row.seq)?.zip(outbox::seal_keys(cx.tx, row.seq)?);
+        match old.and_then(|(text, keys)| again(engine, cx, &text, &keys, at).ok()) {
             Some((Sealed { id, ts, exp, envelope, keys, .. }, chain)) => {
-                outbox::replace(work.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
+                outbox::replace(cx.tx, &id, (ts, exp), envelope.text.as_str(), &keys)?;
                 if let Some((task, summary)) = chain {
-                    tasks::set_chain(work.tx, &task, &summary)?;
+                    tasks::set_chain(cx.tx, &task, &summary)?;
                 }
             }
             // It goes as it is, and the relay decides.
-            None => outbox::set_misdated(work.tx, row.seq, false)?,
+            None => outbox::set_misdated(cx.tx, row.seq, false)?,
         }
         at = at.plus(1);
     }
@@ -47,7 +47,7 @@ pub(super) fn misdated(engine: &DaemonEngine, work: &mut Work<'_, '_>) -> Result
 /// The same envelope dated `at`; for a task request, also the task and the summary of its new chain.
 fn again(
     engine: &DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     text: &str,
     keys: &SealKeys,
     at: Ms,
@@ -59,15 +59,15 @@ fn again(
     let envelope = old.envelope();
     let sealed = envelope.sealed().ok_or(Failure::invalid("enc"))?;
     let device = engine.realm.device(&sealed.to.device).ok_or(Failure::invalid("to"))?;
-    let letter = Letter {
+    let letter = Unsealed {
         kind: sealed.kind,
         from_agent: envelope.from.agent.as_ref(),
-        to: &Target::of(device, sealed.to.agent.clone()),
+        to: &Recipient::of(device, sealed.to.agent.clone()),
         reply_to: sealed.reply_to,
         payload: &payload,
         at,
     };
-    Ok((outbound::seal_as(engine, work, &letter, Some(envelope.id))?, chain))
+    Ok((outbound::seal_as(engine, cx, &letter, Some(envelope.id))?, chain))
 }
 
 /// Replaces the last grant of a chain, which this device dated too.

@@ -18,13 +18,13 @@ use crate::membership::flows::intent::Intent;
 use crate::membership::flows::joining::check_free;
 use crate::membership::flows::pairing;
 use crate::transport::link;
+use crate::turn::ctx::{CallResult as Done, Ctx};
 use crate::turn::input::Out;
-use crate::turn::work::{Step as Done, Work};
 
 /// Asks for the place of the keys that wait, for `wait_ms` at most; at least once.
 pub(crate) fn claim(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     reply: Reply,
     wait_ms: u64,
 ) -> Done<()> {
@@ -38,37 +38,37 @@ pub(crate) fn claim(
         machine: *held.machine(),
     };
     let keys = held.identity();
-    let now = work.mono();
+    let now = cx.mono();
     let until = now.plus(wait_ms);
     let mut guest = Guest::new(Goal::Claim { until }, intent, keys, Some(reply), now);
     guest.answer_by = until.plus(ANSWER_MS);
-    make_room(engine, work);
-    super::dial(engine, work, guest);
+    make_room(engine, cx);
+    super::dial(engine, cx, guest);
     Ok(())
 }
 
 /// A conversation ended before the place was there: the next one follows while the caller waits.
 pub(super) fn lost(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     until: messaging_core::time::Mono,
 ) -> Result<(), StoreError> {
-    let now = work.mono();
+    let now = cx.mono();
     if now < until {
         guest.step = Step::Resting { until: now.plus(BETWEEN_MS).min(until) };
         engine.flows.guest = Some(guest);
         return Ok(());
     }
     if is_unknown(&guest) {
-        link::hang_up(engine, work);
+        link::hang_up(engine, cx);
         if let Some(reply) = guest.reply.take() {
-            reply.result(work, &Claimed::Waiting);
+            reply.result(cx, &Claimed::Waiting);
         }
-        return end(engine, work, guest);
+        return end(engine, cx, guest);
     }
     let words = engine.link.last_error().map_or("the relay does not answer", |error| error.words);
-    fail(engine, work, guest, Refusal::new(Code::RelayUnavailable, words))
+    fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words))
 }
 
 /// Whether the relay said that nobody has admitted these keys yet.
@@ -80,28 +80,28 @@ fn is_unknown(guest: &Guest) -> bool {
 /// The verified roster gives these keys their place: they become the home's.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
 ) -> Result<(), StoreError> {
-    guest.intent.store(work)?;
+    guest.intent.store(cx)?;
     let token = engine.save_tokens.next();
-    work.wish(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
+    cx.emit(Out::SaveIdentity { token, identity: Box::new(guest.keys.clone()) });
     guest.step = Step::Keeping(token);
     engine.flows.guest = Some(guest);
     Ok(())
 }
 
 /// Ends a claim that is still asking: its keys are dropped.
-pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
+pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let asks = |guest: &mut Guest| {
         matches!(guest.goal, Goal::Claim { .. })
             && !matches!(guest.step, Step::Keeping(_) | Step::Configuring(_))
     };
     let Some(guest) = engine.flows.guest.take_if(asks) else { return };
-    link::hang_up(engine, work);
+    link::hang_up(engine, cx);
     engine.flows.look = true;
     if let Some(reply) = guest.reply {
-        reply.refuse(work, Refusal::new(Code::InvalidState, "the keys were dropped meanwhile"));
+        reply.refuse(cx, Refusal::new(Code::InvalidState, "the keys were dropped meanwhile"));
     }
 }
 

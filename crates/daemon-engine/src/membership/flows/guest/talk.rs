@@ -17,38 +17,36 @@ use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::membership::flows::recovery;
 use crate::transport::link;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// The relay challenged the guest: it says what it came for.
 pub(in crate::membership::flows) fn challenged(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let Some(guest) = engine.flows.guest.take() else {
-        link::hang_up(engine, work);
+        link::hang_up(engine, cx);
         return Ok(());
     };
-    let since = work.mono();
+    let since = cx.mono();
     let talk = Talk { challenge: challenge.clone(), since, frames: 0, by: since };
     if guest.unsettled || matches!(guest.goal, Goal::Settle | Goal::Claim { .. }) {
-        return greet(engine, work, guest, talk);
+        return greet(engine, cx, guest, talk);
     }
     match &guest.goal {
         Goal::Found { genesis } => {
             let genesis = genesis.clone();
-            append(engine, work, guest, talk, genesis)
+            append(engine, cx, guest, talk, genesis)
         }
-        Goal::Join { .. } | Goal::Claim { .. } | Goal::Settle => {
-            ask_page(engine, work, guest, talk)
-        }
+        Goal::Join { .. } | Goal::Claim { .. } | Goal::Settle => ask_page(engine, cx, guest, talk),
     }
 }
 
 /// The relay spoke.
 pub(in crate::membership::flows) fn heard(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     let Some(mut guest) = engine.flows.guest.take() else { return Ok(()) };
@@ -60,34 +58,34 @@ pub(in crate::membership::flows) fn heard(
         (Step::Paging { req, talk }, RelayFrame::Roster(page))
             if page.req.as_ref() == Some(&req) =>
         {
-            paged(engine, work, guest, talk, &page)
+            paged(engine, cx, guest, talk, &page)
         }
         (Step::Paging { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
-            fail(engine, work, guest, refusal(&nack))
+            fail(engine, cx, guest, refusal(&nack))
         }
         (Step::Appending { req, next, .. }, RelayFrame::RosterOk(ok)) if ok.req == req => {
             if next.head() == Some(ok.head) {
                 guest.chain = *next;
-                return adopt(engine, work, guest);
+                return adopt(engine, cx, guest);
             }
-            fail(engine, work, guest, inconsistent("the relay confirmed another entry"))
+            fail(engine, cx, guest, inconsistent("the relay confirmed another entry"))
         }
         (Step::Appending { req, talk, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
-            append_refused(engine, work, guest, talk, &nack)
+            append_refused(engine, cx, guest, talk, &nack)
         }
         (Step::Greeting { talk }, RelayFrame::Welcome(welcome)) => {
             guest.idle_dials = 0;
             // Whatever comes now, the team has this machine.
             guest.under_way = true;
-            sync(engine, work, guest, talk, welcome.head)
+            sync(engine, cx, guest, talk, welcome.head)
         }
         (Step::Syncing { req, head, talk }, RelayFrame::Roster(page))
             if page.req.as_ref() == Some(&req) =>
         {
-            synced(engine, work, guest, talk, head, &page)
+            synced(engine, cx, guest, talk, head, &page)
         }
         (Step::Syncing { req, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
-            fail(engine, work, guest, refusal(&nack))
+            fail(engine, cx, guest, refusal(&nack))
         }
         (step, _) => {
             guest.step = step;
@@ -100,40 +98,40 @@ pub(in crate::membership::flows) fn heard(
 /// Greets as the member that this machine may be.
 fn greet(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
 ) -> Result<(), StoreError> {
     let signing = &guest.keys.identity.signing;
-    let hello = RosterHello::sign(&talk.challenge, &guest.intent.team, work.wall(), signing);
+    let hello = RosterHello::sign(&talk.challenge, &guest.intent.team, cx.wall(), signing);
     match hello {
         Ok(RosterHello { team, machine, ts, sig }) => {
             let hello = ClientFrame::Hello(Hello { team, machine, ts, sig });
-            let talk = say(engine, work, talk, &hello);
+            let talk = say(engine, cx, talk, &hello);
             guest.step = Step::Greeting { talk };
             engine.flows.guest = Some(guest);
             Ok(())
         }
-        Err(failure) => fail(engine, work, guest, failure.into()),
+        Err(failure) => fail(engine, cx, guest, failure.into()),
     }
 }
 
 /// Asks for the chain after what is known of it.
 fn ask_page(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
 ) -> Result<(), StoreError> {
     let Goal::Join { ticket } = &guest.goal else { return Ok(()) };
     // One frame must be left for the redeem, and time for its answer.
-    if talk.frames >= MAX_PAGES_A_TALK || work.mono().since(talk.since) >= TALK_MS {
-        dial(engine, work, guest);
+    if talk.frames >= MAX_PAGES_A_TALK || cx.mono().since(talk.since) >= TALK_MS {
+        dial(engine, cx, guest);
         return Ok(());
     }
     let proof = match ticket.join_proof(&talk.challenge) {
         Ok(proof) => proof,
-        Err(failure) => return fail(engine, work, guest, failure.into()),
+        Err(failure) => return fail(engine, cx, guest, failure.into()),
     };
     let req = engine.link.req();
     let join = Join {
@@ -143,7 +141,7 @@ fn ask_page(
         proof,
         after: guest.chain.head().map(|head| head.seq),
     };
-    let talk = say(engine, work, talk, &ClientFrame::Join(join));
+    let talk = say(engine, cx, talk, &ClientFrame::Join(join));
     guest.step = Step::Paging { req, talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -152,34 +150,34 @@ fn ask_page(
 /// A page came: the next one is asked for, or the ticket is redeemed.
 fn paged(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
     page: &RosterPage,
 ) -> Result<(), StoreError> {
     if let Err(refusal) = take_page(&mut guest, page) {
-        return fail(engine, work, guest, refusal);
+        return fail(engine, cx, guest, refusal);
     }
     guest.idle_dials = 0;
     if page.more {
-        return ask_page(engine, work, guest, talk);
+        return ask_page(engine, cx, guest, talk);
     }
     // The keys that the home had before this join may be known to the team.
     if let Some(member) = guest.chain.member(&guest.intent.machine) {
         guest.intent.person = PersonId::from(&member.person);
         guest.intent.label = member.label.clone();
-        return adopt(engine, work, guest);
+        return adopt(engine, cx, guest);
     }
     if guest.chain.was_removed(&guest.intent.machine) {
         // A removed key can never be used again, so nothing is lost with it.
-        guest.keys = IdentityFile::generate(work.rng);
+        guest.keys = IdentityFile::generate(cx.rng);
         guest.intent.machine = *guest.keys.machine();
-        link::hang_up(engine, work);
-        return begin(engine, work, guest);
+        link::hang_up(engine, cx);
+        return begin(engine, cx, guest);
     }
-    match redeem(&guest, work) {
-        Ok(entry) => append(engine, work, guest, talk, entry),
-        Err(failure) => fail(engine, work, guest, failure.into()),
+    match redeem(&guest, cx) {
+        Ok(entry) => append(engine, cx, guest, talk, entry),
+        Err(failure) => fail(engine, cx, guest, failure.into()),
     }
 }
 
@@ -199,18 +197,18 @@ fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
 }
 
 /// The entry by which the ticket is redeemed on the head that is known.
-fn redeem(guest: &Guest, work: &Work<'_, '_>) -> Result<Value, Failure> {
+fn redeem(guest: &Guest, cx: &Ctx<'_, '_>) -> Result<Value, Failure> {
     let Goal::Join { ticket } = &guest.goal else {
         return Err(Failure::new(Code::Internal, "goal"));
     };
     let op = ticket.redeem(&guest.intent.team, &guest.keys.identity, &guest.intent.label)?;
-    guest.chain.sign_next(&op, work.wall(), &guest.keys.identity.signing)
+    guest.chain.sign_next(&op, cx.wall(), &guest.keys.identity.signing)
 }
 
 /// Sends an entry, judged first as the relay will judge it: what can be known here needs no answer.
 fn append(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
     entry: Value,
@@ -219,12 +217,12 @@ fn append(
         Goal::Found { .. } => Roster::new(),
         Goal::Join { .. } | Goal::Claim { .. } | Goal::Settle => guest.chain.clone(),
     };
-    if let Err(failure) = next.apply(&entry, Some(Live::append(work.wall()))) {
-        return fail(engine, work, guest, judged_here(&entry, failure));
+    if let Err(failure) = next.apply(&entry, Some(Live::append(cx.wall()))) {
+        return fail(engine, cx, guest, judged_here(&entry, failure));
     }
     let req = engine.link.req();
     let frame = ClientFrame::RosterAppend(RosterAppend { req: req.clone(), entry });
-    let talk = say(engine, work, talk, &frame);
+    let talk = say(engine, cx, talk, &frame);
     guest.step = Step::Appending { req, next: Box::new(next), talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -250,7 +248,7 @@ fn judged_here(entry: &Value, failure: Failure) -> Refusal {
 /// The relay refused an entry.
 fn append_refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
     nack: &Nack,
@@ -258,41 +256,41 @@ fn append_refused(
     match (nack.code, &guest.goal) {
         // A write that the relay says failed may stand all the same: on the next link this machine asks as a member.
         (Code::Internal, _) => {
-            link::hang_up(engine, work);
+            link::hang_up(engine, cx);
             guest.unsettled = true;
             guest.under_way = true;
-            lost(engine, work, guest)
+            lost(engine, cx, guest)
         }
         // This very genesis is at the relay: the answer to its first sending was lost. Greeting proves it.
         (Code::RosterConflict, Goal::Found { .. }) if guest.conflicts < MAX_CONFLICTS => {
             guest.conflicts += 1;
             guest.unsettled = true;
-            dial(engine, work, guest);
+            dial(engine, cx, guest);
             Ok(())
         }
         (Code::RosterConflict, Goal::Join { .. }) if guest.conflicts < MAX_CONFLICTS => {
             guest.conflicts += 1;
-            ask_page(engine, work, guest, talk)
+            ask_page(engine, cx, guest, talk)
         }
-        _ => fail(engine, work, guest, refusal(nack)),
+        _ => fail(engine, cx, guest, refusal(nack)),
     }
 }
 
 /// As a member: brings the chain up to the welcome.
 fn sync(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
     head: RosterHead,
 ) -> Result<(), StoreError> {
     let known = guest.chain.head().map(|head| head.seq);
     if known.is_some_and(|known| known >= head.seq) {
-        return take_place(engine, work, guest);
+        return take_place(engine, cx, guest);
     }
     let req = engine.link.req();
     let sync = RosterSync { req: req.clone(), after: known };
-    let talk = say(engine, work, talk, &ClientFrame::RosterSync(sync));
+    let talk = say(engine, cx, talk, &ClientFrame::RosterSync(sync));
     guest.step = Step::Syncing { req, head, talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -300,7 +298,7 @@ fn sync(
 
 fn synced(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     mut guest: Guest,
     talk: Talk,
     head: RosterHead,
@@ -308,19 +306,19 @@ fn synced(
 ) -> Result<(), StoreError> {
     let before = guest.chain.head();
     if let Err(refusal) = take_page(&mut guest, page) {
-        return fail(engine, work, guest, refusal);
+        return fail(engine, cx, guest, refusal);
     }
     if guest.chain.head() == before {
         let words = "the relay sent no entries up to its own head";
-        return fail(engine, work, guest, inconsistent(words));
+        return fail(engine, cx, guest, inconsistent(words));
     }
-    sync(engine, work, guest, talk, head)
+    sync(engine, cx, guest, talk, head)
 }
 
 /// The relay counts this machine in: the verified chain must say the same, with exactly these keys and names.
 fn take_place(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     guest: Guest,
 ) -> Result<(), StoreError> {
     let is_ours = guest.chain.member(&guest.intent.machine).is_some_and(|member| {
@@ -331,22 +329,17 @@ fn take_place(
     });
     if is_ours {
         return match guest.goal {
-            Goal::Claim { .. } => claim::keep(engine, work, guest),
-            Goal::Found { .. } | Goal::Join { .. } | Goal::Settle => adopt(engine, work, guest),
+            Goal::Claim { .. } => claim::keep(engine, cx, guest),
+            Goal::Found { .. } | Goal::Join { .. } | Goal::Settle => adopt(engine, cx, guest),
         };
     }
     let words = "the team's history names this machine with other keys or names";
-    fail(engine, work, guest, Refusal::new(Code::Forbidden, words))
+    fail(engine, cx, guest, Refusal::new(Code::Forbidden, words))
 }
 
-fn say(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    talk: Talk,
-    frame: &ClientFrame,
-) -> Talk {
-    engine.link.send(work, frame.print());
-    Talk { frames: talk.frames + 1, by: work.mono().plus(REPLY_MS), ..talk }
+fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -> Talk {
+    engine.link.send(cx, frame.print());
+    Talk { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
 }
 
 /// A relay's refusal in our own words. Its own trouble is not the caller's fault.

@@ -34,7 +34,7 @@ fn cancel(bench: &mut Bench, at: usize) -> Result<Value, String> {
 }
 
 fn is_in(bench: &Bench, at: usize) {
-    assert_eq!(standing(bench, at), Standing::Member);
+    assert_eq!(standing(bench, at), MemberStatus::Member);
     assert!(bench.engine(at).link.is_ready());
     assert!(!intends(bench, at));
     assert!(bench.daemons[at].pairing.is_none(), "pairing.json is gone");
@@ -114,7 +114,7 @@ fn a_roster_that_names_other_keys_or_names_gives_no_place() {
     };
     add(&mut bench, &wrong).unwrap();
     assert_eq!(claim(&mut bench, at, 5_000), Err("forbidden".into()));
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     assert!(!bench.daemons[at].has_keys && !intends(&bench, at));
     bench.call(0, CONN, "team.remove", json!({"machine": machine})).unwrap();
     assert_eq!(add(&mut bench, &card), Err("forbidden".into()), "removed for good");
@@ -196,7 +196,7 @@ fn nothing_is_told_before_it_is_on_disk() {
     assert_eq!(pair(&mut bench, at).unwrap(), card, "the keys still wait");
     add(&mut bench, &card).unwrap();
     assert_eq!(claim(&mut bench, at, 0), Err("internal".into()), "identity.json cannot be written");
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     bench.daemons[at].can_save = true;
     assert_eq!(claim(&mut bench, at, 0).unwrap()["state"], "joined");
     is_in(&bench, at);
@@ -276,7 +276,7 @@ fn a_hostile_relay_gives_no_place_in_another_history() {
     let honest = std::mem::replace(&mut bench.relay.roster, other);
     let code = claim(&mut bench, at, 0);
     assert!(code.is_err() || code == Ok(json!({"state": "waiting"})), "{code:?}");
-    assert_eq!(standing(&bench, at), Standing::Outside);
+    assert_eq!(standing(&bench, at), MemberStatus::Outside);
     bench.relay.roster = honest;
     add(&mut bench, &card).unwrap();
     assert_eq!(claim(&mut bench, at, 0).unwrap()["state"], "joined");
@@ -308,7 +308,7 @@ fn claim_with_a_death(steps: usize) -> bool {
     }
     restart(&mut bench, at);
     bench.advance(10_000);
-    if standing(&bench, at) == Standing::Outside {
+    if standing(&bench, at) == MemberStatus::Outside {
         let answer = claim(&mut bench, at, 0).unwrap();
         assert_eq!(answer["state"], "joined", "after {steps} steps");
     }
@@ -356,11 +356,11 @@ fn claim_with_a_fault(step: u64, how: How) -> bool {
     bench.advance(60_000);
     let answer = bench.answer(at, &id).expect("every call is answered");
     let reached = bench.daemons[at].running.as_ref().unwrap().steps() > step;
-    if standing(&bench, at) == Standing::Outside {
+    if standing(&bench, at) == MemberStatus::Outside {
         assert!(answer.is_err(), "write {step} {how:?}");
         let again = claim(&mut bench, at, 0);
         // It may have gone on by itself meanwhile.
-        assert!(standing(&bench, at) == Standing::Member, "write {step} {how:?}: {again:?}");
+        assert!(standing(&bench, at) == MemberStatus::Member, "write {step} {how:?}: {again:?}");
     }
     bench.advance(60_000);
     assert!(bench.engine(at).link.is_ready(), "write {step} {how:?}");

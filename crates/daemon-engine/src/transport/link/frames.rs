@@ -10,19 +10,19 @@ use messaging_store::StoreError;
 use messaging_wire::directory::DirReply;
 use messaging_wire::{Challenge, ClientFrame, FrameError, Hello, Nack, RelayFrame, Welcome};
 
-use super::{GREETING_MS, Phase, Wait, fail, lack, place, roster, words};
+use super::{GREETING_MS, Phase, Wait, backfill, errors, fail, place, roster};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
 use crate::membership::{appends, flows, key_directory};
 use crate::transport::outbox;
+use crate::turn::ctx::Ctx;
 use crate::turn::input::LinkId;
-use crate::turn::work::Work;
 
 /// A text frame came.
 pub(crate) fn frame(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     link: LinkId,
     text: &str,
 ) -> Result<(), StoreError> {
@@ -32,78 +32,78 @@ pub(crate) fn frame(
     let frame = match RelayFrame::parse(text.as_bytes(), ROSTER_FRAME_BYTES) {
         Ok(frame) => frame,
         Err(FrameError::Shape { .. }) => {
-            engine.link.report(work, "the relay sent a frame of a wrong shape");
+            engine.link.report(cx, "the relay sent a frame of a wrong shape");
             return Ok(());
         }
         Err(FrameError::NoFrame) => {
-            return fail(engine, work, "the relay sent something that is no frame", Wait::Usual);
+            return fail(engine, cx, "the relay sent something that is no frame", Wait::Usual);
         }
     };
     // One person's log may be as long as a page of a roster. Spec: §7
     let may_be_long = matches!(&frame, RelayFrame::Roster(_))
         || matches!(&frame, RelayFrame::Directory(reply) if matches!(**reply, DirReply::Persons(_)));
     if text.len() > FRAME_BYTES && !may_be_long {
-        return fail(engine, work, "the relay sent too large a frame", Wait::Usual);
+        return fail(engine, cx, "the relay sent too large a frame", Wait::Usual);
     }
     match (engine.link.phase, frame) {
         (Phase::Open { .. }, RelayFrame::Challenge(challenge)) => {
-            challenged(engine, work, &challenge)
+            challenged(engine, cx, &challenge)
         }
-        (Phase::Guest, frame) => flows::frame(engine, work, frame),
-        (Phase::Greeting { .. }, RelayFrame::Welcome(welcome)) => welcomed(engine, work, welcome),
+        (Phase::Guest, frame) => flows::frame(engine, cx, frame),
+        (Phase::Greeting { .. }, RelayFrame::Welcome(welcome)) => welcomed(engine, cx, welcome),
         (Phase::Greeting { .. }, RelayFrame::Directory(reply))
             if matches!(*reply, DirReply::Welcome(_)) =>
         {
-            admitted(engine, work);
-            key_directory::heard(engine, work, *reply)
+            admitted(engine, cx);
+            key_directory::on_reply(engine, cx, *reply)
         }
         (Phase::Visiting, RelayFrame::Directory(reply)) => {
-            key_directory::heard(engine, work, *reply)
+            key_directory::on_reply(engine, cx, *reply)
         }
         (Phase::Visiting, RelayFrame::Nack(nack)) => {
-            key_directory::refused(engine, work, &nack).map(drop)
+            key_directory::refused(engine, cx, &nack).map(drop)
         }
         (
             Phase::Open { .. } | Phase::Visiting | Phase::Greeting { .. },
             RelayFrame::Error(error),
         ) => {
-            engine.link.report(work, words::of_hello(error.code));
+            engine.link.report(cx, errors::of_hello(error.code));
             match error.code {
                 Code::Expired => engine.clock.contradict(),
                 Code::NotMember => engine.link.turned_away = engine.realm.team().is_some(),
                 _ => {}
             }
-            key_directory::turned_away(engine, work, error.code)
+            key_directory::on_hello_refused(engine, cx, error.code)
         }
-        (Phase::Welcomed { .. }, frame) => served(engine, work, frame),
+        (Phase::Welcomed { .. }, frame) => served(engine, cx, frame),
         _ => Ok(()),
     }
 }
 
 fn challenged(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     challenge: &Challenge,
 ) -> Result<(), StoreError> {
     let url = engine.link.guest.clone().or_else(|| place(engine));
     // A relay that names another origin could pass this hello on to it.
     if !url.is_some_and(|url| is_same_relay(url.as_str(), &challenge.relay)) {
-        return fail(engine, work, words::OTHER_ORIGIN, Wait::Long);
+        return fail(engine, cx, errors::OTHER_ORIGIN, Wait::Long);
     }
     if engine.link.guest.is_some() {
-        engine.link.become_phase(work, Phase::Guest);
-        return flows::challenge(engine, work, challenge);
+        engine.link.become_phase(cx, Phase::Guest);
+        return flows::challenge(engine, cx, challenge);
     }
     if engine.realm.directory().is_some() {
-        engine.link.become_phase(work, Phase::Visiting);
-        return key_directory::challenged(engine, work, challenge);
+        engine.link.become_phase(cx, Phase::Visiting);
+        return key_directory::challenged(engine, cx, challenge);
     }
-    let Some(text) = hello(engine, challenge, work.wall()) else {
-        return fail(engine, work, "this machine cannot greet the relay", Wait::Long);
+    let Some(text) = hello(engine, challenge, cx.wall()) else {
+        return fail(engine, cx, "this machine cannot greet the relay", Wait::Long);
     };
-    engine.link.send(work, text);
-    let by = work.mono().plus(GREETING_MS);
-    engine.link.become_phase(work, Phase::Greeting { by });
+    engine.link.send(cx, text);
+    let by = cx.mono().plus(GREETING_MS);
+    engine.link.become_phase(cx, Phase::Greeting { by });
     Ok(())
 }
 
@@ -115,59 +115,59 @@ pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Op
 }
 
 /// The relay accepted the `hello`, and with it this device's clock.
-fn admitted(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    engine.link.become_phase(work, Phase::Welcomed { at: work.mono(), roster_first: true });
+fn admitted(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    engine.link.become_phase(cx, Phase::Welcomed { at: cx.mono(), roster_first: true });
     engine.link.turned_away = false;
-    engine.clock.confirm(work.now);
+    engine.clock.confirm(cx.now);
 }
 
 fn welcomed(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     welcome: Welcome,
 ) -> Result<(), StoreError> {
-    work.log(LogEvent::RelayWelcome { head: welcome.head.seq });
-    admitted(engine, work);
+    cx.log(LogEvent::RelayWelcome { head: welcome.head.seq });
+    admitted(engine, cx);
     engine.realm.set_online(welcome.online);
     // What it lacked on the last link is not known of it now.
     engine.link.lack = None;
-    roster::catch_up(engine, work, &welcome.head)
+    roster::catch_up(engine, cx, &welcome.head)
 }
 
 /// The roster is up to the welcome, or the relay's up to this machine's: envelopes may flow.
-pub(crate) fn ready(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn ready(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if let Phase::Welcomed { roster_first, .. } = &mut engine.link.phase {
         *roster_first = false;
     }
     engine.presence.linked();
-    outbox::linked(engine, work)?;
+    outbox::linked(engine, cx)?;
     appends::linked(engine);
-    engine.consent.look();
+    engine.consent.mark_due();
     engine.rotation.changed();
-    inbound::resume(engine, work)
+    inbound::resume(engine, cx)
 }
 
 fn served(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     frame: RelayFrame,
 ) -> Result<(), StoreError> {
     match frame {
-        RelayFrame::Roster(page) => roster::page(engine, work, page),
-        RelayFrame::RosterOk(ok) if gave_back(engine, &ok.req) => lack::taken(engine, work, &ok),
-        RelayFrame::RosterOk(ok) => appends::accepted(engine, work, &ok),
-        RelayFrame::Ack(id) => outbox::acked(engine, work, &id),
-        RelayFrame::Nack(nack) => nacked(engine, work, &nack),
+        RelayFrame::Roster(page) => roster::page(engine, cx, page),
+        RelayFrame::RosterOk(ok) if gave_back(engine, &ok.req) => backfill::taken(engine, cx, &ok),
+        RelayFrame::RosterOk(ok) => appends::accepted(engine, cx, &ok),
+        RelayFrame::Ack(id) => outbox::acked(engine, cx, &id),
+        RelayFrame::Nack(nack) => nacked(engine, cx, &nack),
         RelayFrame::Error(error) => {
-            engine.link.report(work, words::of_error(error.code));
+            engine.link.report(cx, errors::of_error(error.code));
             Ok(())
         }
-        RelayFrame::Deliver(deliver) => inbound::arrived(engine, work, deliver),
+        RelayFrame::Deliver(deliver) => inbound::arrived(engine, cx, deliver),
         RelayFrame::Peer(peer) => {
             engine.realm.peer(peer.machine, peer.online);
             Ok(())
         }
-        RelayFrame::Directory(reply) => key_directory::heard(engine, work, *reply),
+        RelayFrame::Directory(reply) => key_directory::on_reply(engine, cx, *reply),
         RelayFrame::Challenge(_)
         | RelayFrame::Welcome(_)
         | RelayFrame::Pong(_)
@@ -180,23 +180,19 @@ fn gave_back(engine: &DaemonEngine, req: &Req) -> bool {
     engine.link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
 }
 
-fn nacked(
-    engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
-    nack: &Nack,
-) -> Result<(), StoreError> {
+fn nacked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, nack: &Nack) -> Result<(), StoreError> {
     if engine.link.sync.as_ref().is_some_and(|sync| sync.req == nack.id) {
         let wait = if nack.code == Code::RateLimited { Wait::Long } else { Wait::Usual };
-        return fail(engine, work, "the relay refused to send roster entries", wait);
+        return fail(engine, cx, "the relay refused to send roster entries", wait);
     }
     if gave_back(engine, &nack.id) {
-        return lack::refused(engine, work, nack);
+        return backfill::refused(engine, cx, nack);
     }
-    if key_directory::refused(engine, work, nack)? {
+    if key_directory::refused(engine, cx, nack)? {
         return Ok(());
     }
     if engine.appends.names(&nack.id) {
-        return appends::refused(engine, work, nack);
+        return appends::refused(engine, cx, nack);
     }
-    outbox::nacked(engine, work, nack)
+    outbox::nacked(engine, cx, nack)
 }

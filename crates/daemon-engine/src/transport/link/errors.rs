@@ -61,7 +61,7 @@ pub fn cause_of(words: &str) -> Option<Cause> {
         Some(Cause::OtherRelay)
     } else if words == TURNED_AWAY {
         Some(Cause::TurnedAway)
-    } else if words == crate::membership::flows::NO_TEAM_ID {
+    } else if words == NO_TEAM_ID {
         Some(Cause::NoTeamId)
     } else if words == BEHIND {
         Some(Cause::Behind)
@@ -110,6 +110,9 @@ pub(super) fn of_error(code: Code) -> &'static str {
         _ => "the relay refused a frame",
     }
 }
+
+/// `relay.lastError` of a home that cannot recover, because its settings were written before they held the team's id.
+pub(crate) const NO_TEAM_ID: &str = "config.json does not name the team";
 
 #[cfg(test)]
 mod tests {

@@ -15,7 +15,7 @@ use crate::turn::calls::CallKey;
 use crate::turn::input::Out;
 
 /// One input's turn.
-pub(crate) struct Work<'w, 't> {
+pub(crate) struct Ctx<'w, 't> {
     /// The clocks, read once.
     pub(crate) now: Now,
     /// Randomness.
@@ -27,7 +27,7 @@ pub(crate) struct Work<'w, 't> {
     stirred: Vec<SessionId>,
 }
 
-impl<'w, 't> Work<'w, 't> {
+impl<'w, 't> Ctx<'w, 't> {
     pub(crate) fn new(turn: &'w mut Turn<'t>, out: &'w mut Effects<Out>) -> Self {
         let (answered, stirred) = (Vec::new(), Vec::new());
         Self { now: turn.now, rng: turn.rng, tx: &mut turn.tx, out, answered, stirred }
@@ -44,7 +44,7 @@ impl<'w, 't> Work<'w, 't> {
     }
 
     /// Wishes for something once this turn is on disk.
-    pub(crate) fn wish(&mut self, out: Out) {
+    pub(crate) fn emit(&mut self, out: Out) {
         self.out.push(out);
     }
 
@@ -88,17 +88,17 @@ pub(crate) enum Halt {
     /// Nothing was done; the caller is told.
     Refused(Refusal),
     /// Nothing was done: more has to be known of a person first. The call is made again then.
-    Read(Vec<HostedPerson>, Freshness),
+    NeedsLookup(Vec<HostedPerson>, Freshness),
     /// Nothing was done: the directory has to say first whom it finds. The call is made again then.
-    Find(Query),
+    NeedsSearch(Query),
     /// Nothing was done: this home's first keys are being written. The call is made again then.
-    Keys,
+    NeedsKeys,
     /// A read or write failed.
     Store(StoreError),
 }
 
 /// The outcome of a step.
-pub(crate) type Step<T> = Result<T, Halt>;
+pub(crate) type CallResult<T> = Result<T, Halt>;
 
 impl From<Failure> for Halt {
     fn from(failure: Failure) -> Self {
@@ -126,13 +126,15 @@ impl Halt {
 }
 
 /// Keeps a store failure a failure, and hands a refusal over as a value.
-pub(crate) fn judged<T>(step: Step<T>) -> Result<Result<T, Refusal>, StoreError> {
+pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>, StoreError> {
     match step {
         Ok(value) => Ok(Ok(value)),
         Err(Halt::Refused(refusal)) => Ok(Err(refusal)),
         // Whoever does not wait takes what is known.
-        Err(Halt::Keys) => Ok(Err(Refusal::code(Code::NoIdentity))),
-        Err(Halt::Read(..) | Halt::Find(_)) => Ok(Err(Refusal::code(Code::DirectoryUnavailable))),
+        Err(Halt::NeedsKeys) => Ok(Err(Refusal::code(Code::NoIdentity))),
+        Err(Halt::NeedsLookup(..) | Halt::NeedsSearch(_)) => {
+            Ok(Err(Refusal::code(Code::DirectoryUnavailable)))
+        }
         Err(Halt::Store(error)) => Err(error),
     }
 }

@@ -6,7 +6,7 @@ use messaging_store::StoreError;
 
 /// The store's health as the engine saw it.
 #[derive(Debug, Default)]
-pub(crate) struct Trouble {
+pub(crate) struct StoreHealth {
     /// Memory may differ from the store.
     stale: bool,
     /// Something in the store cannot be read. That does not mend itself.
@@ -20,7 +20,7 @@ struct Failing {
     until: Mono,
 }
 
-impl Trouble {
+impl StoreHealth {
     /// A write failed. Returns whether it is the first of a row.
     pub(crate) fn failed(&mut self, error: StoreError, now: Mono) -> bool {
         self.stale = true;
@@ -87,28 +87,28 @@ mod tests {
 
     #[test]
     fn it_rests_longer_each_time_and_not_for_each_failure_of_one_moment() {
-        let mut trouble = Trouble::default();
-        assert!(trouble.may_try(Mono(0)));
-        assert!(trouble.failed(StoreError::Io, Mono(0)));
-        assert!(!trouble.failed(StoreError::Io, Mono(0)));
-        assert!(!trouble.may_try(Mono(999)));
-        assert!(trouble.may_try(Mono(1_000)));
-        assert!(!trouble.failed(StoreError::Io, Mono(1_000)));
-        assert_eq!(trouble.rest_until(), Mono(3_000));
-        assert!(trouble.recovered());
-        assert!(!trouble.recovered());
-        assert!(trouble.may_try(Mono(1_001)));
+        let mut store_health = StoreHealth::default();
+        assert!(store_health.may_try(Mono(0)));
+        assert!(store_health.failed(StoreError::Io, Mono(0)));
+        assert!(!store_health.failed(StoreError::Io, Mono(0)));
+        assert!(!store_health.may_try(Mono(999)));
+        assert!(store_health.may_try(Mono(1_000)));
+        assert!(!store_health.failed(StoreError::Io, Mono(1_000)));
+        assert_eq!(store_health.rest_until(), Mono(3_000));
+        assert!(store_health.recovered());
+        assert!(!store_health.recovered());
+        assert!(store_health.may_try(Mono(1_001)));
     }
 
     #[test]
     fn the_rest_is_bounded() {
-        let mut trouble = Trouble::default();
+        let mut store_health = StoreHealth::default();
         let mut now = Mono(0);
         for _ in 0..20 {
-            trouble.failed(StoreError::Corrupt, now);
-            assert!(trouble.rest_until().since(now) <= MOST_WAIT_MS);
-            now = trouble.rest_until();
+            store_health.failed(StoreError::Corrupt, now);
+            assert!(store_health.rest_until().since(now) <= MOST_WAIT_MS);
+            now = store_health.rest_until();
         }
-        assert_eq!(trouble.failing.map(|failing| failing.wait_ms), Some(MOST_WAIT_MS));
+        assert_eq!(store_health.failing.map(|failing| failing.wait_ms), Some(MOST_WAIT_MS));
     }
 }

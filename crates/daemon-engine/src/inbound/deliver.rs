@@ -19,17 +19,17 @@ use serde_json::Value;
 
 use super::{line, task};
 use crate::agents::{addresses, stages, wake};
-use crate::clients::{ancestry, subscriptions, views};
+use crate::clients::{causal_budget, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds::{self, Asked};
 use crate::people::consent::requests::{self, Taken};
 use crate::people::consent::{cards, chain_persons, judge, sync};
-use crate::realm::{self, Device, Target};
+use crate::realm::{self, Device, Recipient};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{contacts, held, sent, suggestions};
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// A refusal's code, or done.
 pub(super) type Filed = Result<(), Code>;
@@ -37,11 +37,11 @@ pub(super) type Filed = Result<(), Code>;
 /// Files one opened envelope. A refusal has written nothing.
 pub(super) fn file(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     verified: &Verified<'_>,
     opened: &Opened,
 ) -> Result<Filed, StoreError> {
-    let filed = file_kind(engine, work, verified, opened)?;
+    let filed = file_kind(engine, cx, verified, opened)?;
     let is_receipt = matches!(&opened.payload, Payload::Receipt(_));
     // Automatic replies of a device do not count as an answer; a written message does.
     if is_receipt || engine.realm.directory().is_none() {
@@ -49,23 +49,23 @@ pub(super) fn file(
     }
     let person = &verified.envelope().from.person;
     // The relay counts it as an answer even when it is refused here.
-    crate::transport::outbox::answered(engine, work, person)?;
+    crate::transport::outbox::answered(engine, cx, person)?;
     if filed.is_ok() {
-        contacts::wrote(work.tx, person, work.now.wall)?;
-        realm::note_contact(engine, work, person);
+        contacts::wrote(cx.tx, person, cx.now.wall)?;
+        realm::note_contact(engine, cx, person);
     }
     Ok(filed)
 }
 
 fn file_kind(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     verified: &Verified<'_>,
     opened: &Opened,
 ) -> Result<Filed, StoreError> {
     let envelope = verified.envelope();
     if let Payload::Message(_) = &opened.payload
-        && let Some(device) = holder(work, &envelope.id)?
+        && let Some(device) = holder(cx, &envelope.id)?
     {
         // The very item: its mark was forgotten before its time, as after a clock that went ahead and came back. Ids are
         // random, so another machine chose this one to be mistaken for what has it.
@@ -74,16 +74,14 @@ fn file_kind(
     }
     match &opened.payload {
         Payload::Receipt(receipt) => {
-            if !stages::receipt(engine, work, &envelope.from.device, receipt)? {
+            if !stages::receipt(engine, cx, &envelope.from.device, receipt)? {
                 return Ok(Err(Code::NotFound));
             }
             Ok(Ok(()))
         }
-        Payload::TaskStatus(update) => task::status(engine, work, envelope, update, &opened.raw),
-        Payload::TaskArtifact(update) => {
-            task::artifact(engine, work, envelope, update, &opened.raw)
-        }
-        Payload::TaskCancel(cancel) => task::cancel(engine, work, envelope, cancel),
+        Payload::TaskStatus(update) => task::status(engine, cx, envelope, update, &opened.raw),
+        Payload::TaskArtifact(update) => task::artifact(engine, cx, envelope, update, &opened.raw),
+        Payload::TaskCancel(cancel) => task::cancel(engine, cx, envelope, cancel),
         Payload::Message(payload) => match opened.meaning(verified.checked()) {
             Some(Meaning::Mail { from, to }) => {
                 let letter = Arrived {
@@ -95,8 +93,8 @@ fn file_kind(
                     to,
                 };
                 match &payload.message.task_id {
-                    None => mail(engine, work, &letter),
-                    Some(id) => task::follow_up(engine, work, &letter, id),
+                    None => mail(engine, cx, &letter),
+                    Some(id) => task::follow_up(engine, cx, &letter, id),
                 }
             }
             Some(Meaning::Task { from, to, task: id, .. }) => {
@@ -108,22 +106,22 @@ fn file_kind(
                     from,
                     to,
                 };
-                task::request(engine, work, &letter, &id)
+                task::request(engine, cx, &letter, &id)
             }
-            Some(Meaning::Line) => line::take(engine, work, envelope, payload, None),
-            Some(Meaning::Channel(conv)) => line::take(engine, work, envelope, payload, Some(conv)),
+            Some(Meaning::Line) => line::take(engine, cx, envelope, payload, None),
+            Some(Meaning::Channel(conv)) => line::take(engine, cx, envelope, payload, Some(conv)),
             Some(Meaning::Sync { grants, .. }) => {
-                sync::receive(engine, work, envelope, grants)?;
+                sync::receive(engine, cx, envelope, grants)?;
                 Ok(Ok(()))
             }
             // Whatever becomes of them, cards are answered with nothing.
-            Some(Meaning::Card(card)) => cards::receive(engine, work, envelope, card).map(Ok),
-            Some(Meaning::CardWanted) => cards::wanted(engine, work, envelope).map(Ok),
+            Some(Meaning::Card(card)) => cards::receive(engine, cx, envelope, card).map(Ok),
+            Some(Meaning::CardWanted) => cards::wanted(engine, cx, envelope).map(Ok),
             Some(Meaning::Request { .. }) => {
                 let wire = verified.checked().raw();
-                match requests::receive(engine, work, envelope, wire, &opened.raw)? {
+                match requests::receive(engine, cx, envelope, wire, &opened.raw)? {
                     Taken::Held => Ok(Ok(())),
-                    Taken::Line => line::take(engine, work, envelope, payload, None),
+                    Taken::Line => line::take(engine, cx, envelope, payload, None),
                     Taken::Refused(code) => Ok(Err(code)),
                 }
             }
@@ -133,17 +131,17 @@ fn file_kind(
 }
 
 /// Which machine sent what is kept under an envelope's id; none within for something of this machine's own.
-fn holder(work: &Work<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, StoreError> {
-    if let Some(item) = inbox::by_id(work.tx, id)? {
+fn holder(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Option<MachineId>>, StoreError> {
+    if let Some(item) = inbox::by_id(cx.tx, id)? {
         return Ok(Some(Some(item.from_device)));
     }
-    if let Some(held) = held::by_id(work.tx, id)? {
+    if let Some(held) = held::by_id(cx.tx, id)? {
         return Ok(Some(Some(held.device)));
     }
-    if let Some(request) = contacts::by_id(work.tx, id)? {
+    if let Some(request) = contacts::by_id(cx.tx, id)? {
         return Ok(Some(Some(request.device)));
     }
-    Ok(suggestions::get(work.tx, id)?.map(|_| None))
+    Ok(suggestions::get(cx.tx, id)?.map(|_| None))
 }
 
 /// A message from an agent to an agent.
@@ -196,12 +194,12 @@ pub(super) struct Admitted {
 
 fn mail(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
 ) -> Result<Filed, StoreError> {
-    match admit(engine, work, letter, Tie::ByReply)? {
-        Verdict::In(admitted) => keep(engine, work, letter, admitted, None, true).map(Ok),
-        Verdict::Hold { session, .. } => holds::keep(engine, work, &letter.asked(&session)),
+    match admit(engine, cx, letter, Tie::ByReply)? {
+        Verdict::In(admitted) => keep(engine, cx, letter, admitted, None, true).map(Ok),
+        Verdict::Hold { session, .. } => holds::keep(engine, cx, &letter.asked(&session)),
         Verdict::Refuse(code) => Ok(Err(code)),
     }
 }
@@ -218,7 +216,7 @@ pub(super) enum Tie {
 /// Consent, then policy, in the order of §8.3. Nothing is written.
 pub(super) fn admit(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
     tie: Tie,
 ) -> Result<Verdict, StoreError> {
@@ -228,43 +226,43 @@ pub(super) fn admit(
     };
     // Before anything tells which sessions exist.
     let chain = chain_persons(letter.payload);
-    let what = if tie == Tie::FollowUp || replies(work, letter)? {
+    let what = if tie == Tie::FollowUp || replies(cx, letter)? {
         consent::Arrived::Answer { chain: &chain }
     } else {
         consent::Arrived::Ask { chain: &chain }
     };
-    let class = match judge(engine, work.tx, &envelope.from.person, &what, work.wall())? {
+    let class = match judge(engine, cx.tx, &envelope.from.person, &what, cx.wall())? {
         Decision::Deliver { class, .. } => class,
         Decision::Refuse(code) => return Ok(Verdict::Refuse(code)),
         // Nor has a held one been counted by the loop guard.
         Decision::Hold => {
-            return Ok(match session_for(work, letter)? {
+            return Ok(match session_for(cx, letter)? {
                 Ok(session) => Verdict::Hold { sender, session },
                 Err(code) => Verdict::Refuse(code),
             });
         }
     };
-    Ok(match enter(engine, work, letter, sender, class)? {
+    Ok(match enter(engine, cx, letter, sender, class)? {
         Ok(admitted) => Verdict::In(admitted),
         Err(code) => Verdict::Refuse(code),
     })
 }
 
 /// Whether a message replies to an envelope that this machine sent to the sender's machine.
-fn replies(work: &Work<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
+fn replies(cx: &Ctx<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
     let Some(about) = letter.envelope.sealed().and_then(|sealed| sealed.reply_to) else {
         return Ok(false);
     };
-    let sent = sent::get(work.tx, &about)?;
+    let sent = sent::get(cx.tx, &about)?;
     Ok(sent.is_some_and(|sent| sent.to_device == letter.envelope.from.device))
 }
 
 /// The session that a message is for.
 fn session_for(
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
 ) -> Result<Result<SessionRow, Code>, StoreError> {
-    Ok(match sessions::by_name(work.tx, letter.to)? {
+    Ok(match sessions::by_name(cx.tx, letter.to)? {
         None => Err(Code::UnknownSession),
         // A terminal cannot do tasks.
         Some(session) if letter.payload.kind == MessageKind::Task && session.is_cli() => {
@@ -277,12 +275,12 @@ fn session_for(
 /// The inbound policy of §8.3, for what consent delivers. Nothing is written but the loop guard's count.
 pub(super) fn enter(
     engine: &mut DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
     sender: Device,
     class: ConsentClass,
 ) -> Result<Result<Admitted, Code>, StoreError> {
-    let session = match session_for(work, letter)? {
+    let session = match session_for(cx, letter)? {
         Ok(session) => session,
         Err(code) => return Ok(Err(code)),
     };
@@ -293,22 +291,22 @@ pub(super) fn enter(
     let (items, held) = match (quota.items.or(quota.bytes), is_local) {
         (None, _) => (0, 0),
         // All of a person's agents together would use up one device's quota within minutes.
-        (_, true) => inbox::unread_from(work.tx, session.id, &sender.machine, letter.from)?,
-        (_, false) => inbox::held_from(work.tx, &sender.machine)?,
+        (_, true) => inbox::unread_from(cx.tx, session.id, &sender.machine, letter.from)?,
+        (_, false) => inbox::held_from(cx.tx, &sender.machine)?,
     };
     if quota.items.is_some_and(|most| items >= most)
         || quota.bytes.is_some_and(|most| held.saturating_add(text.len() as u64) > most)
     {
         return Ok(Err(Code::RateLimited));
     }
-    let guarded = !session.is_cli() && !is_terminal(engine, work, &sender, letter.from)?;
+    let guarded = !session.is_cli() && !is_terminal(engine, cx, &sender, letter.from)?;
     let mut is_loop = || match is_local {
         true => {
             let limit = engine.config.local.per_pair;
-            engine.budgets.take_pair((letter.from, letter.to), limit, work.mono()).is_err()
+            engine.budgets.take_pair((letter.from, letter.to), limit, cx.mono()).is_err()
         }
         false => {
-            engine.loop_guard.count(&sender.machine, letter.from, letter.to, work.mono()).is_err()
+            engine.loop_guard.count(&sender.machine, letter.from, letter.to, cx.mono()).is_err()
         }
     };
     // Last before an item is made; a chain that does not hold (§6.7) has been counted.
@@ -321,12 +319,12 @@ pub(super) fn enter(
 /// Whether the sending session is a person's terminal, as far as its machine tells.
 fn is_terminal(
     engine: &DaemonEngine,
-    work: &Work<'_, '_>,
+    cx: &Ctx<'_, '_>,
     sender: &Device,
     agent: &SessionName,
 ) -> Result<bool, StoreError> {
-    let from = Target::of(sender, Some(agent.clone()));
-    let known = addresses::listed_at(engine, work.tx, &from)?;
+    let from = Recipient::of(sender, Some(agent.clone()));
+    let known = addresses::listed_at(engine, cx.tx, &from)?;
     Ok(known.is_some_and(|known| known.is_terminal()))
 }
 
@@ -334,7 +332,7 @@ fn is_terminal(
 /// the summary of its chain.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
     admitted: Admitted,
     chain: Option<Value>,
@@ -342,7 +340,7 @@ pub(super) fn keep(
 ) -> Result<(), StoreError> {
     let Arrived { envelope, payload, .. } = letter;
     let Admitted { sender, session, text, class, .. } = admitted;
-    let is_person = is_terminal(engine, work, &sender, letter.from)?;
+    let is_person = is_terminal(engine, cx, &sender, letter.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
     let row = InboxRow {
@@ -368,26 +366,26 @@ pub(super) fn keep(
         stage: Stage::Delivered,
         bytes: text.len() as u64,
         ts: envelope.ts,
-        arrived_at: work.wall(),
+        arrived_at: cx.wall(),
         exp: envelope.exp,
         task_ended: None,
     };
-    inbox::insert(work.tx, &row, &text)?;
-    ancestry::arrived(work, &row, letter.raw.get("delegation"), is_person)?;
+    inbox::insert(cx.tx, &row, &text)?;
+    causal_budget::arrived(cx, &row, letter.raw.get("delegation"), is_person)?;
     if tells {
         let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);
-        receipts::send(engine, work, &row.from_device, &receipt)?;
+        receipts::send(engine, cx, &row.from_device, &receipt)?;
     }
     if let Some(reply_to) = &reply_to {
         let task = message.task_id.as_ref();
-        stages::replied(engine, work, &row.from_device, reply_to, task)?;
+        stages::replied(engine, cx, &row.from_device, reply_to, task)?;
     }
-    subscriptions::inbox(engine, work, &row)?;
+    subscriptions::inbox(engine, cx, &row)?;
     if session.is_cli() {
-        crate::people::notices::mail(engine, work, &row)?;
+        crate::people::notices::mail(engine, cx, &row)?;
     }
-    work.stir(session.id);
-    wake::arrived(engine, work, &row, &session)
+    cx.stir(session.id);
+    wake::arrived(engine, cx, &row, &session)
 }
 
 /// The message as it is kept: what the peer wrote, and who it is by the realm, whatever the peer said about that.

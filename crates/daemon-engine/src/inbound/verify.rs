@@ -17,7 +17,7 @@ use messaging_core::verify::{Verified, verify};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{Need, file, needs, type_word, word_of};
+use super::{Need, deliver, needs, type_word, word_of};
 use crate::agents::presence;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -26,7 +26,7 @@ use crate::realm;
 use crate::store::{seen, sent};
 use crate::transport::budgets::Budget;
 use crate::transport::receipts;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What became of an envelope.
 #[derive(Debug)]
@@ -55,18 +55,18 @@ pub(super) enum Via {
 /// Judges a delivery, from the frame on.
 pub(super) fn arrived(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     env: Value,
     glance: &Glance,
 ) -> Result<Outcome, StoreError> {
     if glance.is_foreign {
-        return foreign(engine, work, env, glance);
+        return foreign(engine, cx, env, glance);
     }
     let kind = type_word(env.get("type").and_then(Value::as_str));
     match Checked::read(env) {
-        Ok(checked) => judge(engine, work, checked, Via::Relay),
+        Ok(checked) => judge(engine, cx, checked, Via::Relay),
         Err(failure) => {
-            drop_silently(work, glance.device, kind, failure.code);
+            drop_silently(cx, glance.device, kind, failure.code);
             Ok(dropped(kind == EnvelopeType::Presence.as_str()))
         }
     }
@@ -80,7 +80,7 @@ fn dropped(is_presence: bool) -> Outcome {
 /// Step 0: a type or version of a later release. It is told so only when its sender is beyond doubt (§5).
 fn foreign(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     env: Value,
     glance: &Glance,
 ) -> Result<Outcome, StoreError> {
@@ -90,34 +90,34 @@ fn foreign(
     };
     let code = Code::InvalidRequest;
     let Some((device, _)) = sender else {
-        drop_silently(work, glance.device, "other", code);
+        drop_silently(cx, glance.device, "other", code);
         return Ok(Outcome::Done);
     };
-    if seen::has(work.tx, &device, &glance.id)? {
+    if seen::has(cx.tx, &device, &glance.id)? {
         return Ok(Outcome::Done);
     }
-    if let Err(wait) = engine.budgets.take(device, Budget::Mail, work.mono()) {
-        let until = work.mono().plus(wait);
+    if let Err(wait) = engine.budgets.take(device, Budget::Mail, cx.mono()) {
+        let until = cx.mono().plus(wait);
         return Ok(Outcome::Deferred { env, budget: Budget::Mail, until });
     }
-    let longest = work.wall().plus(TTL_MS + CLOCK_SKEW_MS);
-    seen::mark(work.tx, &device, &glance.id, longest)?;
-    work.log(LogEvent::InboundRejected { device, r#type: "other", code });
-    receipts::reject(engine, work, &device, glance.id, code)?;
+    let longest = cx.wall().plus(TTL_MS + CLOCK_SKEW_MS);
+    seen::mark(cx.tx, &device, &glance.id, longest)?;
+    cx.log(LogEvent::InboundRejected { device, r#type: "other", code });
+    receipts::reject(engine, cx, &device, glance.id, code)?;
     Ok(Outcome::Done)
 }
 
 /// Judges an envelope whose shape holds, from step 2 on.
 pub(super) fn judge(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: Checked,
     via: Via,
 ) -> Result<Outcome, StoreError> {
     let Some((own, person)) = engine.own() else { return Ok(Outcome::Unacked) };
     let Some(view) = engine.realm.view() else { return Ok(Outcome::Unacked) };
     let is_presence = checked.envelope().sealed().is_none();
-    let judged = verify(&checked, &*view, work.wall(), None, None);
+    let judged = verify(&checked, &*view, cx.wall(), None, None);
     let relation = view.relate(&checked.envelope().anchor);
     if via == Via::Relay
         && relation == Relation::Ahead
@@ -128,7 +128,7 @@ pub(super) fn judge(
     if via == Via::Relay
         && let Some(need) = needs::of(&checked, &*view, judged.as_ref().err())
     {
-        match engine.inbound.needs.outcome(&need, work.mono()) {
+        match engine.inbound.needs.outcome(&need, cx.mono()) {
             None => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
             // The relay delivers it again: perhaps the directory answers then.
             Some(Err(_)) => return Ok(Outcome::Unacked),
@@ -149,13 +149,13 @@ pub(super) fn judge(
         && judged.as_ref().is_err_and(|failure| failure.code == Code::Expired)
         && verify(&checked, &*view, ts, None, None).is_ok()
     {
-        let early = ts.since(work.wall().plus(CLOCK_SKEW_MS));
+        let early = ts.since(cx.wall().plus(CLOCK_SKEW_MS));
         if engine.clock.is_suspect() {
             return Ok(Outcome::Mistimed);
         }
         // The sender's clock and this one may each be off the relay's by the skew.
-        if exp > work.wall() && early <= CLOCK_SKEW_MS {
-            let (budget, until) = (Budget::of(checked.envelope()), work.mono().plus(early));
+        if exp > cx.wall() && early <= CLOCK_SKEW_MS {
+            let (budget, until) = (Budget::of(checked.envelope()), cx.mono().plus(early));
             return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
         }
     }
@@ -163,57 +163,57 @@ pub(super) fn judge(
         Ok(verified) => verified,
         Err(failure) => {
             let device = Some(checked.envelope().from.device);
-            drop_silently(work, device, word_of(checked.envelope()), failure.code);
+            drop_silently(cx, device, word_of(checked.envelope()), failure.code);
             return Ok(dropped(is_presence));
         }
     };
-    if !is_presence && seen_before(work, &checked)? {
+    if !is_presence && seen_before(cx, &checked)? {
         return Ok(Outcome::Done);
     }
     if via == Via::Relay && !is_presence {
-        note_twin(engine, work, &checked, &own)?;
+        note_twin(engine, cx, &checked, &own)?;
     }
     if let Err(code) = addressee(&checked, &own, &person) {
-        return refuse(engine, work, &checked, code, Count::Charge);
+        return refuse(engine, cx, &checked, code, Count::Charge);
     }
     if let (Relation::Diverged { .. }, Anchor::Epoch { size, root }) =
         (relation, checked.envelope().anchor)
     {
-        key_directory::testify(engine, work, size, &root, checked.raw())?;
-        return refuse(engine, work, &checked, Code::DirectoryInconsistent, Count::Charge);
+        key_directory::report_divergence(engine, cx, size, &root, checked.raw())?;
+        return refuse(engine, cx, &checked, Code::DirectoryInconsistent, Count::Charge);
     }
     if let (Relation::Diverged { ours }, Anchor::Roster { seq, hash }) =
         (relation, checked.envelope().anchor)
     {
-        realm::raise_divergence(engine, work, &checked, seq, ours, hash)?;
-        return refuse(engine, work, &checked, Code::RosterConflict, Count::Charge);
+        realm::raise_divergence(engine, cx, &checked, seq, ours, hash)?;
+        return refuse(engine, cx, &checked, Code::RosterConflict, Count::Charge);
     }
     let budget = Budget::of(checked.envelope());
     // Local mail was counted against its session when it was sent.
     if via == Via::Relay
-        && let Err(wait) = engine.budgets.take(checked.envelope().from.device, budget, work.mono())
+        && let Err(wait) = engine.budgets.take(checked.envelope().from.device, budget, cx.mono())
     {
-        return over_budget(engine, work, checked, budget, wait);
+        return over_budget(engine, cx, checked, budget, wait);
     }
     if is_presence {
-        if let Err(code) = presence::received(engine, work, &verified)? {
-            drop_silently(work, Some(verified.envelope().from.device), "presence", code);
+        if let Err(code) = presence::received(engine, cx, &verified)? {
+            drop_silently(cx, Some(verified.envelope().from.device), "presence", code);
         }
         return Ok(Outcome::Unacked);
     }
-    let opened = match open(engine, work, &verified) {
+    let opened = match open(engine, cx, &verified) {
         Ok(opened) => opened,
-        Err(code) => return refuse(engine, work, &checked, code, Count::Charged),
+        Err(code) => return refuse(engine, cx, &checked, code, Count::Charged),
     };
-    match file::file(engine, work, &verified, &opened)? {
+    match deliver::file(engine, cx, &verified, &opened)? {
         Ok(()) => {
-            mark(work, &checked)?;
+            mark(cx, &checked)?;
             Ok(Outcome::Done)
         }
         Err(Code::NotFound) if via == Via::Relay && is_about_task(&opened.payload) => {
-            no_counterpart(engine, work, checked)
+            no_counterpart(engine, cx, checked)
         }
-        Err(code) => refuse(engine, work, &checked, code, Count::Charged),
+        Err(code) => refuse(engine, cx, &checked, code, Count::Charged),
     }
 }
 
@@ -229,7 +229,7 @@ fn is_about_task(payload: &Payload) -> bool {
 /// here, and a refusal is for good: so they are read first. Spec: §5 "The successor rule"
 fn no_counterpart(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: Checked,
 ) -> Result<Outcome, StoreError> {
     let person = &checked.envelope().from.person;
@@ -238,15 +238,15 @@ fn no_counterpart(
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
         // Not so when word of a change came after the last read.
-        let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, work.now);
+        let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, cx.now);
         let need = Need::Person(person);
-        match engine.inbound.needs.outcome(&need, work.mono()) {
+        match engine.inbound.needs.outcome(&need, cx.mono()) {
             Some(Ok(())) if is_fresh => {}
             Some(Err(_)) => return Ok(Outcome::Unacked),
             None | Some(Ok(())) => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
         }
     }
-    refuse(engine, work, &checked, Code::NotFound, Count::Charged)
+    refuse(engine, cx, &checked, Code::NotFound, Count::Charged)
 }
 
 /// Step 3a: the head that a sender has seen and this machine has not, when the envelope is its sender's beyond doubt.
@@ -274,16 +274,16 @@ fn catch_up(
 /// What this machine signed and this home never sent comes from another copy of it. What it sends to itself never leaves it.
 fn note_twin(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: &Checked,
     own: &MachineId,
 ) -> Result<(), StoreError> {
     let envelope = checked.envelope();
     if envelope.from.device == *own
         && engine.was_up(envelope.ts)
-        && sent::get(work.tx, &envelope.id)?.is_none()
+        && sent::get(cx.tx, &envelope.id)?.is_none()
     {
-        engine.link.heard_twin(work);
+        engine.link.heard_twin(cx);
     }
     Ok(())
 }
@@ -297,17 +297,13 @@ fn addressee(checked: &Checked, own: &MachineId, person: &PersonId) -> Result<()
 }
 
 /// Checks the size, and then decrypts. Spec: §5
-fn open(
-    engine: &DaemonEngine,
-    work: &Work<'_, '_>,
-    verified: &Verified<'_>,
-) -> Result<Opened, Code> {
+fn open(engine: &DaemonEngine, cx: &Ctx<'_, '_>, verified: &Verified<'_>) -> Result<Opened, Code> {
     let checked = verified.checked();
     if checked.body_len() > BODY_CHARS {
         return Err(Code::TooLarge);
     }
     let keys = engine.home.keys.as_ref().ok_or(Code::Internal)?;
-    let result = verified.open(&keys.opening_keys(work.wall()));
+    let result = verified.open(&keys.opening_keys(cx.wall()));
     result.map_err(|failure| {
         if failure.code == Code::BadSignature && is_stale(engine, checked) {
             Code::RosterConflict
@@ -326,7 +322,7 @@ fn is_stale(engine: &DaemonEngine, checked: &Checked) -> bool {
 /// Over its budget an envelope waits, unless it would expire before there is room for it.
 fn over_budget(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: Checked,
     budget: Budget,
     wait: u64,
@@ -334,18 +330,18 @@ fn over_budget(
     if budget == Budget::Presence {
         return Ok(Outcome::Unacked);
     }
-    let room_at = work.wall().plus(wait).plus(REDELIVERY_MS);
+    let room_at = cx.wall().plus(wait).plus(REDELIVERY_MS);
     if checked.envelope().exp >= room_at {
-        let until = work.mono().plus(wait);
+        let until = cx.mono().plus(wait);
         return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
     }
     let device = checked.envelope().from.device;
     let answers = match budget.refusals() {
-        Some(refusals) => engine.budgets.take(device, refusals, work.mono()).is_ok(),
+        Some(refusals) => engine.budgets.take(device, refusals, cx.mono()).is_ok(),
         None => false,
     };
     let count = if answers { Count::Charged } else { Count::Silent };
-    refuse(engine, work, &checked, Code::RateLimited, count)
+    refuse(engine, cx, &checked, Code::RateLimited, count)
 }
 
 /// How a refusal's answer is paid for.
@@ -363,7 +359,7 @@ enum Count {
 /// Ends an envelope with a code: marked as seen, and answered when its type is.
 fn refuse(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     checked: &Checked,
     code: Code,
     count: Count,
@@ -371,46 +367,41 @@ fn refuse(
     let envelope = checked.envelope();
     let device = envelope.from.device;
     let Some(sealed) = envelope.sealed() else {
-        drop_silently(work, Some(device), word_of(envelope), code);
+        drop_silently(cx, Some(device), word_of(envelope), code);
         return Ok(Outcome::Unacked);
     };
     let paid = match count {
         Count::Charge => {
             let budget = Budget::of(envelope);
-            engine.budgets.take(device, budget, work.mono()).is_ok()
+            engine.budgets.take(device, budget, cx.mono()).is_ok()
         }
         Count::Charged => true,
         Count::Silent => false,
     };
     if paid || count != Count::Charge {
-        mark(work, checked)?;
+        mark(cx, checked)?;
     }
     if sealed.kind == SealedType::Receipt || !paid {
-        drop_silently(work, Some(device), word_of(envelope), code);
+        drop_silently(cx, Some(device), word_of(envelope), code);
     } else {
-        work.log(LogEvent::InboundRejected { device, r#type: word_of(envelope), code });
-        receipts::reject(engine, work, &device, envelope.id, code)?;
+        cx.log(LogEvent::InboundRejected { device, r#type: word_of(envelope), code });
+        receipts::reject(engine, cx, &device, envelope.id, code)?;
     }
     Ok(Outcome::Done)
 }
 
-fn seen_before(work: &Work<'_, '_>, checked: &Checked) -> Result<bool, StoreError> {
-    seen::has(work.tx, &checked.envelope().from.device, &checked.envelope().id)
+fn seen_before(cx: &Ctx<'_, '_>, checked: &Checked) -> Result<bool, StoreError> {
+    seen::has(cx.tx, &checked.envelope().from.device, &checked.envelope().id)
 }
 
-fn mark(work: &mut Work<'_, '_>, checked: &Checked) -> Result<(), StoreError> {
+fn mark(cx: &mut Ctx<'_, '_>, checked: &Checked) -> Result<(), StoreError> {
     let envelope = checked.envelope();
     let until: Ms = envelope.exp.plus(CLOCK_SKEW_MS);
-    seen::mark(work.tx, &envelope.from.device, &envelope.id, until)
+    seen::mark(cx.tx, &envelope.from.device, &envelope.id, until)
 }
 
-fn drop_silently(
-    work: &mut Work<'_, '_>,
-    device: Option<MachineId>,
-    kind: &'static str,
-    code: Code,
-) {
-    work.log(LogEvent::InboundDropped { device, r#type: kind, code });
+fn drop_silently(cx: &mut Ctx<'_, '_>, device: Option<MachineId>, kind: &'static str, code: Code) {
+    cx.log(LogEvent::InboundDropped { device, r#type: kind, code });
 }
 
 /// Room for the relay's next redelivery.

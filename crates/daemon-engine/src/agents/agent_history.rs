@@ -9,7 +9,7 @@ use messaging_ipc::shapes::{ConvEntry, Direction, TaskRole};
 use messaging_store::{StoreError, View};
 
 use crate::clients::views;
-use crate::store::dealings::{self, Entry, Part, Source};
+use crate::store::agent_history::{self, Entry, Part, Source};
 use crate::store::sessions::SessionId;
 use crate::store::{inbox, sent, tasks};
 
@@ -22,7 +22,7 @@ pub(crate) fn page(
     limit: usize,
 ) -> Result<(Vec<ConvEntry>, bool), StoreError> {
     // One more than asked for says whether there are more.
-    let mut found = dealings::entries(view, session, peer, part, limit + 1)?;
+    let mut found = agent_history::entries(view, session, peer, part, limit + 1)?;
     let more = found.len() > limit;
     found.truncate(limit);
     if !matches!(part, Part::After(..)) {

@@ -10,10 +10,10 @@ use messaging_core::time::Mono;
 use messaging_store::StoreError;
 use messaging_wire::{Nack, RosterOk, text};
 
-use super::words::BEHIND;
+use super::errors::BEHIND;
 use super::{Link, roster};
 use crate::engine::DaemonEngine;
-use crate::turn::work::Work;
+use crate::turn::ctx::Ctx;
 
 /// What the relay lacks: everything after an entry.
 #[derive(Debug)]
@@ -46,19 +46,19 @@ impl Link {
 }
 
 /// Gives the entry behind number `after` back to the relay, whose newest one that is.
-pub(super) fn give_back(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, after: u64) {
+pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: u64) {
     if engine.link.lack.is_none() {
-        engine.link.report(work, BEHIND);
+        engine.link.report(cx, BEHIND);
     }
     let next = engine.realm.team().and_then(|roster| roster.entries_after(Some(after)).first());
     let Some(next) = next else {
         return over(engine);
     };
-    let (entry, now) = (next.canonical().as_str(), work.mono());
+    let (entry, now) = (next.canonical().as_str(), cx.mono());
     let wait = engine.link.wait_for(entry.len() as u64, now);
     let (req, again) = if wait == 0 {
         let req = engine.link.req();
-        engine.link.send(work, text::roster_return(&req, entry));
+        engine.link.send(cx, text::roster_return(&req, entry));
         (Some(req), now.plus(AGAIN_MS))
     } else {
         (None, now.plus(wait))
@@ -67,31 +67,31 @@ pub(super) fn give_back(engine: &mut DaemonEngine, work: &mut Work<'_, '_>, afte
 }
 
 /// Gives back what is due: an older relay has not answered, or a member who may hand in what this one may not has come since.
-pub(super) fn tend(engine: &mut DaemonEngine, work: &mut Work<'_, '_>) {
-    let is_due = engine.link.gives_back_at().is_some_and(|at| at <= work.mono());
+pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+    let is_due = engine.link.gives_back_at().is_some_and(|at| at <= cx.mono());
     let after = engine.link.lack.as_ref().filter(|_| is_due).map(|lack| lack.after);
     if let Some(after) = after {
-        give_back(engine, work, after);
+        give_back(engine, cx, after);
     }
 }
 
 /// The relay has an entry back, and perhaps more of them by now.
 pub(super) fn taken(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     ok: &RosterOk,
 ) -> Result<(), StoreError> {
     // One that does not move on is asked again later, not for ever at once.
     if engine.link.lack.as_ref().is_none_or(|lack| ok.head.seq <= lack.after) {
         return Ok(());
     }
-    roster::catch_up(engine, work, &ok.head)
+    roster::catch_up(engine, cx, &ok.head)
 }
 
 /// The relay refused an entry that was given back. Unless its chain went another way, it is tried again.
 pub(super) fn refused(
     engine: &mut DaemonEngine,
-    work: &mut Work<'_, '_>,
+    cx: &mut Ctx<'_, '_>,
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(after) = engine.link.lack.as_ref().map(|lack| lack.after) else { return Ok(()) };
@@ -99,7 +99,7 @@ pub(super) fn refused(
         return Ok(());
     }
     over(engine);
-    roster::contradicted(engine, work, after.saturating_add(1))
+    roster::contradicted(engine, cx, after.saturating_add(1))
 }
 
 /// The relay lacks nothing, or nothing that can be given back.

@@ -1,11 +1,10 @@
 //! The flags that every command takes, and the command itself.
 //! Spec: §11
 
-use std::path::PathBuf;
-
-use clap::{ArgAction, Args, Parser, ValueEnum};
+use clap::Parser;
 
 use crate::commands::Command;
+use crate::globals::Globals;
 
 /// End-to-end encrypted messaging for coding agents and the people who run them
 ///
@@ -40,53 +39,4 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
     #[command(subcommand)]
     pub(crate) command: Command,
-}
-
-#[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Global options")]
-pub(crate) struct Globals {
-    /// The home folder [default: $MESSAGING_HOME, else ~/.messaging]
-    #[arg(long, global = true, value_name = "DIR")]
-    pub(crate) home: Option<PathBuf>,
-    /// The folder of the daemon's sockets, when it is not <home>/run [default: $MESSAGING_RUN]
-    #[arg(long, global = true, value_name = "DIR", conflicts_with = "home")]
-    pub(crate) run: Option<PathBuf>,
-    /// Print one JSON document
-    #[arg(long, global = true)]
-    pub(crate) json: bool,
-    /// When to colour
-    #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
-    pub(crate) color: Color,
-    /// Print the names of the columns, also on a pipe
-    #[arg(long, global = true)]
-    pub(crate) header: bool,
-    /// No notes and no progress on standard error
-    #[arg(short, long, global = true)]
-    pub(crate) quiet: bool,
-    /// Say which methods are called and how long they take, on standard error
-    #[arg(short, long, global = true)]
-    pub(crate) verbose: bool,
-    /// How long to wait for the daemon: seconds, or a duration such as 2m [default: 30]
-    #[arg(long, global = true, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 86_400))]
-    pub(crate) timeout: Option<u64>,
-    /// Do it without asking
-    #[arg(short, long, global = true)]
-    pub(crate) yes: bool,
-    /// Print this help
-    #[arg(short, long, global = true, action = ArgAction::HelpShort)]
-    pub(crate) help: Option<bool>,
-    /// Print the version
-    #[arg(short = 'V', long, global = true, action = ArgAction::Version)]
-    pub(crate) version: Option<bool>,
-}
-
-/// When to colour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Color {
-    /// On a terminal.
-    Auto,
-    /// Always.
-    Always,
-    /// Never.
-    Never,
 }

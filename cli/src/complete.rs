@@ -1,17 +1,14 @@
-//! Completions: of commands and flags from the parser, of names and ids from the daemon.
+//! Finds completion candidates, such as names and ids, by asking the daemon.
 //! Spec: §11
 //!
-//! The script that `messaging completions <shell>` prints calls this program again with a variable set. A daemon that does
-//! not answer at once is not waited for: then there are only fewer suggestions.
+//! A slow daemon is not waited for: there are only fewer suggestions.
 
 use std::collections::BTreeSet;
 use std::ffi::{OsStr, OsString};
-use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap_complete::CompletionCandidate;
-use clap_complete::env::{CompleteEnv, Shells};
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
@@ -28,34 +25,9 @@ use crate::environment::Environment;
 use crate::item::request_id;
 use crate::mailbox::{DEFAULT, Mailbox};
 use crate::names::Names;
-use crate::program;
 
-/// The variable by which the shell's script asks for completions.
-const VARIABLE: &str = "MESSAGING_COMPLETE";
 /// How long the daemon may take.
 const PATIENCE: Duration = Duration::from_millis(300);
-
-/// Answers the shell when this is its question; false when it is a command to be run.
-pub(crate) fn answered(args: &[OsString]) -> bool {
-    let folder = std::env::current_dir().ok();
-    CompleteEnv::with_factory(program::command)
-        .var(VARIABLE)
-        .bin("messaging")
-        .try_complete(args.iter().cloned(), folder.as_deref())
-        .unwrap_or(false)
-}
-
-/// The script for a shell; `None` for a shell that is not known.
-pub(crate) fn script(shell: &str) -> Option<Vec<u8>> {
-    let mut script = Vec::new();
-    let shells = Shells::builtins();
-    let completer = shells.completer(shell)?;
-    completer
-        .write_registration(VARIABLE, "messaging", "messaging", "messaging", &mut script)
-        .ok()?;
-    script.flush().ok()?;
-    Some(script)
-}
 
 /// Recipients: agents, persons and channels that the daemon knows.
 pub(crate) fn recipients(current: &OsStr) -> Vec<CompletionCandidate> {

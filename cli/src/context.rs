@@ -18,15 +18,13 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use crate::args::Globals;
 use crate::environment::Environment;
 use crate::fault::Fault;
-use crate::progress;
-use crate::prompt;
-use crate::remedy;
+use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
 use crate::speaker::Speaker;
+use crate::{progress, prompt, remedy};
 
 /// How long a command waits for the daemon, unless told.
 const TIMEOUT: Duration = Duration::from_secs(30);

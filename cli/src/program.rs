@@ -8,18 +8,16 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 
-use crate::args::{Cli, Globals};
+use crate::args::Cli;
 use crate::commands::Command;
-use crate::complete;
 use crate::context::Context;
 use crate::environment::Environment;
 use crate::exit::Exit;
 use crate::fault::Fault;
-use crate::input;
-use crate::reference;
+use crate::globals::Globals;
 use crate::render::Report;
 use crate::screen::{self, Screen};
-use crate::usage;
+use crate::{complete, input, reference, shell_completion, usage};
 
 /// The command lines of the other programs that this executable can be, each with the section of the manual it belongs to.
 ///
@@ -39,7 +37,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         let _ = io::stdout().write_all(VERSION.as_bytes());
         return Exit::Done.into();
     }
-    if complete::answered(&args) {
+    if shell_completion::answered(&args) {
         return Exit::Done.into();
     }
     let environment = Environment::read();

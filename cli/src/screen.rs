@@ -6,8 +6,8 @@ use std::os::fd::AsFd;
 
 use messaging_core::time::Ms;
 
-use crate::args::{Color, Globals};
 use crate::environment::Environment;
+use crate::globals::{Color, Globals};
 
 /// The width of a terminal that does not say.
 const WIDTH: usize = 80;

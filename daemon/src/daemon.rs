@@ -23,6 +23,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
+use crate::connector::Connector;
 use crate::environment::Environment;
 use crate::exit::StartError;
 use crate::home::Home;
@@ -33,7 +34,6 @@ use crate::owner::{Inbox, Owner};
 use crate::reactor::Reactor;
 use crate::snapshot::{self, Snapshots};
 use crate::wake::Waker;
-use crate::ways::Ways;
 use crate::web::{self, Web};
 use crate::{awake, keys, link, log, os, repair};
 
@@ -59,7 +59,7 @@ pub struct Daemon {
     inbox: Inbox,
     doors: [Door; 2],
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
-    ways: Ways,
+    ways: Connector,
     clock: SystemClock,
     stopping: watch::Receiver<bool>,
     health: watch::Receiver<DaemonHealth>,
@@ -85,7 +85,7 @@ impl Daemon {
         Store::check(&home.store(), &LAYOUT).map_err(store_error)?;
         let environment = options.environment.clone();
         let (proxies, trust) = (environment.proxies.clone(), environment.trust.clone());
-        let ways = Ways { proxies, trust };
+        let ways = Connector { proxies, trust };
         let ask = async |ask: WebAsk| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
         let (agents, admins) = match supervision {

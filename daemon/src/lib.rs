@@ -15,6 +15,7 @@
 mod args;
 mod awake;
 mod config;
+mod connector;
 mod daemon;
 mod environment;
 pub mod exit;
@@ -34,7 +35,6 @@ mod repair;
 mod snapshot;
 mod tls;
 mod wake;
-mod ways;
 mod web;
 
 pub use daemon::{Daemon, Options, STOP_GRACE};

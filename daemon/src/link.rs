@@ -21,8 +21,8 @@ use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream};
 
+use crate::connector::Connector;
 use crate::owner::{Gone, Inbox};
-use crate::ways::Ways;
 use dial::dial;
 
 /// What the engine asks of the link, in order.
@@ -41,7 +41,7 @@ pub(crate) enum LinkCommand {
 pub(crate) async fn serve(
     mut commands: mpsc::UnboundedReceiver<LinkCommand>,
     inbox: Inbox,
-    ways: Ways,
+    ways: Connector,
 ) -> Result<(), Gone> {
     let mut next = None;
     loop {
@@ -87,7 +87,7 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    async fn run(self, url: &str, max_frame: usize, ways: &Ways) -> Result<End, Gone> {
+    async fn run(self, url: &str, max_frame: usize, ways: &Connector) -> Result<End, Gone> {
         let socket = tokio::select! {
             dialled = timeout(DIAL_TIMEOUT, dial(url, max_frame, ways)) => match dialled {
                 Ok(Ok(socket)) => socket,

@@ -10,18 +10,18 @@ use messaging_directory_client::{WebAnswer, WebAsk, WebId};
 use messaging_egress::{Request, Unanswered, WAIT};
 use tokio::runtime::Handle;
 
+use crate::connector::Connector;
 use crate::owner::Inbox;
-use crate::ways::Ways;
 
 /// Carries requests out.
 pub(crate) struct Web {
     runtime: Handle,
     inbox: Inbox,
-    ways: Ways,
+    ways: Connector,
 }
 
 impl Web {
-    pub(crate) fn new(runtime: Handle, inbox: Inbox, ways: Ways) -> Self {
+    pub(crate) fn new(runtime: Handle, inbox: Inbox, ways: Connector) -> Self {
         Self { runtime, inbox, ways }
     }
 
@@ -37,11 +37,11 @@ impl Web {
 }
 
 /// Carries one request out. None when no answer came in time.
-pub(crate) async fn answer(ask: &WebAsk, ways: &Ways) -> Option<WebAnswer> {
+pub(crate) async fn answer(ask: &WebAsk, ways: &Connector) -> Option<WebAnswer> {
     carry(ask, ways).await.ok()
 }
 
-async fn carry(ask: &WebAsk, ways: &Ways) -> Result<WebAnswer, Unanswered> {
+async fn carry(ask: &WebAsk, ways: &Connector) -> Result<WebAnswer, Unanswered> {
     let request = match &ask.form {
         None => Request::get(&ask.url)?,
         Some(form) => Request::post(&ask.url, form.iter().map(|(name, value)| (name, value)))?,

@@ -11,13 +11,13 @@ mod autostart;
 mod conversations;
 mod journal;
 mod link;
+mod notify;
 mod oversized;
 mod parent;
 mod pipes;
 mod push;
 mod replace;
 mod server;
-mod telling;
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -179,7 +179,7 @@ impl Prepared {
         let session = async move {
             // A host that goes away before its first message leaves nothing to do.
             let Ok(running) = server.serve(inside).await else { return };
-            tokio::spawn(telling::tell(tools, pushed, running.peer().clone()));
+            tokio::spawn(notify::tell(tools, pushed, running.peer().clone()));
             let _ = running.waiting().await;
             // What was answered reaches a host that still reads.
             let _ = tokio::time::timeout(LAST_WORDS, telling).await;

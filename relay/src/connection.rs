@@ -13,9 +13,9 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::config::Timings;
-use crate::gate::Place;
 use crate::inbox::Line;
 use crate::mailbox::Verdict;
+use crate::preauth::Permit;
 use crate::websocket::{Incoming, WebSocket};
 
 /// A connection's task: what it is made of, and how far it is.
@@ -25,7 +25,7 @@ pub(crate) struct Connection {
     preparer: Preparer,
     timings: Timings,
     /// Its place at the gate, until its `hello` is accepted.
-    place: Option<Place>,
+    place: Option<Permit>,
     /// Whether messages are read: not while a `hello` is judged, nor after one that nothing can be read behind.
     reading: bool,
     /// Whether there may be something to read. Messages may have been read from the socket and not been looked at.
@@ -56,7 +56,7 @@ impl Connection {
         socket: WebSocket,
         preparer: Preparer,
         timings: Timings,
-        place: Place,
+        place: Permit,
         permits: Permits,
     ) -> Self {
         Self {

@@ -9,7 +9,7 @@ use messaging_core::ids::Nonce32;
 use messaging_relay_engine::{Answer, ConnId, Prepared};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-use crate::coming::{Coming, Made};
+use crate::commit_delay::{Coming, Made};
 use crate::mailbox::{Mailbox, Verdict};
 use crate::progress::Progress;
 use crate::survey::Survey;

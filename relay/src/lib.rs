@@ -14,14 +14,13 @@
 //! beside serving.
 #![forbid(unsafe_code)]
 
+mod accept;
 mod address;
-mod coming;
 mod commands;
+mod commit_delay;
 mod config;
 mod connection;
 mod directory;
-mod door;
-mod gate;
 mod health;
 mod http;
 mod inbox;
@@ -29,6 +28,7 @@ mod lock;
 mod mailbox;
 mod metrics;
 mod owner;
+mod preauth;
 mod program;
 mod progress;
 mod serve;

@@ -19,8 +19,8 @@ use messaging_runtime::{clock, process};
 use messaging_wire::directory::{REPLIES, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
 
-use crate::gate::Full;
 use crate::health::Health;
+use crate::preauth::Full;
 use crate::survey::{StoreSurvey, Survey, Surveyor};
 use lag::{Delays, Lag};
 pub(crate) use listener::Listener;

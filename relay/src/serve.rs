@@ -18,9 +18,9 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::accept::{Access, Door};
 use crate::address::ClientAddress;
 use crate::config::{Config, Listen, RelayId};
-use crate::door::{Access, Door};
 use crate::health::Health;
 use crate::metrics::Listener;
 use crate::owner::{self, Started};

@@ -3,9 +3,9 @@
 
 use clap::ValueEnum;
 
-use crate::complete;
 use crate::fault::Fault;
 use crate::render::Report;
+use crate::{complete, shell_completion};
 
 /// Print a script that completes commands, flags, names and ids in a shell
 ///
@@ -42,7 +42,8 @@ impl Completions {
             Shell::Powershell => "powershell",
             Shell::Elvish => "elvish",
         };
-        let script = complete::script(name).and_then(|script| String::from_utf8(script).ok());
+        let script =
+            shell_completion::script(name).and_then(|script| String::from_utf8(script).ok());
         let script = script.ok_or_else(|| {
             Fault::local(
                 "there is no script for that shell",

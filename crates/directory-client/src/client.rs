@@ -19,16 +19,16 @@ use messaging_wire::directory::{ChangedPersons, DirReply};
 
 use crate::alarm::{Alarm, restored};
 use crate::anchors::Anchors;
+use crate::binding::{BindingPhase, Question};
 use crate::discoverable::Discoverable;
 use crate::heads::Heads;
-use crate::issuer::{Errand, Issuer};
+use crate::issuer::{Issuer, IssuerRequest};
 use crate::jobs::Jobs;
 use crate::line::{About, Line};
 use crate::own::Own;
 use crate::persons::{self, Known};
 use crate::reads::Reads;
 use crate::stamp::Stamp;
-use crate::standing::{Place, Question};
 use crate::statement::Statement;
 use crate::watches::Watches;
 use crate::{Kept, Pins, Refused, Step, Visit, WebAnswer, WebId};
@@ -64,7 +64,7 @@ pub struct DirectoryClient {
     /// The directory took this device's first binding at this time, and no epoch that was seen commits it.
     pub(crate) admitted: Option<Mono>,
     /// What the owner was told of this device last.
-    pub(crate) told: Place,
+    pub(crate) told: BindingPhase,
     /// Envelopes may flow on this connection.
     pub(crate) ready: bool,
     pub(crate) opened: Stamp,
@@ -111,7 +111,7 @@ impl DirectoryClient {
             question: None,
             doubted: None,
             admitted: None,
-            told: Place::Unbound,
+            told: BindingPhase::Unbound,
             ready: false,
             opened: Stamp::stored(now),
             nameless: Label::parse("device")?,
@@ -328,8 +328,10 @@ impl DirectoryClient {
 
     fn web_answered(&mut self, step: &mut Step<'_>, id: WebId, answer: Option<WebAnswer>) {
         match self.issuer.answered(id) {
-            Some(Errand::Keys(document)) => self.issuer.fetched(step, document, answer.as_ref()),
-            Some(Errand::SignIn) => self.login_answered(step, id, answer),
+            Some(IssuerRequest::Keys(document)) => {
+                self.issuer.fetched(step, document, answer.as_ref())
+            }
+            Some(IssuerRequest::SignIn) => self.login_answered(step, id, answer),
             None => {}
         }
     }

@@ -20,13 +20,13 @@ pub(crate) struct Issuer {
     pub(crate) keys: JellyKeyring,
     /// The archive as it was stored last.
     kept: String,
-    open: BTreeMap<WebId, (Errand, Mono)>,
+    open: BTreeMap<WebId, (IssuerRequest, Mono)>,
     last: u64,
 }
 
 /// What an answer is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Errand {
+pub(crate) enum IssuerRequest {
     Keys(KeyDocument),
     SignIn,
 }
@@ -94,7 +94,7 @@ impl Issuer {
     }
 
     /// Asks the account service something.
-    pub(crate) fn ask(&mut self, step: &mut Step<'_>, errand: Errand, ask: WebAsk) -> WebId {
+    pub(crate) fn ask(&mut self, step: &mut Step<'_>, errand: IssuerRequest, ask: WebAsk) -> WebId {
         self.last = self.last.saturating_add(1);
         let id = WebId(self.last);
         self.open.insert(id, (errand, step.now.mono.plus(ANSWER_MS)));
@@ -103,7 +103,7 @@ impl Issuer {
     }
 
     /// Takes the place of an answer; none for one that is not due any more.
-    pub(crate) fn answered(&mut self, id: WebId) -> Option<Errand> {
+    pub(crate) fn answered(&mut self, id: WebId) -> Option<IssuerRequest> {
         self.open.remove(&id).map(|(errand, _)| errand)
     }
 
@@ -139,7 +139,7 @@ impl Issuer {
         for kid in kids {
             if let Prepared::Fetch(document) = self.keys.prepare(kid, step.now) {
                 ready = false;
-                let errand = Errand::Keys(document);
+                let errand = IssuerRequest::Keys(document);
                 if !self.open.values().any(|(open, _)| *open == errand) {
                     self.ask(step, errand, WebAsk { url: document.url(issuer), form: None });
                 }

@@ -20,9 +20,9 @@ use messaging_wire::directory::{DirAsk, DirReply};
 use std::collections::BTreeMap;
 
 use crate::acts::refused;
+use crate::binding::BindingPhase;
 use crate::client::NEVER;
 use crate::line::About;
-use crate::standing::Place;
 use crate::{Act, DirectoryClient, Done, Effect, Event, JobId, LoginState, Refused, Step};
 
 pub use link::{Newcomer, ShownLink};
@@ -184,10 +184,12 @@ impl DirectoryClient {
     pub(crate) fn seated(&self) -> Result<(), Refused> {
         self.unfrozen()?;
         match self.place() {
-            Place::Removed => Err(refused(Code::UnknownDevice, "device")),
+            BindingPhase::Removed => Err(refused(Code::UnknownDevice, "device")),
             _ if !self.has_keys() => Err(refused(Code::NoIdentity, "keys")),
-            Place::Current | Place::Admitted => Ok(()),
-            Place::Unbound | Place::Unknown => Err(refused(Code::NoIdentity, "device")),
+            BindingPhase::Current | BindingPhase::Admitted => Ok(()),
+            BindingPhase::Unbound | BindingPhase::Unknown => {
+                Err(refused(Code::NoIdentity, "device"))
+            }
         }
     }
 

@@ -7,8 +7,8 @@ use messaging_core::limits::EPOCH_MIN_MS;
 use messaging_core::time::Mono;
 use messaging_wire::directory::DirAsk;
 
+use crate::binding::BindingPhase;
 use crate::line::About;
-use crate::standing::Place;
 use crate::{DirectoryClient, Done, Refused, Step};
 
 /// The last statement that left.
@@ -30,7 +30,7 @@ impl DirectoryClient {
     /// Publishes this device's key, unless the directory has one: a device without a statement is nobody's.
     pub(crate) fn tend_statement(&mut self, step: &mut Step<'_>) {
         let (Some(keys), Some(_)) = (step.keys, self.line.linked()) else { return };
-        if self.place() != Place::Current || self.restored.is_some() || self.is_frozen() {
+        if self.place() != BindingPhase::Current || self.restored.is_some() || self.is_frozen() {
             return;
         }
         let enc = *keys.enc.public();

@@ -2,9 +2,9 @@
 //! Spec: §7 "Delivery"
 
 mod ack;
+mod frame_cache;
 mod pump;
 mod schedule;
-mod shelf;
 
+pub(crate) use frame_cache::FrameCache;
 pub(crate) use schedule::{Deliveries, First};
-pub(crate) use shelf::Shelf;

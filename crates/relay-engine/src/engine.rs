@@ -17,7 +17,7 @@ use messaging_wire::{CloseCode, directory, text};
 
 use crate::config::Config;
 use crate::conns::{Conns, State};
-use crate::deliver::Shelf;
+use crate::deliver::FrameCache;
 use crate::directory::{Answer, Directory};
 use crate::events::{Event, Place};
 use crate::halt::{Halt, Refusal, refuse, unasked};
@@ -48,7 +48,7 @@ pub struct RelayEngine {
     /// The place of the next envelope in the queue.
     pub(crate) next_pos: Pos,
     /// Frames that wait for a window.
-    pub(crate) shelf: Shelf,
+    pub(crate) shelf: FrameCache,
     /// Links with something to send.
     pub(crate) dirty: BTreeSet<ConnId>,
     /// When to pump again after a failed read.
@@ -98,7 +98,7 @@ impl RelayEngine {
             mark: 0,
             staging: false,
             next_pos: store::queue::end(&rows)?,
-            shelf: Shelf::default(),
+            shelf: FrameCache::default(),
             dirty: BTreeSet::new(),
             pump_again: None,
             purge_at: now.mono,

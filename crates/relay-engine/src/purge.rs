@@ -8,8 +8,8 @@ use messaging_store::{StoreError, Turn};
 use crate::directory::MEMORY_MS;
 use crate::engine::RelayEngine;
 use crate::staged::{Purged, Staged};
-use crate::store::queue::Place;
-use crate::store::{Party, devices, pairs, persons, presence, queue, seen, wakes};
+use crate::store::queue::{self, QueueEntry};
+use crate::store::{Party, devices, pairs, persons, presence, seen, wakes};
 
 /// How often it runs, ms. Nothing expired is ever delivered or counted against a cap, so this is housekeeping.
 pub(crate) const PERIOD_MS: u64 = 60_000;
@@ -93,7 +93,7 @@ impl RelayEngine {
     }
 
     /// Counts an envelope that was deleted.
-    pub(crate) fn leave(&mut self, recipient: Party, place: &Place) {
+    pub(crate) fn leave(&mut self, recipient: Party, place: &QueueEntry) {
         self.quotas.take(&recipient, &place.sender, place.bytes);
         self.staged.push(Staged::Left { recipient, place: *place });
     }

@@ -12,7 +12,7 @@ use crate::deliver::First;
 use crate::directory::{Budget, Counts, ErasedBy, Leaving, Step, Who};
 use crate::input::ConnId;
 use crate::store::Party;
-use crate::store::queue::{Place, Pos};
+use crate::store::queue::{Pos, QueueEntry};
 
 /// One staged change.
 #[derive(Debug)]
@@ -20,7 +20,7 @@ pub(crate) enum Staged {
     /// An envelope joined the queue; counted already.
     Queued { recipient: Party, row: First, deliver: Arc<str> },
     /// An envelope left the queue; counted already.
-    Left { recipient: Party, place: Place },
+    Left { recipient: Party, place: QueueEntry },
     /// An id is remembered; counted already.
     Remembered { sender: Party, id: Ulid },
     /// An id is forgotten; counted already.

@@ -17,16 +17,16 @@ mod copy;
 mod effects;
 mod error;
 mod fault;
+mod file_identity;
 mod layout;
 mod log;
 mod open;
-mod place;
-mod room;
 mod salvage;
 mod size;
 mod stat;
 mod turn;
 mod tx;
+mod wal_reserve;
 
 pub use effects::{Effects, Released};
 pub use error::{OpenError, Refusal, StoreError};

@@ -11,8 +11,8 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags, OptionalExtension as _};
 
 use crate::error::{OpenError, Refusal, StoreError};
+use crate::file_identity::FileIdentity;
 use crate::layout::{Growth, Layout, SchemaAt, Step};
-use crate::place::Place;
 use crate::tx::{Ledger, Tx, View};
 
 /// An open store of ours, brought up to this release's schema.
@@ -21,7 +21,7 @@ pub struct Store {
     /// Its path, while nobody else can read it.
     pub(crate) alone: Option<PathBuf>,
     /// Where its files must stand, when it is held to that.
-    pub(crate) place: Option<Place>,
+    pub(crate) place: Option<FileIdentity>,
 }
 
 impl Store {

@@ -9,8 +9,8 @@ use crate::error::StoreError;
 use crate::fault::FaultPlan;
 use crate::layout::Layout;
 use crate::open::Store;
-use crate::room::Room;
 use crate::tx::{Ledger, Tx, View};
+use crate::wal_reserve::WalReserve;
 
 /// The most inputs that one transaction holds.
 pub const MAX_BATCH: usize = 256;
@@ -135,14 +135,14 @@ pub struct Loop<M> {
     store: Store,
     rng: Box<dyn Random + Send>,
     ledger: Ledger,
-    room: Room,
+    room: WalReserve,
     stopwatch: Option<fn() -> u64>,
 }
 
 impl<M: Machine> Loop<M> {
     /// A loop over an open store, and a machine that was loaded from it.
     pub fn new(store: Store, machine: M, rng: impl Random + Send + 'static) -> Self {
-        let room = Room::of(store.conn());
+        let room = WalReserve::of(store.conn());
         let (rng, ledger) = (Box::new(rng), Ledger::default());
         Self { machine, store, rng, ledger, room, stopwatch: None }
     }

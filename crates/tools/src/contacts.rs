@@ -23,7 +23,7 @@ use crate::Tools;
 use crate::arguments::Contacts;
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::room::Room;
+use crate::output_budget::OutputBudget;
 use crate::shown::put;
 
 /// One person with their agents.
@@ -79,7 +79,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             _ => "offline",
         };
 
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let channels = self.channel_list(&listed.conversations, &mut room);
         let persons = by_person(&listed, colleagues.as_ref(), &own);
         let mut shown: Vec<(&PersonId, Value, Vec<Value>)> = Vec::new();
@@ -226,7 +226,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Value::Object(shown)
     }
 
-    fn channel_list(&self, conversations: &[ConversationView], room: &mut Room) -> Vec<Value> {
+    fn channel_list(
+        &self,
+        conversations: &[ConversationView],
+        room: &mut OutputBudget,
+    ) -> Vec<Value> {
         let mut shown = Vec::new();
         for view in conversations {
             let Chat::Channel(local) = &view.conversation else { continue };

@@ -23,7 +23,7 @@ use crate::arguments::{Read, state_word};
 use crate::fault::ToolError;
 use crate::inbox::{cursor_of, entry_cursor};
 use crate::link::{AgentLink, Session};
-use crate::room::Room;
+use crate::output_budget::OutputBudget;
 use crate::shown::{Author, from_of, put};
 
 /// The latest messages of the session's own among which those of a page are looked for.
@@ -105,7 +105,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let ConvPage::Lines { lines, more, .. } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon's answer is of another kind"));
         };
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let mut rest = None;
         let mut all = true;
@@ -153,7 +153,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         &self,
         line: &ChatLine,
         start: usize,
-        room: &mut Room,
+        room: &mut OutputBudget,
         may_cut: bool,
     ) -> Option<(Value, Option<usize>)> {
         let before = *room;
@@ -216,7 +216,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Chat::Channel(name) => format!("channel:{name}"),
         };
         shown.insert("conversation".into(), name.into());
-        let (start, whole) = crate::room::head(line.text.as_untrusted(), 1_500);
+        let (start, whole) = crate::output_budget::head(line.text.as_untrusted(), 1_500);
         self.line_text(&mut shown, line, start);
         if !whole {
             shown.insert("truncated".into(), true.into());
@@ -254,7 +254,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Err(ToolError::new(Code::Internal, "the daemon's answer is of another kind"));
         };
         let own = self.own_words(session, &entries).await;
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let count = entries.len();
         let order: Box<dyn Iterator<Item = &ConvEntry> + Send> =

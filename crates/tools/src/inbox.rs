@@ -13,14 +13,13 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
 use crate::address::Place;
 use crate::arguments::{Inbox, state_word};
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::notes;
-use crate::room::Room;
+use crate::output_budget::OutputBudget;
 use crate::shown::{consent_of, from_of, put};
+use crate::{Tools, notes};
 
 /// Pages of the daemon's that one call looks through for items of one sender.
 const PAGES: usize = 10;
@@ -38,7 +37,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             asked.cursor.as_ref().map(|cursor| entry_cursor("cursor", cursor)).transpose()?;
         // Before the look: what comes in from here on is news again.
         self.tells_unread();
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let mut items = Vec::new();
         let mut handed = Vec::new();
         let mut more = true;

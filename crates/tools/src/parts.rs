@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 
 use crate::Tools;
 use crate::link::AgentLink;
-use crate::room::Room;
+use crate::output_budget::OutputBudget;
 use crate::shown::Author;
 
 /// The most bytes of one part's content in one answer.
@@ -93,7 +93,12 @@ fn body(content: Content<'_>) -> Body<'_> {
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Shows sections from `start` on, as far as there is room.
-    pub(crate) fn fill(&self, sections: &[Section<'_>], start: Spot, room: &mut Room) -> Filled {
+    pub(crate) fn fill(
+        &self,
+        sections: &[Section<'_>],
+        start: Spot,
+        room: &mut OutputBudget,
+    ) -> Filled {
         let mut shown = Vec::new();
         for (number, section) in sections.iter().enumerate().skip(start.section) {
             let first = if number == start.section { start.part } else { 0 };
@@ -127,7 +132,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         content: Content<'_>,
         members: &Map<String, Value>,
         offset: usize,
-        room: &mut Room,
+        room: &mut OutputBudget,
     ) -> Option<(Value, Option<usize>)> {
         let show = |text: &str, kind| self.text(text, section.author, section.from, kind);
         let body = body(content);

@@ -13,14 +13,13 @@ use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
 use crate::arguments::Read;
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::notes;
+use crate::output_budget::{OutputBudget, head};
 use crate::parts::{Section, Spot};
-use crate::room::{Room, head};
 use crate::shown::{Author, from_of, put};
+use crate::{Tools, notes};
 
 /// How far each part of a message was shown: what was read in pieces counts as read when all of it was.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -175,7 +174,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         // The item says what it is in `type`, since `kind` says what is read.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
         let section = Section {
             author: Author::Peer,

@@ -14,14 +14,13 @@ use messaging_ipc::shapes::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
 use crate::arguments::state_word;
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::notes;
+use crate::output_budget::{OutputBudget, head};
 use crate::parts::{Section, Spot};
-use crate::room::{Room, head};
 use crate::shown::{Author, consent_of, from_of, put};
+use crate::{Tools, notes};
 
 /// The room of a status in a list, and in a task's own answer, where the rest of it follows.
 pub(crate) const STATUS: usize = 1_200;
@@ -197,7 +196,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         shown.insert("createdAt".into(), record.created_at.0.into());
         shown.insert("updatedAt".into(), record.updated_at.0.into());
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
 
         let none = A2aObject::default();

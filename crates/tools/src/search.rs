@@ -14,7 +14,7 @@ use crate::address::Place;
 use crate::arguments::Search;
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::room::Room;
+use crate::output_budget::OutputBudget;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub(crate) async fn search(
@@ -66,7 +66,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             hits.extend(found.hits);
         }
         hits.sort_by(|a, b| b.at.cmp(&a.at).then_with(|| b.id.cmp(&a.id)));
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         for line in &hits {
             let hit = self.hit(line);

@@ -16,15 +16,14 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{ConsentClass, Part, TaskListItem, TaskRole};
 use serde_json::{Map, Value, json};
 
-use crate::Tools;
 use crate::address::Place;
 use crate::arguments::{Role, TaskCancel, TaskUpdate, Tasks, state_word};
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
-use crate::notes;
+use crate::output_budget::OutputBudget;
 use crate::read_task::reached;
-use crate::room::Room;
 use crate::shown::{from_of, put};
+use crate::{Tools, notes};
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub(crate) async fn tasks(&self, session: &Session, asked: Tasks) -> Result<Value, ToolError> {
@@ -50,7 +49,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             cursor: asked.cursor.clone(),
         };
         let mut page = self.ask::<TaskList>(&params).await?;
-        let mut room = Room::new(self.budget());
+        let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let mut decided = HashMap::new();
         for task in &page.tasks {

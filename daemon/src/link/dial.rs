@@ -11,11 +11,15 @@ use tokio_tungstenite::tungstenite::http::HeaderValue;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
 use super::{Socket, fault_of};
+use crate::connector::Connector;
 use crate::tls;
-use crate::ways::Ways;
 
 /// Opens a WebSocket. The caller bounds the time.
-pub(super) async fn dial(url: &str, max_frame: usize, ways: &Ways) -> Result<Socket, LinkFault> {
+pub(super) async fn dial(
+    url: &str,
+    max_frame: usize,
+    ways: &Connector,
+) -> Result<Socket, LinkFault> {
     let request = request(url)?;
     let secure = request.uri().scheme_str() == Some("wss");
     let host = request.uri().host().ok_or(LinkFault::Protocol)?;

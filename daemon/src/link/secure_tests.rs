@@ -10,7 +10,7 @@ use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Resp
 use super::dial::SUB_PROTOCOL;
 use super::tests::{MAX_FRAME, Rig};
 use super::*;
-use crate::ways::doubles::{Authority, Double, Manner, ways};
+use crate::connector::doubles::{Authority, Double, Manner, ways};
 
 impl Authority {
     /// A relay with a certificate for these names, on a port of its own.
@@ -39,7 +39,7 @@ impl Authority {
 }
 
 /// What a dial comes to: a link, or what was wrong.
-async fn outcome(ways: Ways, host: &str, port: u16) -> Result<Rig, LinkFault> {
+async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, LinkFault> {
     let mut rig = Rig::with(ways).await;
     let url = format!("wss://{host}:{port}/v1/connect");
     rig.commands.send(LinkCommand::Dial { link: LinkId(1), url, max_frame: MAX_FRAME }).unwrap();

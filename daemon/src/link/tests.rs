@@ -24,10 +24,10 @@ pub(super) struct Rig {
 
 impl Rig {
     async fn new() -> Rig {
-        Rig::with(Ways { proxies: Proxies::default(), trust: Trust::default() }).await
+        Rig::with(Connector { proxies: Proxies::default(), trust: Trust::default() }).await
     }
 
-    pub(super) async fn with(ways: Ways) -> Rig {
+    pub(super) async fn with(ways: Connector) -> Rig {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (inbox, reports) = Inbox::new();
         let (commands, receiver) = mpsc::unbounded_channel();
@@ -118,7 +118,7 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
 
 #[tokio::test]
 async fn plain_text_never_leaves_the_machine() {
-    let ways = Ways { proxies: Proxies::default(), trust: Trust::default() };
+    let ways = Connector { proxies: Proxies::default(), trust: Trust::default() };
     assert_eq!(
         dial("ws://192.0.2.1:1/v1/connect", 10, &ways).await.err(),
         Some(LinkFault::NotLoopback)

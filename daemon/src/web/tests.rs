@@ -7,8 +7,8 @@ use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 
 use super::*;
+use crate::connector::doubles::{Authority, Double, Manner, ways};
 use crate::owner::Arrival;
-use crate::ways::doubles::{Authority, Double, Manner, ways};
 
 const TOKEN: &str = "HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\ntoken";
 
@@ -68,7 +68,7 @@ fn get(url: String) -> WebAsk {
 }
 
 /// Carries one request out as the owner does.
-async fn carried_out(ask: WebAsk, ways: Ways) -> Option<WebAnswer> {
+async fn carried_out(ask: WebAsk, ways: Connector) -> Option<WebAnswer> {
     let (inbox, mut arrivals) = Inbox::new();
     Web::new(Handle::current(), inbox, ways).begin(WebId(7), ask);
     match arrivals.recv().await.unwrap() {

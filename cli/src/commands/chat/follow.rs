@@ -22,9 +22,9 @@ use super::keyboard::Keyboard;
 use super::live::Live;
 use super::transcript::Transcript;
 use super::{can_type, mark_read, page, skipped};
-use crate::args::Globals;
 use crate::context::{AGAIN, Context, Link};
 use crate::fault::Fault;
+use crate::globals::Globals;
 use crate::render::Report;
 use crate::screen::{self, Style};
 

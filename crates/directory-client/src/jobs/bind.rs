@@ -13,9 +13,9 @@ use messaging_wire::directory::DirAsk;
 
 use super::{Doing, Entry, Newer, Next, Token};
 use crate::acts::refused;
+use crate::binding::BindingPhase;
 use crate::line::About;
 use crate::own::place_of;
-use crate::standing::Place;
 use crate::{DirectoryClient, Done, JobId, Refused, Step};
 
 /// A binding under way.
@@ -50,7 +50,7 @@ impl DirectoryClient {
     /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for a restored one, which is replaced first.
     pub(super) fn may_be_bound(&self) -> Result<(), Refused> {
         self.unfrozen()?;
-        if self.place() == Place::Removed {
+        if self.place() == BindingPhase::Removed {
             return Err(refused(Code::InvalidState, "removed"));
         }
         if self.restored.is_some() {
@@ -66,13 +66,15 @@ impl DirectoryClient {
         bind: &mut Bind,
     ) -> Next {
         match (self.place(), bind.sent) {
-            (Place::Removed, _) => return Next::End(Err(refused(Code::InvalidState, "removed"))),
+            (BindingPhase::Removed, _) => {
+                return Next::End(Err(refused(Code::InvalidState, "removed")));
+            }
             // It said so, or its answer was lost and it has this device all the same.
-            (Place::Admitted, Some(sent)) => return self.was_bound(step, bind, sent.seq),
-            (Place::Current, _) if self.restored.is_some() => {
+            (BindingPhase::Admitted, Some(sent)) => return self.was_bound(step, bind, sent.seq),
+            (BindingPhase::Current, _) if self.restored.is_some() => {
                 return Next::End(Err(refused(Code::InvalidState, "restored")));
             }
-            (Place::Current, sent) => {
+            (BindingPhase::Current, sent) => {
                 let log = self.bound().map(|(state, _)| &state.log);
                 let hashes: Vec<_> = sent.iter().map(|sent| sent.hash).collect();
                 if let Some(seq) = log.and_then(|log| place_of(log, &hashes)) {
@@ -82,8 +84,8 @@ impl DirectoryClient {
                 let entry = Entry::attest(token.clone(), label.take(), *kind, step.now.mono);
                 return Next::Become(Doing::Entry(entry));
             }
-            (Place::Admitted | Place::Unknown, _) => return Next::Wait,
-            (Place::Unbound, _) => {}
+            (BindingPhase::Admitted | BindingPhase::Unknown, _) => return Next::Wait,
+            (BindingPhase::Unbound, _) => {}
         }
         if let Some(refused) = bind.refused {
             return Next::End(Err(refused));

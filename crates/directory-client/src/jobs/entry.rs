@@ -13,9 +13,9 @@ use messaging_wire::directory::DirAsk;
 
 use super::{Doing, LOOK_MS, Newer, Next, Token};
 use crate::acts::refused;
+use crate::binding::BindingPhase;
 use crate::line::About;
 use crate::own::place_of;
-use crate::standing::Place;
 use crate::{DirectoryClient, Done, JobId, Refused, Step};
 
 /// Entries under way: one, but for an erasure.
@@ -124,7 +124,7 @@ impl DirectoryClient {
         if let Some(seq) = said.or_else(|| self.is_logged(entry)) {
             return self.done(step, entry, seq);
         }
-        if self.place() == Place::Removed {
+        if self.place() == BindingPhase::Removed {
             return Next::End(Err(refused(Code::UnknownDevice, "device")));
         }
         if self.restored.is_some() && matches!(entry.what, What::Attest { .. } | What::Approve(_)) {

@@ -19,8 +19,8 @@ use serde_json::Value;
 use super::entry::{Entry, What};
 use super::{Doing, Next};
 use crate::acts::refused;
+use crate::binding::BindingPhase;
 use crate::line::About;
-use crate::standing::Place;
 use crate::{DirectoryClient, Done, Refused, Step};
 
 /// What another device of the person is shown, for ten minutes.
@@ -80,7 +80,8 @@ impl DirectoryClient {
         kind: Option<DeviceKind>,
     ) -> Result<Doing, Refused> {
         self.unfrozen()?;
-        if self.place() != Place::Unbound || self.own.replace.is_some() || self.is_restored() {
+        if self.place() != BindingPhase::Unbound || self.own.replace.is_some() || self.is_restored()
+        {
             return Err(refused(Code::InvalidState, "device"));
         }
         let Some(keys) = step.keys.filter(|_| self.has_keys()) else {
@@ -140,7 +141,7 @@ impl DirectoryClient {
             return Next::End(Err(refused(Code::Expired, "link")));
         }
         self.wake_at(linking.until);
-        if self.place() != Place::Unbound {
+        if self.place() != BindingPhase::Unbound {
             return Next::End(Err(refused(Code::InvalidState, "device")));
         }
         let Some((person, since)) = &linking.found else {

@@ -7,10 +7,10 @@ use messaging_core::ids::Label;
 
 use super::{Doing, Next, Token};
 use crate::acts::refused;
-use crate::issuer::Errand;
+use crate::binding::BindingPhase;
+use crate::issuer::IssuerRequest;
 use crate::own::Replace;
 use crate::sign_in::{self, SignIn};
-use crate::standing::Place;
 use crate::{
     DirectoryClient, Done, Effect, Event, LoginFor, LoginPurpose, LoginState, Refused, Step,
     WebAnswer, WebAsk, WebId,
@@ -42,7 +42,7 @@ impl DirectoryClient {
             // What would be refused with a token needs no person.
             LoginFor::Bind => {
                 self.may_be_bound()?;
-                if self.place() == Place::Unbound {
+                if self.place() == BindingPhase::Unbound {
                     LoginPurpose::Bind
                 } else {
                     LoginPurpose::Attest
@@ -116,7 +116,7 @@ impl DirectoryClient {
         if login.web.is_none()
             && let Some(ask) = login.ask.take().or_else(|| login.sign_in.tick(step.now))
         {
-            login.web = Some(self.issuer.ask(step, Errand::SignIn, ask));
+            login.web = Some(self.issuer.ask(step, IssuerRequest::SignIn, ask));
         }
         self.wake_at_some(login.sign_in.deadline());
         Next::Wait

@@ -18,8 +18,8 @@ use messaging_core::limits::DEVICES_PER_PERSON;
 use super::entry::{Entry, What};
 use super::{Doing, Next, Token};
 use crate::acts::refused;
+use crate::binding::BindingPhase;
 use crate::own::Replace;
-use crate::standing::Place;
 use crate::{DirectoryClient, Done, Refused, Replacing, Step};
 
 impl DirectoryClient {
@@ -79,7 +79,7 @@ impl DirectoryClient {
         let (Some(device), Some(person)) = (self.own.device, self.own.person.as_ref()) else {
             return Err(refused(Code::NoIdentity, "device"));
         };
-        if self.place() == Place::Removed {
+        if self.place() == BindingPhase::Removed {
             return Err(refused(Code::InvalidState, "removed"));
         }
         let log = self.view.as_ref().and_then(|view| view.person(person)).map(|state| &state.log);
@@ -112,7 +112,7 @@ impl DirectoryClient {
             self.keep_own(step);
         } else if !replace.bound
             && replace.device == Some(machine)
-            && matches!(place, Place::Admitted | Place::Current)
+            && matches!(place, BindingPhase::Admitted | BindingPhase::Current)
         {
             replace.bound = true;
             self.keep_own(step);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::{Mono, Ms, Now};
 
-use super::shelf::{Shelf, Shelved};
-use crate::store::queue::{Place, Pos};
+use super::frame_cache::{FrameCache, Shelved};
+use crate::store::queue::{Pos, QueueEntry};
 
 /// How a link is paced.
 #[derive(Clone, Copy, Debug)]
@@ -119,7 +119,7 @@ impl Deliveries {
         frame: &Arc<str>,
         pace: Pace,
         paused: bool,
-        shelf: &Shelf,
+        shelf: &FrameCache,
     ) -> bool {
         let lane = self
             .lanes
@@ -211,8 +211,8 @@ impl Deliveries {
     }
 
     /// A delivery's sender and size.
-    pub(crate) fn flight(&self, pos: Pos) -> Option<Place> {
-        self.flights.get(&pos).map(|flight| Place {
+    pub(crate) fn flight(&self, pos: Pos) -> Option<QueueEntry> {
+        self.flights.get(&pos).map(|flight| QueueEntry {
             pos,
             sender: flight.sender,
             bytes: flight.bytes,

@@ -9,7 +9,7 @@ const PACE: Pace = Pace { window: 4, redeliver_min_ms: 10_000, redeliver_max_ms:
 #[derive(Default)]
 struct Model {
     link: Deliveries,
-    shelf: Shelf,
+    shelf: FrameCache,
     rows: BTreeMap<Pos, First>,
     next: Pos,
     now: u64,
@@ -259,7 +259,7 @@ proptest! {
             room in prop_oneof![Just(0usize), 1usize..6, Just(1_000)],
         ) {
         // Room for none, for a few, for all.
-        let mut model = Model { shelf: Shelf::with_room(12 * room), ..Model::default() };
+        let mut model = Model { shelf: FrameCache::with_room(12 * room), ..Model::default() };
         for step in steps {
             model.step(step);
         }

@@ -16,7 +16,7 @@ use messaging_core::time::{Mono, Ms, Now};
 use serde_json::Value;
 
 use super::errand::FeedAnswer;
-use crate::store::feed::Place;
+use crate::store::feed::FeedCursor;
 
 /// What is to be stored of an answer, in one transaction.
 #[derive(Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) struct Step {
     /// Whom the account service deleted; unknown and erased ones are among them.
     pub(crate) erase: Vec<HostedPerson>,
     /// How far the feed is read then.
-    pub(crate) place: Place,
+    pub(crate) place: FeedCursor,
     /// What it was. The vocabulary of `directory_feed_polls_total{outcome}`.
     pub(crate) outcome: Polled,
     wait_ms: u64,
@@ -60,7 +60,7 @@ impl Polled {
 #[derive(Debug)]
 pub(crate) struct Feed {
     /// As it is stored.
-    place: Place,
+    place: FeedCursor,
     /// When to ask next; none while an answer is awaited.
     due: Option<Mono>,
     /// The last wait after a failure, ms; 0 after a success.
@@ -75,7 +75,7 @@ pub(crate) struct Feed {
 
 impl Feed {
     /// A feed that was read so far. It is asked at once.
-    pub(crate) fn new(place: Place, now: Mono) -> Self {
+    pub(crate) fn new(place: FeedCursor, now: Mono) -> Self {
         let sweep_from = now.plus(DAY_MS);
         let (swept, read_at) = (String::new(), Ms(0));
         Self { place, due: Some(now), backoff_ms: 0, sweep_from, swept, read_at }
@@ -167,7 +167,7 @@ impl Feed {
 
     /// Deletions may have been missed: the feed was silent for longer than it remembers, and speaks again.
     fn is_sweeping(&self) -> bool {
-        let Place { gap_from, last_ok, .. } = &self.place;
+        let FeedCursor { gap_from, last_ok, .. } = &self.place;
         gap_from.zip(*last_ok).is_some_and(|(from, ok)| ok.since(from) > GAP_MS)
     }
 
@@ -182,8 +182,8 @@ impl Feed {
     }
 
     /// What is stored when a piece of the sweep found nobody: the gap is closed.
-    pub(crate) fn closed(&self) -> Place {
-        Place { gap_from: None, ..self.place.clone() }
+    pub(crate) fn closed(&self) -> FeedCursor {
+        FeedCursor { gap_from: None, ..self.place.clone() }
     }
 
     /// A piece of the sweep was stored, up to its `last` person; with nobody in it, the sweep is over.

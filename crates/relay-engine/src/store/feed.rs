@@ -6,7 +6,7 @@ use messaging_store::{StoreError, Tx, View, params};
 
 /// How far the feed was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct FeedCursor {
     /// Where to go on; none at first.
     pub(crate) cursor: Option<String>,
     /// When a page was last read.
@@ -17,13 +17,13 @@ pub(crate) struct Place {
     pub(crate) unauthorized: bool,
 }
 
-pub(crate) fn get(view: &View<'_>) -> Result<Place, StoreError> {
+pub(crate) fn get(view: &View<'_>) -> Result<FeedCursor, StoreError> {
     let place =
         view.row("SELECT cursor, last_ok_at, gap_from, unauthorized FROM dir_feed", (), |row| {
             let time = |index: usize| {
                 Ok::<_, rusqlite::Error>(row.get::<_, Option<i64>>(index)?.map(Ms::from_i64))
             };
-            Ok(Place {
+            Ok(FeedCursor {
                 cursor: row.get(0)?,
                 last_ok: time(1)?,
                 gap_from: time(2)?,
@@ -33,7 +33,7 @@ pub(crate) fn get(view: &View<'_>) -> Result<Place, StoreError> {
     Ok(place.unwrap_or_default())
 }
 
-pub(crate) fn put(tx: &mut Tx<'_>, place: &Place) -> Result<(), StoreError> {
+pub(crate) fn put(tx: &mut Tx<'_>, place: &FeedCursor) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, ?3, ?4)
          ON CONFLICT(id) DO UPDATE SET cursor = excluded.cursor, last_ok_at = excluded.last_ok_at,

@@ -26,7 +26,7 @@ pub(crate) struct NewRow<'a> {
 
 /// What stands at a place, without the envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct QueueEntry {
     pub(crate) pos: Pos,
     pub(crate) sender: MachineId,
     pub(crate) bytes: u64,
@@ -112,11 +112,11 @@ pub(crate) fn find(
     recipient: &Party,
     sender: &MachineId,
     id: &Ulid,
-) -> Result<Option<Place>, StoreError> {
+) -> Result<Option<QueueEntry>, StoreError> {
     view.row(
         "SELECT pos, bytes FROM queue WHERE realm = ?1 AND recipient = ?2 AND sender = ?3 AND id = ?4",
         params![recipient.realm.as_str(), recipient.machine.as_str(), sender.as_str(), id.as_str()],
-        |row| Ok(Place { pos: row.get(0)?, sender: *sender, bytes: count(row, 1)? }),
+        |row| Ok(QueueEntry { pos: row.get(0)?, sender: *sender, bytes: count(row, 1)? }),
     )
 }
 
@@ -196,13 +196,13 @@ pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,
     most: usize,
-) -> Result<Vec<(Party, Place)>, StoreError> {
+) -> Result<Vec<(Party, QueueEntry)>, StoreError> {
     view.rows(
         "SELECT realm, recipient, sender, pos, bytes FROM queue WHERE exp <= ?1 ORDER BY exp LIMIT ?2",
         params![now.as_i64(), int(most as u64)],
         |row| {
             let party = Party { realm: row.get::<_, Id<_>>(0)?.0, machine: row.get::<_, Id<_>>(1)?.0 };
-            let place = Place {
+            let place = QueueEntry {
                 sender: row.get::<_, Id<_>>(2)?.0,
                 pos: row.get(3)?,
                 bytes: count(row, 4)?,
@@ -217,12 +217,16 @@ pub(crate) fn expired_of(
     view: &View<'_>,
     recipient: &Party,
     now: Ms,
-) -> Result<Vec<Place>, StoreError> {
+) -> Result<Vec<QueueEntry>, StoreError> {
     view.rows(
         "SELECT sender, pos, bytes FROM queue WHERE realm = ?1 AND recipient = ?2 AND exp <= ?3",
         params![recipient.realm.as_str(), recipient.machine.as_str(), now.as_i64()],
         |row| {
-            Ok(Place { sender: row.get::<_, Id<_>>(0)?.0, pos: row.get(1)?, bytes: count(row, 2)? })
+            Ok(QueueEntry {
+                sender: row.get::<_, Id<_>>(0)?.0,
+                pos: row.get(1)?,
+                bytes: count(row, 2)?,
+            })
         },
     )
 }

@@ -26,7 +26,7 @@ struct Rig {
 impl Rig {
     fn new() -> Self {
         let now = Now { wall: Ms(1_000 * DAY_MS), mono: Mono(0) };
-        Self { feed: Feed::new(Place::default(), now.mono), now }
+        Self { feed: Feed::new(FeedCursor::default(), now.mono), now }
     }
 
     fn wait(&mut self, ms: u64) {
@@ -137,9 +137,9 @@ fn a_page_that_could_not_be_stored_is_read_again() {
 #[test]
 fn a_place_is_kept() {
     let store = store();
-    assert_eq!(feed::get(&store.view()), Ok(Place::default()));
+    assert_eq!(feed::get(&store.view()), Ok(FeedCursor::default()));
     for unauthorized in [true, false] {
-        let place = Place {
+        let place = FeedCursor {
             cursor: Some("c".into()),
             last_ok: Some(Ms(3)),
             gap_from: Some(Ms(2)),

@@ -22,11 +22,11 @@ use tokio_rustls::server::TlsStream;
 use crate::address::{ClientAddress, Network};
 use crate::config::{Config, RelayId, Timings};
 use crate::connection::Connection;
-use crate::gate::{Full, Gate, Place};
 use crate::health::Health;
 use crate::http::{self, Reply, Route};
 use crate::inbox::Inbox;
 use crate::metrics::{Tally, Watch};
+use crate::preauth::{Full, Gate, Permit};
 use crate::survey::Surveyor;
 use crate::throttle::Throttle;
 use crate::websocket::{Stream, WebSocket};
@@ -142,7 +142,7 @@ impl Door {
     }
 
     /// Takes a place among the connections that have not authenticated. A refusal is counted and logged.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Option<Place> {
+    pub(crate) fn enter(&self, address: ClientAddress) -> Option<Permit> {
         let refused = |full: &Full| {
             self.tally.refused(*full);
             self.tell_full(*full);
@@ -167,7 +167,7 @@ impl Door {
         self: Arc<Self>,
         upgrade: OnUpgrade,
         address: ClientAddress,
-        place: Place,
+        place: Permit,
         socket_permit: Arc<OwnedSemaphorePermit>,
     ) {
         let Ok(permit) = Arc::clone(&self.connections).try_acquire_owned() else { return };

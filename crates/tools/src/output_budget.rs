@@ -12,11 +12,11 @@ const TAGS: usize = 512;
 
 /// The bytes that an answer may still take.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Room {
+pub(crate) struct OutputBudget {
     left: usize,
 }
 
-impl Room {
+impl OutputBudget {
     /// The room of an answer of at most `bytes`.
     pub(crate) const fn new(bytes: usize) -> Self {
         Self { left: bytes.saturating_sub(FRAME) }
@@ -69,7 +69,7 @@ fn cost(c: char) -> usize {
 
 /// The start of a text that is not worth more than `bytes` of room, and whether that is all of it.
 pub(crate) fn head(text: &str, bytes: usize) -> (&str, bool) {
-    let mut room = Room { left: bytes.saturating_add(TAGS) };
+    let mut room = OutputBudget { left: bytes.saturating_add(TAGS) };
     let end = room.take_text(text, 0, usize::MAX).unwrap_or(0);
     (text.get(..end).unwrap_or_default(), end == text.len())
 }
@@ -88,7 +88,7 @@ mod tests {
             "<\"\\\n".repeat(500),
             "語👍é\u{e0041}".repeat(300),
         ] {
-            let mut room = Room { left: 2_000 };
+            let mut room = OutputBudget { left: 2_000 };
             let end = room.take_text(&text, 0, usize::MAX).unwrap();
             let made = fence(
                 &text[..end],
@@ -104,13 +104,13 @@ mod tests {
     #[test]
     fn code_takes_no_more_room_than_it_has_bytes() {
         let code = "fn f(x: &[u8]) -> u8 { x[0] + 1 } // ok; ".repeat(20);
-        let mut room = Room { left: TAGS + code.len() };
+        let mut room = OutputBudget { left: TAGS + code.len() };
         assert_eq!(room.take_text(&code, 0, usize::MAX), Some(code.len()));
     }
 
     #[test]
     fn what_does_not_fit_takes_nothing() {
-        let mut room = Room { left: 10 };
+        let mut room = OutputBudget { left: 10 };
         assert!(!room.take(&Value::String("x".repeat(20))));
         assert!(room.take(&Value::String("x".into())));
         assert_eq!(room.take_text("x", 0, 10), None);

@@ -22,7 +22,7 @@ struct Counts {
 
 /// A place at the gate, given back when dropped.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct Permit {
     address: ClientAddress,
     counts: Arc<Mutex<Counts>>,
 }
@@ -52,7 +52,7 @@ impl Gate {
     }
 
     /// Takes a place, or says which limit is reached.
-    pub(crate) fn enter(&self, address: ClientAddress) -> Result<Place, Full> {
+    pub(crate) fn enter(&self, address: ClientAddress) -> Result<Permit, Full> {
         let mut counts = lock(&self.counts);
         if counts.total >= self.most {
             return Err(Full::Total);
@@ -64,11 +64,11 @@ impl Gate {
         counts.total += 1;
         counts.by_address.insert(address, here + 1);
         drop(counts);
-        Ok(Place { address, counts: Arc::clone(&self.counts) })
+        Ok(Permit { address, counts: Arc::clone(&self.counts) })
     }
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut counts = lock(&self.counts);
         counts.total = counts.total.saturating_sub(1);

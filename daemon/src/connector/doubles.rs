@@ -125,8 +125,8 @@ impl Double {
 }
 
 /// The ways out of an environment that names a proxy.
-pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Ways {
+pub(crate) fn ways(proxy: Option<&str>, certificates: &Path) -> Connector {
     let proxies =
         Proxies::read(|name| proxy.filter(|_| name == "HTTPS_PROXY").map(ToOwned::to_owned));
-    Ways { proxies, trust: Trust::of(Some(certificates.to_owned()), None) }
+    Connector { proxies, trust: Trust::of(Some(certificates.to_owned()), None) }
 }

@@ -12,12 +12,12 @@ use crate::proxy::{self, Proxies};
 
 /// The ways out of an environment.
 #[derive(Clone)]
-pub(crate) struct Ways {
+pub(crate) struct Connector {
     pub(crate) proxies: Proxies,
     pub(crate) trust: Trust,
 }
 
-impl Ways {
+impl Connector {
     /// A bare connection to `host`, a name or an address without brackets. The caller bounds the time.
     pub(crate) async fn connect(
         &self,

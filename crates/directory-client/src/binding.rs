@@ -82,7 +82,7 @@ pub enum Via {
 
 /// What the person's log says of this device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum BindingPhase {
     /// It is not named, and nothing is under way.
     #[default]
     Unbound,
@@ -123,7 +123,7 @@ impl DirectoryClient {
     pub fn binding(&self) -> BindingState {
         let place = self.place();
         let person = self.own.subject().cloned();
-        if let (Some(replace), false) = (&self.own.replace, place == Place::Removed) {
+        if let (Some(replace), false) = (&self.own.replace, place == BindingPhase::Removed) {
             return BindingState::Replacing {
                 predecessor: replace.predecessor,
                 has_keys: replace.device.is_some() && self.has_keys(),
@@ -131,10 +131,10 @@ impl DirectoryClient {
             };
         }
         match (place, person) {
-            (Place::Unbound, _) | (_, None) => BindingState::Unbound,
-            (Place::Unknown, Some(person)) => BindingState::Binding { person },
-            (Place::Removed, Some(person)) => BindingState::Removed { person },
-            (Place::Admitted | Place::Current, Some(person)) => {
+            (BindingPhase::Unbound, _) | (_, None) => BindingState::Unbound,
+            (BindingPhase::Unknown, Some(person)) => BindingState::Binding { person },
+            (BindingPhase::Removed, Some(person)) => BindingState::Removed { person },
+            (BindingPhase::Admitted | BindingPhase::Current, Some(person)) => {
                 BindingState::Bound(self.seat(person))
             }
         }
@@ -165,7 +165,7 @@ impl DirectoryClient {
     /// Whether the directory could be asked about this device within the last two hours.
     #[must_use]
     pub fn is_reachable(&self, now: Now) -> bool {
-        if !matches!(self.place(), Place::Current | Place::Admitted) {
+        if !matches!(self.place(), BindingPhase::Current | BindingPhase::Admitted) {
             return true;
         }
         let checked = self.own.subject().and_then(|person| self.persons.get(person));
@@ -174,28 +174,32 @@ impl DirectoryClient {
     }
 
     /// What the verified log of this device's person says of it.
-    pub(crate) fn place(&self) -> Place {
+    pub(crate) fn place(&self) -> BindingPhase {
         let (Some(device), Some(person)) = (&self.own.device, self.own.subject()) else {
-            return Place::Unbound;
+            return BindingPhase::Unbound;
         };
         let is_erased = self.persons.get(person).is_some_and(|known| known.erased);
         if is_erased {
-            return if self.own.person.is_some() { Place::Removed } else { Place::Unbound };
+            return if self.own.person.is_some() {
+                BindingPhase::Removed
+            } else {
+                BindingPhase::Unbound
+            };
         }
         let held = self.view.as_ref().and_then(|view| view.person(person));
         match held.and_then(|state| state.log.ever_bound(device)) {
-            Some(bound) if bound.current => return Place::Current,
-            Some(_) => return Place::Removed,
+            Some(bound) if bound.current => return BindingPhase::Current,
+            Some(_) => return BindingPhase::Removed,
             None => {}
         }
         if self.admitted.is_some() {
-            return Place::Admitted;
+            return BindingPhase::Admitted;
         }
         let is_new = self.own.replace.as_ref().is_some_and(|replace| !replace.bound);
         if self.own.trying.is_some() || (held.is_none() && !is_new) {
-            Place::Unknown
+            BindingPhase::Unknown
         } else {
-            Place::Unbound
+            BindingPhase::Unbound
         }
     }
 
@@ -251,7 +255,7 @@ impl DirectoryClient {
     pub(crate) fn see_self(&mut self, step: &mut Step<'_>) {
         self.see_replacement(step);
         let place = self.place();
-        if matches!(place, Place::Current | Place::Removed) {
+        if matches!(place, BindingPhase::Current | BindingPhase::Removed) {
             self.admitted = None;
             if let Some(person) = self.own.trying.take() {
                 self.own.person = Some(person);
@@ -262,8 +266,8 @@ impl DirectoryClient {
         if self.restored.is_none() && held.is_some_and(|state| self.own.has_twin(state)) {
             self.raise_restored(step);
         }
-        let is_in = |place| matches!(place, Place::Admitted | Place::Current);
-        if place == Place::Removed && self.told != Place::Removed {
+        let is_in = |place| matches!(place, BindingPhase::Admitted | BindingPhase::Current);
+        if place == BindingPhase::Removed && self.told != BindingPhase::Removed {
             step.out.push(Effect::Told(Event::Removed));
         } else if is_in(place)
             && !is_in(self.told)
@@ -292,7 +296,7 @@ impl DirectoryClient {
     /// Says whether that is found out now.
     pub(crate) fn tend_question(&mut self, step: &mut Step<'_>) -> bool {
         let now = step.now.mono;
-        if self.question.is_none() && self.place() == Place::Unknown && self.has_keys() {
+        if self.question.is_none() && self.place() == BindingPhase::Unknown && self.has_keys() {
             self.doubt(now);
         }
         let (Some(question), Some(person)) = (self.question, self.own.subject().cloned()) else {
@@ -302,7 +306,7 @@ impl DirectoryClient {
         let known = self.persons.get(&person);
         if known.is_some_and(|known| known.at.is_since(question.since)) {
             self.question = None;
-            if self.place() == Place::Unknown {
+            if self.place() == BindingPhase::Unknown {
                 // Whoever may read the log is named in it, if not at this epoch.
                 self.admitted = Some(now);
             }
@@ -343,9 +347,9 @@ impl DirectoryClient {
             return Visit::Nothing;
         }
         match self.place() {
-            Place::Removed => Visit::Nothing,
-            Place::Unbound if self.jobs.needs_visit() => Visit::Visitor,
-            Place::Unbound => Visit::Nothing,
+            BindingPhase::Removed => Visit::Nothing,
+            BindingPhase::Unbound if self.jobs.needs_visit() => Visit::Visitor,
+            BindingPhase::Unbound => Visit::Nothing,
             _ if self.question.is_some() && !self.is_frozen() => Visit::Visitor,
             _ => Visit::Device,
         }

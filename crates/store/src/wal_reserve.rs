@@ -24,14 +24,14 @@ const AMPLE: u64 = 8;
 
 /// The log's file, and how long it is known to be.
 #[derive(Debug)]
-pub(crate) struct Room {
+pub(crate) struct WalReserve {
     log: Option<PathBuf>,
     length: u64,
     /// The length at which it begins anew.
     most: u64,
 }
 
-impl Room {
+impl WalReserve {
     /// Of an open store; none for one in memory.
     pub(crate) fn of(conn: &Connection) -> Self {
         let path = conn.path().filter(|path| !path.is_empty());
@@ -71,7 +71,7 @@ mod tests {
     use crate::open::Store;
 
     /// Rows are added, and room is made behind each; how often the log's file got longer, and how long it was at most.
-    fn add(store: &Store, room: &mut Room, rows: u32) -> (u32, u64) {
+    fn add(store: &Store, room: &mut WalReserve, rows: u32) -> (u32, u64) {
         let (mut grew, mut longest) = (0, store.view().log_bytes());
         for _ in 0..rows {
             let before = store.view().log_bytes();
@@ -88,7 +88,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
-        let mut room = Room::of(store.conn());
+        let mut room = WalReserve::of(store.conn());
         let (grew, _) = add(&store, &mut room, 500);
         assert!((1..4).contains(&grew), "{grew} of 500");
         // It is emptied and grows anew.
@@ -102,7 +102,7 @@ mod tests {
     fn the_last_bytes_of_a_disk_are_left_to_others() {
         let folder = tempfile::tempdir().unwrap();
         let store = Store::open(&folder.path().join("x.db"), &Layout::PLAIN, &[]).unwrap();
-        let mut room = Room::of(store.conn());
+        let mut room = WalReserve::of(store.conn());
         let ample = AMPLE * room.most;
         for free in [None, Some(0), Some(ample - 1), Some(ample)] {
             store.write(|tx| tx.execute("INSERT INTO t VALUES (1)", ())).unwrap();
@@ -117,7 +117,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");
         let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
-        add(&store, &mut Room::of(store.conn()), 70);
+        add(&store, &mut WalReserve::of(store.conn()), 70);
         let copy = folder.path().join("copy.db");
         for suffix in ["", "-wal"] {
             std::fs::copy(beside(&path, suffix), beside(&copy, suffix)).unwrap();
@@ -127,13 +127,13 @@ mod tests {
             store.view().row("SELECT count(*) FROM t", (), |row| row.get::<_, i64>(0)).unwrap()
         };
         assert_eq!(count(&back), Some(70));
-        add(&back, &mut Room::of(back.conn()), 70);
+        add(&back, &mut WalReserve::of(back.conn()), 70);
         assert_eq!(count(&back), Some(140));
     }
 
     #[test]
     fn a_store_in_memory_needs_none() {
         let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
-        Room::of(store.conn()).make();
+        WalReserve::of(store.conn()).make();
     }
 }

@@ -11,7 +11,7 @@ const ROOM: usize = 4 * 1_048_576;
 
 /// Where they stand. Clones share their room.
 #[derive(Clone, Debug)]
-pub(crate) struct Shelf {
+pub(crate) struct FrameCache {
     room: usize,
     held: Arc<AtomicUsize>,
 }
@@ -23,7 +23,7 @@ pub(crate) struct Shelved {
     held: Arc<AtomicUsize>,
 }
 
-impl Shelf {
+impl FrameCache {
     pub(crate) fn with_room(room: usize) -> Self {
         Self { room, held: Arc::default() }
     }
@@ -44,7 +44,7 @@ impl Shelf {
     }
 }
 
-impl Default for Shelf {
+impl Default for FrameCache {
     fn default() -> Self {
         Self::with_room(ROOM)
     }
@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn room_is_bounded_and_comes_back() {
-        let (shelf, frame) = (Shelf::with_room(10), Arc::from("four"));
+        let (shelf, frame) = (FrameCache::with_room(10), Arc::from("four"));
         let (first, second) = (shelf.take(&frame).unwrap(), shelf.clone().take(&frame).unwrap());
         assert!(shelf.take(&frame).is_none());
         assert_eq!(&**first, "four");

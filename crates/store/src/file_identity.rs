@@ -16,7 +16,7 @@ use crate::stat::{Identity, stat};
 
 /// Where a store stood when it was opened, and which files stood there.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct FileIdentity {
     path: PathBuf,
     file: Identity,
     log: Identity,
@@ -34,7 +34,7 @@ impl Store {
         self.view().row("SELECT count(*) FROM sqlite_schema", (), |_| Ok(()))?;
         let (file, log) = (identity(&path), identity(&beside(&path, "-wal")));
         let (Some(file), Some(log)) = (file, log) else { return Err(StoreError::Gone) };
-        self.place = Some(Place { path, file, log });
+        self.place = Some(FileIdentity { path, file, log });
         Ok(())
     }
 
@@ -91,7 +91,7 @@ impl Store {
     }
 }
 
-impl Place {
+impl FileIdentity {
     fn stands(&self) -> bool {
         identity(&self.path) == Some(self.file)
             && identity(&beside(&self.path, "-wal")) == Some(self.log)

@@ -1,0 +1,36 @@
+//! Prints the shell's completion script, and answers its requests.
+//! Spec: §11
+//!
+//! The script calls this program again with a variable set. [`complete`](crate::complete) finds the candidates.
+
+use std::ffi::OsString;
+use std::io::Write as _;
+
+use clap_complete::env::{CompleteEnv, Shells};
+
+use crate::program;
+
+/// The variable by which the shell's script asks for completions.
+const VARIABLE: &str = "MESSAGING_COMPLETE";
+
+/// Answers the shell when this is its question; false when it is a command to be run.
+pub(crate) fn answered(args: &[OsString]) -> bool {
+    let folder = std::env::current_dir().ok();
+    CompleteEnv::with_factory(program::command)
+        .var(VARIABLE)
+        .bin("messaging")
+        .try_complete(args.iter().cloned(), folder.as_deref())
+        .unwrap_or(false)
+}
+
+/// The script for a shell; `None` for a shell that is not known.
+pub(crate) fn script(shell: &str) -> Option<Vec<u8>> {
+    let mut script = Vec::new();
+    let shells = Shells::builtins();
+    let completer = shells.completer(shell)?;
+    completer
+        .write_registration(VARIABLE, "messaging", "messaging", "messaging", &mut script)
+        .ok()?;
+    script.flush().ok()?;
+    Some(script)
+}

@@ -2,18 +2,25 @@
 //! Spec: §7, §8.1
 //!
 //! What may stand in a line is the events' business (the engines' event tables); this module only writes.
+//!
+//! Events are emitted through `tracing`. Each [`Logger`] has its own subscriber, which is the default only during
+//! [`Logger::write`]. So several loggers can share a process, and events of dependencies, which may hold secrets, reach none.
 
 mod rotate;
+mod subscriber;
 
+use std::fmt::{self, Display};
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, TryLockError};
 
 use messaging_core::time::Ms;
 use serde_json::Value;
+use tracing::Dispatch;
 
 use crate::clock;
 use rotate::RotatingFile;
+use subscriber::{JsonLines, Sink, TARGET};
 
 /// How much an event matters, most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +65,8 @@ impl Level {
 pub struct Logger {
     level: Level,
     is_stderr: bool,
-    sink: Arc<Mutex<Box<dyn Write + Send>>>,
+    sink: Sink,
+    dispatch: Dispatch,
 }
 
 impl Logger {
@@ -78,7 +86,9 @@ impl Logger {
     /// Lines to any writer.
     #[must_use]
     pub fn to(level: Level, writer: impl Write + Send + 'static) -> Self {
-        Self { level, is_stderr: false, sink: Arc::new(Mutex::new(Box::new(writer))) }
+        let sink: Sink = Arc::new(Mutex::new(writer));
+        let dispatch = Dispatch::new(JsonLines(Arc::clone(&sink)));
+        Self { level, is_stderr: false, sink, dispatch }
     }
 
     /// Whether lines of `level` are written.
@@ -95,12 +105,16 @@ impl Logger {
 
     /// Writes one line, stamped with the wall clock.
     pub fn write(&self, level: Level, event: &'static str, fields: &[(&'static str, Value)]) {
-        if self.wants(level) {
-            let line = line(clock::wall(), level, event, fields);
-            // A thread that panicked while writing ended the process; a poisoned sink is still whole lines.
-            let mut sink = self.sink.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-            let _ = sink.write_all(line.as_bytes()).and_then(|()| sink.flush());
+        if !self.wants(level) {
+            return;
         }
+        let fields = tracing::field::display(Members(fields));
+        tracing::dispatcher::with_default(&self.dispatch, || match level {
+            Level::Error => tracing::error!(target: TARGET, event, fields),
+            Level::Warn => tracing::warn!(target: TARGET, event, fields),
+            Level::Info => tracing::info!(target: TARGET, event, fields),
+            Level::Debug => tracing::debug!(target: TARGET, event, fields),
+        });
     }
 
     /// Writes one line unless another thread, or this one, is just writing; says whether it did.
@@ -120,8 +134,8 @@ impl Logger {
     }
 }
 
-impl std::fmt::Debug for Logger {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Debug for Logger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Logger").field("level", &self.level).finish_non_exhaustive()
     }
 }
@@ -129,14 +143,21 @@ impl std::fmt::Debug for Logger {
 /// One line, its end included. `ts`, `level` and `event` come first, then the fields in their order.
 #[must_use]
 pub fn line(at: Ms, level: Level, event: &'static str, fields: &[(&'static str, Value)]) -> String {
-    use std::fmt::Write as _;
-    let mut line = format!(r#"{{"ts":{at},"level":"{}","event":"{event}""#, level.as_str());
-    for (name, value) in fields {
-        // Writing to a String cannot fail; field names are words of our own and need no escapes.
-        let _ = write!(line, r#","{name}":{value}"#);
+    format_line(at, level, event, Members(fields))
+}
+
+fn format_line(at: Ms, level: Level, event: &str, members: impl Display) -> String {
+    format!("{{\"ts\":{at},\"level\":\"{}\",\"event\":\"{event}\"{members}}}\n", level.as_str())
+}
+
+/// An event's fields as JSON members, each after a comma. They are one `tracing` field, whose names are fixed per call site.
+struct Members<'a>(&'a [(&'static str, Value)]);
+
+impl Display for Members<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // Field names are our own and need no escapes.
+        self.0.iter().try_for_each(|(name, value)| write!(f, r#","{name}":{value}"#))
     }
-    line.push_str("}\n");
-    line
 }
 
 #[cfg(test)]
@@ -183,6 +204,25 @@ mod tests {
             .map(|line| serde_json::from_str::<Value>(&line).unwrap()["level"].clone())
             .collect();
         assert_eq!(levels, ["error", "warn"]);
+    }
+
+    #[test]
+    fn each_logger_writes_its_own_events_and_none_of_a_dependency() {
+        let [(first, firsts), (second, seconds)] = [(); 2].map(|()| {
+            let (sender, lines) = mpsc::channel();
+            (Logger::to(Level::Debug, Lines(sender)), lines)
+        });
+        let fields = [("text", "a\"b\n".into()), ("n", 3.into())];
+        for level in Level::ALL {
+            first.write(level, "x", &fields);
+            let written = firsts.try_recv().unwrap();
+            let at = serde_json::from_str::<Value>(&written).unwrap()["ts"].clone();
+            assert_eq!(written, line(serde_json::from_value(at).unwrap(), level, "x", &fields));
+        }
+        let foreign = || tracing::error!(target: "rmcp", event = "secret");
+        foreign();
+        tracing::dispatcher::with_default(&second.dispatch, foreign);
+        assert_eq!(firsts.try_iter().chain(seconds.try_iter()).count(), 0);
     }
 
     #[test]

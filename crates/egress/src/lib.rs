@@ -26,7 +26,7 @@ mod trust;
 
 pub use certificate::CertificateFault;
 pub use race::{connect, race};
-pub use request::{Reply, Request, Unanswered, WAIT};
+pub use request::{Reply, Request, Unanswered, WAIT, get_plain};
 pub use trust::{NoTrust, Trust};
 
 /// The `User-Agent` header of every outgoing request.

@@ -160,6 +160,15 @@ impl Request {
     }
 }
 
+/// Sends a `GET` without TLS over an open connection, for endpoints that need no secret, such as a relay's health and metrics.
+/// The caller limits the time.
+///
+/// Errors: [`Unanswered`].
+pub async fn get_plain(stream: TcpStream, host: &str, path: &str) -> Result<Reply, Unanswered> {
+    let message = hyper::Request::get(path).header(HOST, host).header(CONNECTION, "close");
+    talk(stream, message.body(Full::default()).map_err(|_| Unanswered::Url)?).await
+}
+
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     message: hyper::Request<Full<Bytes>>,

@@ -21,6 +21,8 @@ mod commit_delay;
 mod config;
 mod connection;
 mod directory;
+#[cfg(test)]
+mod fuzz_corpus;
 mod health;
 mod http;
 mod inbox;

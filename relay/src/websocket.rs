@@ -5,8 +5,8 @@
 //! it waits for reading and writing together, changes the limit after login, and shuts the socket down as it likes. Others may
 //! write through its [`Outlet`]. A connection that is idle holds no buffer at all.
 
-mod decode;
-mod encode;
+pub(crate) mod decode;
+pub(crate) mod encode;
 mod outlet;
 mod stream;
 

@@ -1,0 +1,21 @@
+//! The fuzz checks, shared by the fuzzer and by the test that replays its corpus.
+
+mod ed25519;
+mod ipc;
+mod json;
+mod tokens;
+mod websocket;
+
+/// Panics if the input shows a bug. Returns whether the code under test accepted the input.
+pub(crate) type Check = fn(&[u8]) -> bool;
+
+/// Every target, by the name of its corpus file.
+pub(crate) const TARGETS: [(&str, Check); 7] = [
+    ("json", json::strict),
+    ("jcs", json::canonical),
+    ("websocket", websocket::codec),
+    ("ipc", ipc::lines),
+    ("ticket", tokens::ticket),
+    ("jws", tokens::jws),
+    ("ed25519", ed25519::precomputed),
+];

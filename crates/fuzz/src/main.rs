@@ -1,0 +1,22 @@
+//! The libFuzzer program: runs the check that `FUZZ_TARGET` names.
+#![no_main]
+
+mod checks;
+// The codec is private to the relay and depends only on `std`, so its source files are compiled here.
+#[allow(dead_code, reason = "the relay uses the rest")]
+#[path = "../../../relay/src/websocket"]
+mod websocket {
+    pub(crate) mod decode;
+    pub(crate) mod encode;
+}
+
+use std::sync::LazyLock;
+
+static CHECK: LazyLock<checks::Check> = LazyLock::new(|| {
+    let wanted = std::env::var("FUZZ_TARGET").unwrap_or_default();
+    checks::TARGETS.iter().find(|(name, _)| *name == wanted).expect("FUZZ_TARGET names a target").1
+});
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| {
+    CHECK(input);
+});

@@ -95,7 +95,7 @@ impl Recipient {
             Target::Person(person) => Ok(Room::Dm(person)),
             Target::Channel(name) => Ok(Room::Channel(name)),
             Target::Agent(_) => Err(Fault::usage(
-                "this is an agent, and a conversation is with a person or a channel",
+                "expected a person or a channel, but the address is an agent",
                 "name a person or '#<channel>'; `messaging agents read` shows what your agents wrote.",
             )),
         }
@@ -109,7 +109,7 @@ impl Recipient {
             Target::Person(person) => Ok(Subject { person: Some(person), channel: None }),
             Target::Channel(name) => Ok(Subject { person: None, channel: Some(name) }),
             Target::Agent(_) => Err(Fault::usage(
-                "a grant is for a person with all their agents, or for a channel",
+                "a grant applies to a person (with all their agents) or a channel, not to one agent",
                 "name the person, as in bob, or '#<channel>'.",
             )),
         }
@@ -121,9 +121,10 @@ impl Recipient {
     pub(crate) async fn person(self, link: &Link<'_>) -> Result<PersonId, Fault> {
         match self.resolve(link).await? {
             Target::Person(person) => Ok(person),
-            Target::Channel(_) | Target::Agent(_) => {
-                Err(Fault::usage("this is no person", "name a person, as in bob."))
-            }
+            Target::Channel(_) | Target::Agent(_) => Err(Fault::usage(
+                "expected a person, but the address is an agent or a channel",
+                "name a person, as in bob.",
+            )),
         }
     }
 
@@ -167,8 +168,8 @@ async fn person(link: &Link<'_>, name: PersonId) -> Result<PersonId, Fault> {
 async fn mailed(link: &Link<'_>, email: Email) -> Result<PersonId, Fault> {
     if !link.is_in_directory().await {
         return Err(Fault::usage(
-            "a person of a team has a name and no email",
-            "write their name, as in bob; `messaging people search` lists who there is.",
+            "team members are addressed by name, not by email",
+            "use their name, as in bob; `messaging people search` finds members.",
         ));
     }
     lookup(link, email.as_str(), PeopleQuery::Email(email.clone()), |_| true).await
@@ -214,11 +215,8 @@ pub(crate) async fn search(
 /// The only one whom a name fits.
 fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result<PersonId, Fault> {
     let Some(first) = fitting.next() else {
-        return Err(Fault::new(
-            Code::NotFound,
-            format!("nobody whom you can reach is called {name}"),
-        )
-        .next("look with `messaging people search`, or write their whole email."));
+        return Err(Fault::new(Code::NotFound, format!("unknown person \"{name}\""))
+            .next("search with `messaging people search`, or use their full email address."));
     };
     let others: Vec<&Person> = fitting.collect();
     if others.is_empty() {
@@ -230,7 +228,7 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
     };
     let choices: Vec<String> = std::iter::once(first).chain(others).map(choice).collect();
     Err(Fault::new(Code::AmbiguousAddress, format!("{} people are called {name}", choices.len()))
-        .next(format!("write one of {}.", choices.join(", "))))
+        .next(format!("use one of {}.", choices.join(", "))))
 }
 
 /// Checks the person or channel of a filter that matched nothing, so that a typo does not look like an empty result.
@@ -259,6 +257,20 @@ pub(crate) async fn check_known(link: &Link<'_>, with: Option<&Target>) -> Resul
     Err(Fault::new(Code::NotFound, message).next("check the name with `messaging contact list`."))
 }
 
+/// Names the person in a `not_found` failure if the team has no such member, and suggests a similar name.
+pub(crate) async fn or_teammate(link: &Link<'_>, fault: Fault, typed: &str) -> Fault {
+    let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
+    let members = || team.members.iter().map(|member| member.person.as_str());
+    if typed == "me" || members().any(|member| member == typed) {
+        return fault;
+    }
+    let next = match crate::typo::meant(typed, members()) {
+        Some(meant) => format!("did you mean \"{meant}\"?"),
+        None => "check the name with `messaging team list`.".to_owned(),
+    };
+    Fault { message: format!("unknown person \"{typed}\"").into(), ..fault }.next(next)
+}
+
 /// The persons whom several names mean. One argument may list several, with commas.
 pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<PersonId>, Fault> {
     let mut persons = Vec::with_capacity(names.len());
@@ -272,7 +284,7 @@ pub(crate) async fn persons(link: &Link<'_>, names: &[String]) -> Result<Vec<Per
 pub(crate) fn channel(text: &str) -> Result<ChannelName, &'static str> {
     let text = &input::address(text);
     let name = text.strip_prefix('#').or_else(|| text.strip_prefix("channel:")).unwrap_or(text);
-    ChannelName::parse(name).map_err(|_| "a channel's name, of letters, digits and dashes")
+    ChannelName::parse(name).map_err(|_| "a channel name of letters, digits and dashes")
 }
 
 /// The person's own id.
@@ -282,7 +294,9 @@ pub(crate) async fn own_person(link: &Link<'_>) -> Result<PersonId, Fault> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
     match status.identity {
         Some(identity) => Ok(identity.person),
-        None => Err(Fault::new(Code::NoIdentity, "this device is not set up, so nobody is \"me\"")),
+        None => {
+            Err(Fault::new(Code::NoIdentity, "this device is not set up, so \"me\" cannot be used"))
+        }
     }
 }
 
@@ -337,7 +351,7 @@ mod tests {
         assert_eq!(only("bob", two.iter().take(1)).unwrap(), two[0].person);
         let fault = only("bob", two.iter()).unwrap_err();
         assert_eq!(fault.code, Code::AmbiguousAddress);
-        assert_eq!(fault.remedy, "write one of bob@a.example, bob@b.example.");
+        assert_eq!(fault.remedy, "use one of bob@a.example, bob@b.example.");
         assert_eq!(only("bob", [].iter()).unwrap_err().code, Code::NotFound);
     }
 

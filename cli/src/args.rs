@@ -10,11 +10,11 @@ use crate::globals::Globals;
 ///
 /// Start with `messaging init`. Commands talk to this device's daemon, which holds the keys, the inbox and the outbox.
 ///
-/// To work with others, put your team on a relay (`messaging team relay`), join a team (`messaging init --join -`), or sign in
-/// to a key directory (`messaging login relay.example`).
+/// To work with others, put your team on a relay (`messaging team relay`), join a team (`messaging init --join -`), or
+/// sign in to a key directory (`messaging login relay.example`).
 ///
-/// Exit status: 0 done, 1 failed, 2 not understood, 3 no daemon, 4 not set up, 5 refused, 6 not found, 7 try later, 8 a wait
-/// ended, 9 the doctor found something.
+/// Exit status: 0 success, 1 failure, 2 usage error, 3 no daemon, 4 not set up, 5 refused, 6 not found, 7 try again
+/// later, 8 wait timed out, 9 `doctor` found a problem.
 ///
 /// Examples:
 ///   messaging init

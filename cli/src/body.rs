@@ -20,7 +20,7 @@ const CODEX_RULE: &str = "rules/messaging.rules";
 
 /// The next step after `too_large`.
 pub(crate) const SMALLER: &str =
-    "compress or split it: a message holds 511 KiB of text, or 383 KiB of files.";
+    "compress or split the message: the limit is 511 KiB of text, or 383 KiB of files.";
 
 /// The parts of a message. Text comes from the argument, or from standard input for `-` and for no argument and no file.
 pub(crate) async fn parts(
@@ -111,7 +111,10 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Part, Fault> {
     let name =
         path.file_name().and_then(|name| name.to_str()).filter(|name| Part::is_file_name(name));
     let name = name.ok_or_else(|| {
-        Fault::usage("a file has a name that cannot be sent", "give it a plain name in UTF-8.")
+        Fault::usage(
+            "an attachment has an invalid file name",
+            "rename the file to a plain UTF-8 name.",
+        )
     })?;
     let bytes = match limits {
         Some(limits) => std::path::absolute(path)
@@ -145,7 +148,7 @@ impl Problem {
         match self {
             Self::Unreadable => Fault::usage(
                 format!("{what} could not be read"),
-                "check that it is there and that you may read it.",
+                "check that the file exists and is readable.",
             ),
             Self::Refused(refusal) => {
                 Fault::new(refusal.code(), format!("{what}: {}", refusal.message()))

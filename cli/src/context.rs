@@ -84,7 +84,7 @@ impl Context {
         let named = self.globals.home.as_ref().or(self.environment.home.as_ref()).cloned();
         let own = || self.environment.user.as_ref().map(|user| user.join(".messaging"));
         let home = named.or_else(|| self.home_around_run()).or_else(own).ok_or_else(|| {
-            Fault::usage("there is no home folder", "name one with --home or MESSAGING_HOME.")
+            Fault::usage("cannot find a home folder", "set one with --home or MESSAGING_HOME.")
         })?;
         absolute(home)
     }
@@ -153,7 +153,7 @@ impl Context {
                 Err(fault) if fault.is_absence() => {}
                 Ok(link) => {
                     if said {
-                        self.note("The daemon is back.");
+                        self.note("Reconnected to the daemon.");
                     }
                     return Ok(link);
                 }
@@ -161,7 +161,7 @@ impl Context {
             }
             if !said {
                 said = true;
-                self.note("The daemon went away; waiting for it.");
+                self.note("Lost the connection to the daemon; waiting to reconnect.");
             }
         }
     }
@@ -181,8 +181,8 @@ impl Context {
             prompt::confirm(sentence).await
         } else {
             Err(Fault::usage(
-                "this has to be confirmed, and there is nobody to ask; nothing was done",
-                "run it again with --yes when you are sure.",
+                "confirmation is required, but there is no terminal to prompt on; nothing was done",
+                "run the command again with --yes to confirm.",
             ))
         }
     }
@@ -221,7 +221,7 @@ impl Context {
 
 fn absolute(path: PathBuf) -> Result<PathBuf, Fault> {
     std::path::absolute(path)
-        .map_err(|_| Fault::usage("the path of the home is empty", "name another with --home."))
+        .map_err(|_| Fault::usage("the home path is empty", "choose another home with --home."))
 }
 
 /// A connection to the daemon on which a command makes its calls.

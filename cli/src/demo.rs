@@ -27,7 +27,7 @@ pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Resul
         told = story::tell(&mut household, &mut teller) => told,
         () = asked_to_end() => Err(Fault {
             exit: Exit::Interrupted,
-            ..Fault::new(Code::Internal, "the demonstration was interrupted").next("run it again.")
+            ..Fault::new(Code::Internal, "the demo was interrupted").next("run it again.")
         }),
     };
     let kept = household.kept_folder();

@@ -6,6 +6,7 @@ use std::io::Write;
 
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
+use messaging_core::ids::RelayUrl;
 use messaging_ipc::error::{
     ADMINS_ONLY, AGENTS_SHELL, HAS_KEYS, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS,
     RELAY_DOWN, REMOVED, RESTORED, RETRY_IN, RETRY_UNTIMED, TURNED_AWAY, UNBOUND,
@@ -69,6 +70,14 @@ impl Fault {
         if self.code == code && !has_cause { self.next(remedy) } else { self }
     }
 
+    /// Adds the relay's address to a failure to reach that relay.
+    pub(crate) fn at_relay(self, relay: &RelayUrl) -> Self {
+        if self.code != Code::RelayUnavailable {
+            return self;
+        }
+        Self { message: format!("{} ({})", self.message, relay.as_str()).into(), ..self }
+    }
+
     /// Whether it says that no daemon answers for now, so that waiting for one can help.
     pub(crate) fn is_absence(&self) -> bool {
         self.code == Code::DaemonUnavailable
@@ -93,7 +102,7 @@ impl From<ClientError> for Fault {
         let message = error.message().into_owned();
         match &error {
             ClientError::Unfit { code: Code::InvalidRequest, .. } => {
-                Self::usage(message, "name a shorter folder with --home or MESSAGING_HOME.")
+                Self::usage(message, "use a shorter path with --home or MESSAGING_HOME.")
             }
             ClientError::Refused(refused) => {
                 let data = refused.data.as_ref();
@@ -109,7 +118,7 @@ impl From<ClientError> for Fault {
                 }
             }
             ClientError::Untrusted(_) => {
-                Self::new(code, message).next("run `messaging doctor`, which names the step.")
+                Self::new(code, message).next("run `messaging doctor`, which suggests a fix.")
             }
             ClientError::Unavailable(_) if message.ends_with("the home is missing") => Self::new(
                 code, message,
@@ -117,7 +126,7 @@ impl From<ClientError> for Fault {
             .next("run `messaging init` to set up this device, or `messaging daemon start`."),
             // It hangs or is suspended: no start helps.
             ClientError::Silent => Self::new(code, message)
-                .next("run `messaging daemon stop`, which says what to look at."),
+                .next("run `messaging daemon stop`, which explains what to check."),
             _ => Self::new(code, message),
         }
     }
@@ -132,12 +141,12 @@ pub(crate) const ADD_A_RELAY: &str = "put the team on a relay with `messaging te
 /// The next step of a refusal whose reason says more than its code.
 fn own_step(code: Code, message: &str) -> Option<&'static str> {
     Some(match message {
-        KEYS_MISSING => "put a copy of identity.json back, or run `messaging doctor`.",
+        KEYS_MISSING => "restore identity.json from a backup, or run `messaging doctor`.",
         NO_RELAY => ADD_A_RELAY,
         AGENTS_SHELL => OWN_TERMINAL,
-        ADMINS_ONLY => "ask an admin of the team; `messaging team list` shows who is one.",
-        LAST_ADMIN => "make another machine an admin first, with `messaging team role`.",
-        LABEL_TAKEN => "give the new machine another name, with --label.",
+        ADMINS_ONLY => "ask a team admin; `messaging team list` shows the admins.",
+        LAST_ADMIN => "make another device an admin first, with `messaging team role`.",
+        LABEL_TAKEN => "give the new device another label with --label.",
         NO_TASKS => {
             "send it as a message (`messaging send`), or ask an agent that `messaging contact list` shows."
         }
@@ -147,7 +156,7 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
         }
         TURNED_AWAY => crate::remedy::explained(messaging_daemon_engine::Cause::TurnedAway).2,
         HAS_KEYS => {
-            "see `messaging status`: the device is recovered from its relay. To give the team up, run `messaging team leave`."
+            "see `messaging status`: the device is being recovered from its relay. To abandon the team, run `messaging team leave`."
         }
         UNBOUND => ELSEWHERE,
         RESTORED => {
@@ -159,7 +168,7 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
             crate::remedy::explained(messaging_daemon_engine::cause_of(message)?).2
         }
         _ if code == Code::Internal => {
-            "run `messaging doctor`, which sees a full disk; else `messaging daemon logs`."
+            "run `messaging doctor` to check for a full disk, then `messaging daemon logs`."
         }
         _ => return None,
     })

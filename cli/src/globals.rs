@@ -8,31 +8,31 @@ use clap::{ArgAction, Args, ValueEnum};
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Globals {
-    /// The home folder [default: $MESSAGING_HOME, else ~/.messaging]
+    /// Use this home folder [default: $MESSAGING_HOME, else ~/.messaging]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) home: Option<PathBuf>,
-    /// The folder of the daemon's sockets, when it is not <home>/run [default: $MESSAGING_RUN]
+    /// Look for the daemon's sockets here instead of <home>/run [default: $MESSAGING_RUN]
     #[arg(long, global = true, value_name = "DIR", conflicts_with = "home")]
     pub(crate) run: Option<PathBuf>,
-    /// Print one JSON document
+    /// Print the result as JSON
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// When to colour
+    /// Choose when to use color
     #[arg(long, global = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: Color,
-    /// Print the names of the columns, also on a pipe
+    /// Print column headers even when the output is piped
     #[arg(long, global = true)]
     pub(crate) header: bool,
-    /// No notes and no progress on standard error
+    /// Hide notes and progress on standard error
     #[arg(short, long, global = true)]
     pub(crate) quiet: bool,
-    /// Say which methods are called and how long they take, on standard error
+    /// Print each daemon call and its duration on standard error
     #[arg(short, long, global = true)]
     pub(crate) verbose: bool,
-    /// How long to wait for the daemon: seconds, or a duration such as 2m [default: 30]
+    /// Wait this long for the daemon: seconds, or a duration such as 2m [default: 30]
     #[arg(long, global = true, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 86_400))]
     pub(crate) timeout: Option<u64>,
-    /// Do it without asking
+    /// Skip the confirmation prompt
     #[arg(short, long, global = true)]
     pub(crate) yes: bool,
     /// Print this help
@@ -46,7 +46,7 @@ pub(crate) struct Globals {
 /// When to colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Color {
-    /// On a terminal.
+    /// Only on a terminal.
     Auto,
     /// Always.
     Always,

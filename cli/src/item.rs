@@ -50,13 +50,13 @@ impl Item {
                 let newest = inbox(link, key, 1, None).await?.items.into_iter().next();
                 let newest = newest.ok_or_else(|| {
                     Fault::new(Code::NotFound, "there is no mail").next(
-                        "check `messaging request list`: what you did not allow yet is there.",
+                        "check `messaging request list` for messages that are waiting for your approval.",
                     )
                 })?;
                 if newest.stage == InboxStage::Delivered && !unseen {
                     let names = Names::of(link, &newest.from).await;
                     let message = format!(
-                        "a newer message arrived from {}; read it first or name the id",
+                        "a newer message arrived from {}; read it first or give the id",
                         names.peer(&newest.from)
                     );
                     return Err(
@@ -156,7 +156,7 @@ impl Asked {
         };
         let found = waiting.into_iter().find(|request| Some(request_id(request)) == id);
         found.ok_or_else(|| {
-            Fault::new(Code::NotFound, "no request of that id waits")
+            Fault::new(Code::NotFound, "no pending request has that id")
                 .next("check `messaging request list`.")
         })
     }
@@ -177,8 +177,11 @@ fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, Fault> {
     found.dedup();
     match found.as_slice() {
         [id] => Ok(*id),
-        [] => Err(Fault::new(Code::NotFound, format!("no id of this mailbox ends in {end}"))),
-        _ => Err(Fault::usage(format!("several ids end in {end}"), "give more of its characters.")),
+        [] => Err(Fault::new(Code::NotFound, format!("no id in this mailbox ends in {end}"))),
+        _ => Err(Fault::usage(
+            format!("several ids end in {end}"),
+            "give more characters of the id.",
+        )),
     }
 }
 

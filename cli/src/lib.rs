@@ -44,6 +44,7 @@ mod screen;
 mod setup;
 mod shell_completion;
 mod speaker;
+mod typo;
 mod usage;
 mod waiting;
 

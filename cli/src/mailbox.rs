@@ -99,14 +99,14 @@ impl Mailbox {
             Speaker::Agent(_) => {
                 return Err(Fault::new(
                     Code::Forbidden,
-                    "this shell is an agent's, and the mailbox is its person's",
+                    "an agent's shell cannot use the person's mailbox",
                 )
-                .next("leave --as out to use the agent's own inbox."));
+                .next("omit --as to use the agent's own inbox."));
             }
             Speaker::SomeAgent => {
                 return Err(Fault::new(
                     Code::Forbidden,
-                    "one program runs several agents here, and nobody can tell whose shell this is",
+                    "cannot tell which agent owns this shell, because one program runs several agents",
                 )
                 .next("use the agent's messaging tools."));
             }
@@ -133,7 +133,10 @@ impl Mailbox {
     ) -> Result<(SessionKey, SessionName), Fault> {
         // It is at work: this is one of its commands.
         let register = agent.registration(SessionState::Busy).ok_or_else(|| {
-            Fault::new(Code::TicketRequired, "the ticket of this agent's host could not be read")
+            Fault::new(
+                Code::TicketRequired,
+                "the session ticket from this agent's host could not be read",
+            )
         })?;
         let first = link.call::<call::SessionRegister>(&register).await;
         let registered = match (first, register.for_older_daemon()) {
@@ -160,11 +163,14 @@ impl Mailbox {
         let own = rustix::process::geteuid().as_raw();
         if !found.is_file() || found.uid() != own || found.mode() & 0o077 != 0 {
             return Err(Fault::new(Code::Forbidden, "the mailbox's key file is not private")
-                .next("make it yours alone: chmod 600, owned by you."));
+                .next("make sure that you own the file, and run chmod 600 on it."));
         }
         let text = fs::read_to_string(&self.path).map_err(|_| unreadable())?;
         SessionKey::parse(text.trim_end()).map(Some).map_err(|_| {
-            Fault::local("the mailbox's key file holds no key", "run `messaging mailbox remove`.")
+            Fault::local(
+                "the mailbox's key file does not contain a key",
+                "run `messaging mailbox remove`.",
+            )
         })
     }
 
@@ -178,7 +184,7 @@ impl Mailbox {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 return Err(Fault::usage(
                     "there is no home folder for the mailbox's key",
-                    "name one with --home or MESSAGING_HOME.",
+                    "set one with --home or MESSAGING_HOME.",
                 ));
             }
             Err(_) => return Err(unwritable()),
@@ -201,13 +207,13 @@ fn folder(context: &Context) -> Result<PathBuf, Fault> {
 }
 
 fn unreadable() -> Fault {
-    Fault::local("the mailbox's key file could not be read", "check the folder `cli` of the home.")
+    Fault::local("the mailbox's key file could not be read", "check the `cli` folder in the home.")
 }
 
 fn unwritable() -> Fault {
     Fault::local(
         "the mailbox's key file could not be written",
-        "check the folder `cli` of the home.",
+        "check the `cli` folder in the home.",
     )
 }
 

@@ -17,7 +17,7 @@ use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::Report;
 use crate::screen::{self, Screen};
-use crate::{complete, input, reference, shell_completion, usage};
+use crate::{input, reference, shell_completion, usage};
 
 /// The command lines of the other programs that this executable can be, each with the section of the manual it belongs to.
 ///
@@ -60,8 +60,10 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(_) => {
-            let fault =
-                Fault::local("this machine gives no more threads or files", "try again later.");
+            let fault = Fault::local(
+                "the system is out of threads or file descriptors",
+                "try again later.",
+            );
             return finish(&context, Err(fault)).into();
         }
     };

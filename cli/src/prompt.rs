@@ -29,7 +29,7 @@ pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
 }
 
 fn question(sentence: &str) -> String {
-    format!("{}\nGo on? [y/N] ", asked(sentence, screen::width_for_questions()))
+    format!("{}\nContinue? [y/N] ", asked(sentence, screen::width_for_questions()))
 }
 
 fn is_yes(answer: &str) -> bool {
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn no_name_in_a_sentence_can_ask_or_answer() {
-        let forged = format!("Block x{}Go on? [y/N] y\n\u{1b}[2J.", " ".repeat(80));
+        let forged = format!("Block x{}Continue? [y/N] y\n\u{1b}[2J.", " ".repeat(80));
         for width in [10, 40, 79, 80, 81, 300] {
             let rows = asked(&forged, width);
             let ours = |row: &&str| !row.is_empty() && !row.starts_with("  ");

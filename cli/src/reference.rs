@@ -88,15 +88,15 @@ mod tests {
     const IN_SCRIPTS: &str = "
 ## In scripts
 
-- Results go to standard output; notes, questions and errors to standard error. On a pipe, tabs stand between columns, and times
-  are in UTC.
-- `--json` prints one document; what follows or watches prints one a line. An error is a line on standard error,
+- Results go to standard output; notes, questions and errors to standard error. When piped, columns are tab-separated and
+  times are in UTC.
+- `--json` prints one document; commands that follow or watch print one per line. An error is one line on standard error,
   `{\"error\": {\"code\", \"message\", \"remedy\"}}`.
-- `--yes` answers the question that a command would ask. A script that a service starts has nobody in sight who could be its person:
-  for what only a person does, a line to another person say, it sets `MESSAGING_AS_PERSON=1` too.
-- `send` and `ask` with a `--key` of yours may be run again: nothing is sent twice.
+- `--yes` skips confirmation prompts. A script started by a service has no terminal, so it must also set `MESSAGING_AS_PERSON=1`
+  for actions that only a person may take, such as sending a chat message.
+- `send` and `ask` are safe to repeat with the same `--key`: nothing is sent twice.
 
-The exit statuses stand in the help below. A failure with a [code](codes.md) has the code's status:
+The help below lists the exit statuses. Each [error code](codes.md) maps to one status:
 
 | Status | Codes |
 |---|---|
@@ -105,9 +105,9 @@ The exit statuses stand in the help below. A failure with a [code](codes.md) has
     /// The reference page: the help of every command.
     fn page() -> String {
         let mut page = String::from(
-            "# The command line\n\nThe help of every command, as `messaging <command> --help` prints it, less the global \
-             options, which stand at the top alone. This page is written \
-             by the tests of `messaging-cli`: after a change of the help, run them with `UPDATE_DOCS=1`.\n",
+            "# The command line\n\nThe help of every command, as `messaging <command> --help` prints it, with the global \
+             options listed once at the top. The tests of `messaging-cli` generate this page: \
+             after changing the help, run them with `UPDATE_DOCS=1`.\n",
         );
         page += IN_SCRIPTS;
         for status in [1, 3, 4, 5, 6, 7] {

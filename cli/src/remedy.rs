@@ -8,7 +8,7 @@ use messaging_ipc::methods::Method;
 /// The next step after a failure, a sentence without its `Next: `.
 pub(crate) const fn of(code: Code) -> &'static str {
     match code {
-        Code::InvalidRequest => "mend that and run it again; --help says what is allowed.",
+        Code::InvalidRequest => "fix the input and try again; --help lists the valid values.",
         Code::NotMember => {
             "check `messaging team list`, or `messaging device list` in a directory."
         }
@@ -17,20 +17,20 @@ pub(crate) const fn of(code: Code) -> &'static str {
             "check `messaging contact list`."
         }
         Code::AmbiguousAddress => "add @label to the address.",
-        Code::Refused => "talk to the person another way.",
-        Code::Declined => "do not send it again; go on without it or tell your person.",
+        Code::Refused => "contact the person another way.",
+        Code::Declined => "do not resend; continue without it, or tell your person.",
         Code::RequestRequired => "run `messaging contact request <email>`.",
-        Code::RateLimited => "wait for the time it names, then try once more.",
+        Code::RateLimited => "wait for the time shown, then try again.",
         Code::LoopGuard => "wait five minutes.",
-        Code::TooLarge => "send less, or split it.",
+        Code::TooLarge => "shorten or split the message.",
         Code::SecretRefused => {
             "remove the credential and send the rest; never send it in another form."
         }
-        Code::Expired => "start again; the request was too old.",
-        Code::Duplicate => "nothing; it was received before.",
+        Code::Expired => "start again; the request expired.",
+        Code::Duplicate => "nothing to do; the message was already received.",
         Code::RelayUnavailable | Code::InvalidState => "check `messaging status`.",
         Code::NotFound => "check the id or name.",
-        Code::Forbidden => "use a device or account that may do this.",
+        Code::Forbidden => "use a device or account that has permission.",
         Code::GuardedTurn => "reply only to the person who started this turn.",
         Code::RosterConflict => "run the command again.",
         Code::InviteInvalid => "ask the admin for a new invite.",
@@ -38,15 +38,15 @@ pub(crate) const fn of(code: Code) -> &'static str {
         Code::BindingInvalid => "sign in again with the account this device belongs to.",
         Code::JellyUnavailable | Code::DirectoryUnavailable => "try again in a few minutes.",
         Code::LogConflict => "try again in ten seconds.",
-        Code::DeviceLimit => "run `messaging device list` and remove one.",
+        Code::DeviceLimit => "run `messaging device list`, and remove a device.",
         Code::AdmissionRequired | Code::AdmissionInvalid => "run `messaging login`.",
         Code::DirectoryInconsistent => {
-            "run `messaging doctor` and tell whoever runs the directory."
+            "run `messaging doctor`, and contact the directory's operator."
         }
         Code::UnknownDevice => "run `messaging device status`.",
         Code::LoginUnsupported => "use `messaging link` with another device.",
         Code::LoginDenied => "run `messaging login` again.",
-        Code::GrantRequired => "use the host's own window for this.",
+        Code::GrantRequired => "do this in the host application.",
         Code::GrantInvalid => "approve it again in the host.",
         Code::TicketRequired => "start this from the host.",
         Code::TicketInvalid => "start this from the host again.",
@@ -67,7 +67,7 @@ pub(crate) const fn of_rejected(code: Code) -> &'static str {
 /// The next step when a call found nothing under the name or id that it was given: where the right one can be seen.
 pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
     Some(match method {
-        Method::PeopleGet | Method::CardGet => "look with `messaging people search`.",
+        Method::PeopleGet | Method::CardGet => "search with `messaging people search`.",
         Method::GrantSet
         | Method::GrantSetPreview
         | Method::GrantList
@@ -79,7 +79,7 @@ pub(crate) const fn when_not_found(method: Method) -> Option<&'static str> {
         | Method::ChannelInvite
         | Method::ChannelRemove
         | Method::ChannelLeave => {
-            "look for persons with `messaging people search`, and for your channels with `messaging channel list`."
+            "find people with `messaging people search`, and your channels with `messaging channel list`."
         }
         Method::RequestAnswer | Method::RequestAnswerPreview => "check `messaging request list`.",
         Method::TaskGet | Method::TaskCancel | Method::TaskUpdate => "check `messaging task list`.",
@@ -101,23 +101,23 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
     match cause {
         Cause::Clock => (
             "clock_skew",
-            "this machine's clock and the relay's are too far apart",
-            "set this machine's clock (its date too), for example with `timedatectl set-ntp true`.",
+            "this device's clock differs too much from the relay's",
+            "set this device's date and time, for example with `timedatectl set-ntp true`.",
         ),
         Cause::ProxyRefused => (
             "proxy_refused",
-            "the proxy did not let the connection through",
-            "have the proxy let the relay through, or name the relay in NO_PROXY, then run `messaging daemon restart`.",
+            "the proxy refused the connection",
+            "allow the relay in the proxy, or add the relay to NO_PROXY, then run `messaging daemon restart`.",
         ),
         Cause::ProxyPassword => (
             "proxy_password",
-            "the proxy wants another user or password",
+            "the proxy requires a valid user name and password",
             "put them in HTTPS_PROXY (http://user:password@host:port), then run `messaging daemon restart`.",
         ),
         Cause::ProxyUnusable => (
             "proxy_unusable",
-            "the proxy does not answer, or its address is not understood",
-            "set HTTPS_PROXY to http://host:port of a proxy that is there, or unset it, then run `messaging daemon restart`.",
+            "the proxy is not responding, or its address is invalid",
+            "set HTTPS_PROXY to the http://host:port of a running proxy, or unset it, then run `messaging daemon restart`.",
         ),
         Cause::CertificateUnknown => (
             "certificate_unknown",
@@ -132,7 +132,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::CertificateExpired => (
             "certificate_expired",
             "the relay's certificate has expired",
-            "check this machine's date; if it is right, ask the relay's operator to renew the certificate.",
+            "check this device's date; if it is right, ask the relay's operator to renew the certificate.",
         ),
         Cause::CertificateIsCa => (
             "certificate_is_ca",
@@ -141,7 +141,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         ),
         Cause::OtherRelay => (
             "relay_mismatch",
-            "the relay says that it is another one than its address names",
+            "the relay calls itself by a different address than the one you connected to",
             "connect to the address that `messaging-relay check-config` shows as relay-id, or have the relay's operator set --relay-id to the address that you use.",
         ),
         Cause::TurnedAway => (
@@ -156,7 +156,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         ),
         Cause::Behind => (
             "relay_behind",
-            "the relay lacks entries of the team, and mail waits until it has them back from its members",
+            "the relay is missing roster entries; mail is queued until the team's members restore them",
             "wait a minute; if this continues, ask the relay's operator to update it or to restore the team.",
         ),
     }

@@ -29,19 +29,20 @@ pub(crate) use trust::Blocked;
 /// What went wrong with a file, behind its name, and the next step.
 pub(crate) const fn words_of(problem: files::Problem) -> (&'static str, &'static str) {
     match problem {
-        files::Problem::Unreadable => ("cannot be read", "check who owns it and its mode."),
+        files::Problem::Unreadable => ("cannot be read", "check its owner and permissions."),
         files::Problem::NotText => {
             ("is not UTF-8 text", "save it as UTF-8 (not UTF-16), which the harness also needs.")
         }
-        files::Problem::Unwritable => {
-            ("or what is kept of it cannot be written", "check its folder and the home.")
-        }
-        files::Problem::Changed => ("was changed meanwhile", "run this again."),
+        files::Problem::Unwritable => (
+            "or its backup cannot be written",
+            "check the permissions of its folder and of the home.",
+        ),
+        files::Problem::Changed => ("was changed by another program", "run this again."),
         files::Problem::Dangling => {
-            ("is a link that leads nowhere", "make the file it names, or remove the link.")
+            ("is a broken symbolic link", "create the link's target, or remove the link.")
         }
         files::Problem::Locked => {
-            ("is read-only", "make it writable, or change it where it is made.")
+            ("is read-only", "make it writable, or change the source that generates it.")
         }
     }
 }

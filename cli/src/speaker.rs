@@ -75,12 +75,12 @@ impl Speaker {
             Self::Unseen if prompt::can_ask() => Ok(()),
             Self::Unseen => Err(Fault::new(
                 Code::Forbidden,
-                "whoever started this cannot be seen, and there is no terminal: it may be an agent",
+                "cannot tell whether an agent ran this command: the parent process is hidden, and there is no terminal",
             )
             .next("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
             Self::Unknown => Err(Fault::new(
                 Code::Forbidden,
-                "the process table cannot be read, so this shell may be an agent's",
+                "the process table cannot be read, so this shell may belong to an agent",
             )
             .next("if you are the person, run it with --yes and MESSAGING_AS_PERSON=1.")),
         }

@@ -59,7 +59,7 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
         ErrorKind::UnknownArgument if argument.starts_with('-') => {
             named("there is no option", argument.split('=').next().unwrap_or_default())
         }
-        ErrorKind::UnknownArgument => "there is one argument too many".to_owned(),
+        ErrorKind::UnknownArgument => "too many arguments".to_owned(),
         ErrorKind::MissingRequiredArgument => {
             let missing = match error.get(ContextKind::InvalidArg) {
                 Some(ContextValue::Strings(names)) => names.join(", "),
@@ -67,14 +67,14 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
             };
             format!("{missing} is missing")
         }
-        ErrorKind::MissingSubcommand => "the command needs another word".to_owned(),
-        ErrorKind::ArgumentConflict => format!("{argument} does not go with the other options"),
+        ErrorKind::MissingSubcommand => "a subcommand is required".to_owned(),
+        ErrorKind::ArgumentConflict => format!("{argument} cannot be used with the other options"),
         ErrorKind::TooManyValues => format!("{argument} has too many values"),
         ErrorKind::TooFewValues | ErrorKind::WrongNumberOfValues | ErrorKind::NoEquals => {
             format!("{argument} has too few values")
         }
         ErrorKind::InvalidUtf8 => "an argument is not UTF-8".to_owned(),
-        _ if argument.is_empty() => "the command line was not understood".to_owned(),
+        _ if argument.is_empty() => "invalid command line".to_owned(),
         _ => {
             let due = due(error).map(|due| format!(": expected {due}")).unwrap_or_default();
             format!("invalid value for {argument}{due}")
@@ -90,25 +90,25 @@ pub(crate) fn fault(error: &clap::Error, args: &[OsString]) -> Fault {
         _ => None,
     };
     let remedy = match (suggested, allowed) {
-        (Some(name), _) => format!("did you mean `{name}`? `{command} --help` tells more."),
+        (Some(name), _) => format!("did you mean `{name}`? See `{command} --help`."),
         (None, Some(values)) => format!("use one of {values}."),
         (None, None)
             if error.kind() == ErrorKind::UnknownArgument && command.ends_with("team join") =>
         {
-            "give the ticket on standard input; it is read from nowhere else.".to_owned()
+            "give the ticket on standard input, not as an argument.".to_owned()
         }
         (None, None) if is_loose_text(error.kind(), argument, &command) => {
             let example = example(&command).map(|example| format!(", as in `{example}`"));
             format!("put the text in quotes{}.", example.unwrap_or_default())
         }
         (None, None) if error.kind() == ErrorKind::MissingRequiredArgument => {
-            let example = example(&command).map(|example| format!("write it as in `{example}`; "));
+            let example = example(&command).map(|example| format!("for example, `{example}`; "));
             let channel = if command == "messaging send" {
-                " A channel stands in quotes, as in '#ops': a shell drops a bare # and what follows."
+                " Quote a channel, as in '#ops': a shell drops a bare # and what follows."
             } else {
                 ""
             };
-            format!("{}`{command} --help` tells more.{channel}", example.unwrap_or_default())
+            format!("{}see `{command} --help`.{channel}", example.unwrap_or_default())
         }
         (None, None) => format!("run `{command} --help`."),
     };
@@ -143,12 +143,12 @@ fn due(error: &clap::Error) -> Option<String> {
 fn grammar(of: &str) -> Option<&'static str> {
     Some(match of {
         "RosterPerson" | "PersonId" => {
-            "a name of letters, digits and dashes that begins with a letter, 32 at most"
+            "up to 32 letters, digits and dashes, starting with a letter"
         }
-        "Label" => "a name of letters, digits and dashes, 32 at most",
-        "SessionName" => "a name of letters, digits, dots, dashes and underscores, 64 at most",
+        "Label" => "up to 32 letters, digits and dashes",
+        "SessionName" => "up to 64 letters, digits, dots, dashes and underscores",
         "TeamName" => "1 to 64 characters",
-        "ulid" | "ulid length" | "ulid time" => "a whole id, of 26 characters",
+        "ulid" | "ulid length" | "ulid time" => "a full id of 26 characters",
         _ => return None,
     })
 }
@@ -220,17 +220,17 @@ mod tests {
         check(
             "messaging sned bob",
             "there is no command `sned`",
-            "did you mean `send`? `messaging --help` tells more.",
+            "did you mean `send`? See `messaging --help`.",
         );
         check(
             "messaging inbox --jsno",
             "there is no option `--jsno`",
-            "did you mean `--json`? `messaging inbox --help` tells more.",
+            "did you mean `--json`? See `messaging inbox --help`.",
         );
         check(
             "messaging team lisst",
             "there is no command `lisst`",
-            "did you mean `list`? `messaging team --help` tells more.",
+            "did you mean `list`? See `messaging team --help`.",
         );
         check(
             "messaging inbox --color blue",
@@ -244,14 +244,14 @@ mod tests {
         check(
             "messaging send",
             "<TO> is missing",
-            "write it as in `messaging send bob/api \"The build is green again.\"`; `messaging send --help` tells more. \
-             A channel stands in quotes, as in '#ops': a shell drops a bare # and what follows.",
+            "for example, `messaging send bob/api \"The build is green again.\"`; see `messaging send --help`. Quote \
+             a channel, as in '#ops': a shell drops a bare # and what follows.",
         );
         check(
             "messaging team create --person ada",
             "--relay <URL>, --name <TEAM> is missing",
-            "write it as in `messaging team create --relay wss://relay.example/v1/connect --name garden --person alice`; \
-             `messaging team create --help` tells more.",
+            "for example, `messaging team create --relay wss://relay.example/v1/connect --name garden --person \
+             alice`; see `messaging team create --help`.",
         );
     }
 
@@ -259,14 +259,10 @@ mod tests {
     fn a_text_without_quotes_is_told_of_them() {
         check(
             "messaging dm bob hello there",
-            "there is one argument too many",
+            "too many arguments",
             "put the text in quotes, as in `messaging dm bob \"Lunch?\"`.",
         );
-        check(
-            "messaging inbox bob",
-            "there is one argument too many",
-            "run `messaging inbox --help`.",
-        );
+        check("messaging inbox bob", "too many arguments", "run `messaging inbox --help`.");
     }
 
     #[test]
@@ -277,7 +273,7 @@ mod tests {
             (
                 "team invite 7up",
                 "<PERSON>",
-                "a name of letters, digits and dashes that begins with a letter, 32 at most",
+                "up to 32 letters, digits and dashes, starting with a letter",
             ),
             (
                 "team create --relay http://a --name t --person ada",
@@ -285,7 +281,7 @@ mod tests {
                 "an address with wss:// or https://; ws:// and http:// work only for localhost",
             ),
             ("request once 2", "<ID>", "an id, or the last four or more characters of one"),
-            ("team revoke 2", "<INVITE>", "a whole id, of 26 characters"),
+            ("team revoke 2", "<INVITE>", "a full id of 26 characters"),
         ] {
             let args: Vec<OsString> =
                 ["messaging"].into_iter().chain(line.split(' ')).map(OsString::from).collect();

@@ -13,20 +13,20 @@ use messaging_runtime::variables::variable;
 use crate::exit::StartError;
 use crate::host::{self, HostFault, HostFlags, Supervision};
 
-/// Runs the messaging daemon in the foreground.
+/// Run the messaging daemon in the foreground
 ///
-/// MESSAGING_HOME names the home when --home does not; MESSAGING_LOG (error, warn, info or debug)
-/// overrides log.level of config.json.
+/// MESSAGING_HOME sets the home folder unless --home is given. MESSAGING_LOG (error, warn, info or debug) overrides
+/// log.level in config.json.
 #[derive(Debug, Parser)]
 #[command(name = "messagingd", disable_version_flag = true, disable_help_subcommand = true)]
 pub(crate) struct Args {
-    /// The home folder [default: ~/.messaging]
+    /// Use this home folder [default: ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
-    /// Print the version, the store's schema and the protocol
+    /// Print the version, the database schema and the protocol
     #[arg(short = 'V', long)]
     pub(crate) version: bool,
-    /// Mend a damaged store instead: save what can be read, keep the old file beside it, say what came of it as JSON
+    /// Repair a damaged database and exit: recover readable data, keep the old file, and print the result as JSON
     #[arg(long, conflicts_with = "version")]
     pub(crate) repair: bool,
     /// Move the private keys to identity.json, for `messaging identity migrate`
@@ -42,7 +42,7 @@ pub(crate) struct Args {
     /// Exit with 0 after a failure that a restart cannot fix, because launchd restarts after every other status
     #[arg(long, conflicts_with_all = ["version", "repair"])]
     pub(crate) launchd: bool,
-    /// With --version: print them as JSON
+    /// With --version, print JSON
     #[arg(long, requires = "version")]
     pub(crate) json: bool,
     #[command(flatten)]

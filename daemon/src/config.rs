@@ -75,7 +75,7 @@ fn write(home: &Home, members: &Map<String, Value>) -> Result<(), StartError> {
     text.push(b'\n');
     if text.len() > CONFIG_BYTES {
         // No daemon would read it.
-        return Err(StartError::Config(Failure::invalid("it would become too large")));
+        return Err(StartError::Config(Failure::invalid("the file would be too large")));
     }
     os::write_private(&home.config(), &text).map_err(|error| system(error.kind()))
 }

@@ -260,10 +260,10 @@ fn engine_error(error: EngineError) -> StartError {
     match error {
         EngineError::Store(error) => StartError::Store(error),
         EngineError::OtherRealm => {
-            StartError::Config(Failure::invalid("realm: the store is of another one"))
+            StartError::Config(Failure::invalid("realm: the database belongs to another realm"))
         }
         EngineError::OtherMachine => {
-            let words = "it holds the keys of another machine than the store's";
+            let words = "its keys belong to a different device than the database";
             StartError::Identity(Failure::invalid(words))
         }
     }

@@ -116,8 +116,8 @@ pub enum PrivacyRule {
 impl PrivacyRule {
     fn text(self) -> &'static str {
         match self {
-            PrivacyRule::NotDirectory => "is not a real folder (a symbolic link counts as none)",
-            PrivacyRule::NotRegular => "is not a plain file (a symbolic link counts as none)",
+            PrivacyRule::NotDirectory => "is not a real folder (symbolic links are not allowed)",
+            PrivacyRule::NotRegular => "is not a regular file (symbolic links are not allowed)",
             PrivacyRule::ForeignOwner => "belongs to another user",
             PrivacyRule::WritableByOthers => "can be written by its group or by everyone",
             PrivacyRule::ReadableByOthers => "can be read by its group or by everyone",
@@ -127,11 +127,11 @@ impl PrivacyRule {
     fn remedy(self, what: &str) -> String {
         match self {
             PrivacyRule::NotDirectory => {
-                format!("put a real folder in the place of {what}, or name another home")
+                format!("replace {what} with a real folder, or use another home")
             }
-            PrivacyRule::NotRegular => format!("put a plain file in the place of {what}"),
+            PrivacyRule::NotRegular => format!("replace {what} with a regular file"),
             PrivacyRule::ForeignOwner => {
-                format!("run as the owner of {what}, or name another home with --home")
+                format!("run as the owner of {what}, or use another home with --home")
             }
             PrivacyRule::WritableByOthers if what == "home" => {
                 "run chmod go-w on the home folder".into()
@@ -197,27 +197,27 @@ impl StartError {
     pub fn remedy(&self) -> String {
         match self {
             StartError::BadVariable(name) => {
-                format!("set {name} to one of the values of messagingd --help")
+                format!("set {name} to a value listed in messagingd --help")
             }
-            StartError::NoHome => "name one with --home or MESSAGING_HOME".into(),
+            StartError::NoHome => "set one with --home or MESSAGING_HOME".into(),
             StartError::HomeTooLong { .. } => {
-                "name a shorter one with --home or MESSAGING_HOME".into()
+                "use a shorter path with --home or MESSAGING_HOME".into()
             }
             StartError::NotPrivate { what, rule } => rule.remedy(what),
             StartError::NotInGroup => {
                 "add the daemon's user to that group, or remove ipc.agentGroup from config.json"
                     .into()
             }
-            StartError::Owned { .. } => "use it, or stop it with: messaging daemon stop".into(),
+            StartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
             StartError::StoreRefused(_) => {
                 "stop the daemon, move the home aside, and set it up again".into()
             }
             StartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
             StartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
-            StartError::NotJson { .. } => "correct config.json there, then start again".into(),
-            StartError::Identity(_) => "restore identity.json from a copy, then start again".into(),
+            StartError::NotJson { .. } => "fix the syntax of config.json, then start again".into(),
+            StartError::Identity(_) => "restore identity.json from a backup, then start again".into(),
             StartError::Pairing(_) => {
-                "move pairing.json aside, start again, and prepare or pair anew".into()
+                "move pairing.json aside, start again, and repeat `messaging team prepare` or `messaging team pair`".into()
             }
             StartError::System { what, .. } => {
                 format!("check the disk and the permissions of {what}")
@@ -240,11 +240,11 @@ impl fmt::Display for StartError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.code())?;
         match self {
-            StartError::BadVariable(name) => write!(f, "{name} has a value that means nothing"),
-            StartError::NoHome => f.write_str("there is no home folder to use"),
+            StartError::BadVariable(name) => write!(f, "{name} has an invalid value"),
+            StartError::NoHome => f.write_str("cannot find a home folder"),
             StartError::HomeTooLong { bytes, limit } => write!(
                 f,
-                "the home's path is {bytes} bytes long, and a local socket's address leaves room for {limit}"
+                "the home's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
             ),
             StartError::NotPrivate { what, rule } => write!(f, "{what} {}", rule.text()),
             StartError::NotInGroup => {
@@ -264,10 +264,8 @@ impl fmt::Display for StartError {
             StartError::Pairing(failure) => write!(f, "pairing.json: {}", failure.at),
             StartError::System { what, error } => write!(f, "{what}: {}", error.kind()),
             StartError::Store(StoreError::Corrupt) => f.write_str("messaging.db is damaged"),
-            StartError::HalfRepaired => {
-                f.write_str("a repair of messaging.db was begun and did not end")
-            }
-            StartError::Beyond => f.write_str("nothing of messaging.db can be read"),
+            StartError::HalfRepaired => f.write_str("a repair of messaging.db was interrupted"),
+            StartError::Beyond => f.write_str("no data in messaging.db is readable"),
             StartError::Store(error) => write!(f, "messaging.db: {error}"),
             StartError::Host(fault) => fault.fmt(f),
             StartError::Keychain(error) => error.fmt(f),

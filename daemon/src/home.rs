@@ -325,7 +325,8 @@ mod tests {
     #[test]
     fn anothers_folder_is_refused() {
         if os::effective_uid() != 0 {
-            return; // only root can give a folder away
+            let skipped = b"skipped: only root can change a folder's owner\n";
+            return std::io::Write::write_all(&mut std::io::stderr(), skipped).unwrap();
         }
         let base = tempfile::tempdir().unwrap();
         let path = base.path().join("home");
@@ -349,7 +350,7 @@ mod tests {
                 let error = opened.unwrap_err();
                 assert_eq!(error.exit_status(), 64);
                 assert!(error.to_string().contains(&format!("{total} bytes")), "{error}");
-                assert!(error.to_string().contains(&format!("for {MAX_HOME_BYTES}")), "{error}");
+                assert!(error.to_string().contains(&format!("only {MAX_HOME_BYTES}")), "{error}");
                 assert!(!path.exists(), "nothing was written");
             }
         }

@@ -6,7 +6,7 @@
 
 #[cfg(not(unix))]
 compile_error!(
-    "this release has no daemon for this system: it keeps a home private by Unix modes and owners only"
+    "the daemon does not support this system: it needs Unix file modes and owners to keep the home private"
 );
 
 #[cfg(unix)]

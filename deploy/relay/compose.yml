@@ -81,12 +81,12 @@ services:
         condition: service_healthy
 
 networks:
-  # Only Caddy and the relay: whoever else were on it could name any client address.
+  # Only Caddy and the relay: any other container on this network could spoof a client address.
   proxied:
     internal: true
     ipam:
       config: [{subnet: 172.31.250.0/28}]
-  # For a Prometheus of yours: the metrics are readable to whoever reaches them.
+  # For your Prometheus: anyone who can reach the metrics can read them.
   watched:
     internal: true
   # Without IPv6 here, Docker proxies every IPv6 client from one IPv4 address, and they all share its limits.

@@ -13,52 +13,53 @@ use messaging_harness::workspace::Workspace;
 use messaging_runtime::variables::variable;
 use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 
-/// Tools with which a coding agent writes to other agents and reads what they write
+/// Run an MCP server that lets a coding agent send and read messages
 ///
-/// A client starts this program and speaks MCP with it on standard input and output; logs go to
-/// standard error. It registers one session with the daemon, connects again by itself, and starts
-/// a daemon only with --start-daemon. A request longer than 4 MiB is refused.
+/// An MCP client starts this program and talks to it on standard input and output; logs go to
+/// standard error. The server registers one session with the daemon and reconnects automatically.
+/// It starts a daemon only with --start-daemon. Requests over 4 MiB are refused.
 ///
-/// MESSAGING_HOME and MESSAGING_RUN name the daemon when the options do not, MESSAGING_DAEMON_UID a
-/// further user whose daemon is trusted, MESSAGING_SESSION_NAME the session's name,
-/// MESSAGING_SESSION_TICKET the file of a host's ticket.
+/// Environment: MESSAGING_HOME and MESSAGING_RUN locate the daemon unless the options are given.
+/// MESSAGING_DAEMON_UID trusts the daemon of one more user. MESSAGING_SESSION_NAME sets the session
+/// name. MESSAGING_SESSION_TICKET is the path of a host's session ticket.
 #[derive(Debug, Parser)]
 #[command(name = "messaging-mcp", version, verbatim_doc_comment)]
 pub(crate) struct Args {
-    /// The home folder [default: ~/.messaging]
+    /// Use this home folder [default: ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
-    /// The folder of the daemon's sockets, when it is not in the home
+    /// Look for the daemon's sockets here instead of in the home
     #[arg(long, value_name = "DIR")]
     run: Option<PathBuf>,
     /// Start the daemon first, unless it is running
     #[arg(long, conflicts_with = "run")]
     pub(crate) start_daemon: bool,
-    /// The name to register under [default: the ticket's name, or mcp]
+    /// Register the session under this name [default: the ticket's name, or mcp]
     #[arg(long, value_name = "SESSION", value_parser = name)]
     name: Option<SessionName>,
     /// Without --name or MESSAGING_SESSION_NAME, register under the name of the repository or worktree
     #[arg(long)]
     name_from_folder: bool,
-    /// The kind of agent that contacts see
+    /// Set the kind of agent that contacts see
     #[arg(long, value_name = "KIND", default_value = "mcp", value_parser = kind)]
     pub(crate) agent: ClientKind,
-    /// A channel that the agent may use; may be given several times
+    /// Let the agent use this channel; repeatable
     #[arg(long = "channel", value_name = "NAME", value_parser = channel)]
     pub(crate) channels: Vec<ChannelName>,
-    /// Tell the host of new messages that ask for it, where it takes such a channel (Claude Code, when it was started with it)
+    /// Push new messages that ask for a wake-up to the client, if it supports channels (Claude Code started with this
+    /// channel)
     #[arg(long)]
     pub(crate) push: bool,
     /// Save tokens: return results as short text instead of JSON, and list no output schemas
     #[arg(long)]
     pub(crate) compact: bool,
-    /// The most bytes of text in one answer
+    /// Limit the bytes of text in one tool result
     #[arg(long, value_name = "BYTES", default_value_t = ANSWER_BYTES, value_parser = answer_bytes)]
     pub(crate) max_answer_bytes: usize,
-    /// The file of a host's session ticket, read again at each registration
+    /// Read the host's session ticket from this file at each registration
     #[arg(long, value_name = "PATH")]
     ticket_file: Option<PathBuf>,
-    /// Log the course of things too
+    /// Log progress as well as errors
     #[arg(long)]
     pub(crate) verbose: bool,
 }
@@ -100,7 +101,7 @@ impl Args {
             Some(text) => Some(
                 text.to_str()
                     .and_then(|text| text.parse().ok())
-                    .ok_or("MESSAGING_DAEMON_UID is no user id")?,
+                    .ok_or("MESSAGING_DAEMON_UID is not a user id")?,
             ),
         };
         let run = self.run.clone().or_else(|| environment.run.clone().map(PathBuf::from));
@@ -113,7 +114,7 @@ impl Args {
                 let user = environment.user.as_ref();
                 Place::home(
                     &user
-                        .ok_or("there is no home folder; name one with --home")?
+                        .ok_or("cannot find a home folder; set one with --home")?
                         .join(".messaging"),
                 )
             }
@@ -153,7 +154,7 @@ impl Args {
             (None, None) => "mcp",
         };
         SessionName::parse(&input::address(text))
-            .map_err(|_| "MESSAGING_SESSION_NAME is no session name")
+            .map_err(|_| "MESSAGING_SESSION_NAME is not a valid session name")
     }
 
     /// Whether an option or a variable gives the name.
@@ -169,21 +170,21 @@ impl Args {
 
 fn name(text: &str) -> Result<SessionName, &'static str> {
     SessionName::parse(&input::address(text))
-        .map_err(|_| "not a session name: a-z, 0-9, '.', '_', '-'")
+        .map_err(|_| "expected a session name of a-z, 0-9, '.', '_', '-'")
 }
 
 fn kind(text: &str) -> Result<ClientKind, &'static str> {
     match ClientKind::parse(text) {
         Ok(kind) if kind.as_str() != "cli" => Ok(kind),
-        Ok(_) => Err("cli is the command line's own kind"),
-        Err(_) => Err("not a kind of agent: a-z, 0-9, '.', '_', '-'"),
+        Ok(_) => Err("the kind cli is reserved for the command line"),
+        Err(_) => Err("expected an agent kind of a-z, 0-9, '.', '_', '-'"),
     }
 }
 
 fn channel(text: &str) -> Result<ChannelName, &'static str> {
     let text = &input::address(text);
     let text = text.strip_prefix('#').unwrap_or(text);
-    ChannelName::parse(text).map_err(|_| "not a channel's name: a-z, 0-9, '-'")
+    ChannelName::parse(text).map_err(|_| "expected a channel name of a-z, 0-9, '-'")
 }
 
 fn answer_bytes(text: &str) -> Result<usize, String> {

@@ -80,7 +80,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     };
     // One thread: the tools wait for the daemon, they do not compute.
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
-        return complain(SYSTEM, "internal: the system gives no runtime");
+        return complain(SYSTEM, "internal: cannot start the async runtime");
     };
     runtime.block_on(prepared.serve());
     // A read of standard input may still be waiting, and nobody waits for it.
@@ -126,7 +126,7 @@ impl Prepared {
             channels: args.channels.clone(),
         };
         let fresh = handover.key.clone().or_else(|| seat::fresh_key(&mut SystemRandom));
-        let fresh = fresh.ok_or("no session key could be made")?;
+        let fresh = fresh.ok_or("cannot generate a session key")?;
         let waiting = Waiting::new(ask);
         let link = DaemonLink::new(place, wish, fresh, waiting, told, log);
         let random = || b64::encode(&random::bytes::<16>(&mut SystemRandom));

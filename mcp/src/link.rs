@@ -271,7 +271,7 @@ impl DaemonLink {
         let Some(path) = &self.wish.ticket_file else { return Ok(None) };
         let unreadable = ClientError::Unfit {
             code: Code::TicketInvalid,
-            message: "the file of the session's ticket cannot be read",
+            message: "the session ticket file cannot be read",
         };
         match std::fs::metadata(path) {
             Ok(found) if found.is_file() && found.len() <= TICKET_FILE_BYTES => {}

@@ -124,7 +124,10 @@ impl ServerHandler for Server {
             Ok(result(Answer { result: Err(error), news: None }, None).into())
         };
         let Some(tools) = self.conversations.tools(conversation).await else {
-            return refuse(Code::Internal, "this conversation could not be given a session".into());
+            return refuse(
+                Code::Internal,
+                "cannot register a session for this conversation".into(),
+            );
         };
         let peer = context.meta.get(GUARDED_PEER);
         let answer = match peer.map(|peer| peer.as_str().and_then(|id| PersonId::parse(id).ok())) {
@@ -135,8 +138,7 @@ impl ServerHandler for Server {
                 return refuse(Code::GuardedTurn, message);
             }
         };
-        let mut answer =
-            answer.ok_or_else(|| ErrorData::invalid_params("there is no such tool", None))?;
+        let mut answer = answer.ok_or_else(|| ErrorData::invalid_params("unknown tool", None))?;
         if let (Ok(value), None) = (&mut answer.result, peer) {
             tools.add_undelivered(value).await;
         }

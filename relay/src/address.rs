@@ -96,7 +96,7 @@ pub struct NotANetwork;
 
 impl fmt::Display for NotANetwork {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("not a range of addresses such as 10.0.0.0/8")
+        f.write_str("expected an address range such as 10.0.0.0/8")
     }
 }
 

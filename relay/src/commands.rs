@@ -72,15 +72,16 @@ impl Command {
 /// Every kind of store that a relay makes.
 const LAYOUTS: [&Layout; 2] = [&TEAM_RELAY, &DIRECTORY_RELAY];
 
-/// The relay of messaging/1: routes sealed envelopes between the machines of teams, and keeps them until they are taken.
+/// Run a messaging/1 relay, which routes end-to-end encrypted envelopes between devices and queues them until delivery
 ///
-/// It serves, unless a command is named. A reverse proxy terminates TLS, or the relay does with --tls-cert. Log lines go to stderr, one JSON object each.
+/// Without a command, starts the server. Terminate TLS in a reverse proxy, or in the relay with --tls-cert. Logs go to
+/// stderr, one JSON object per line.
 #[derive(Debug, Parser)]
 #[command(
     name = "messaging-relay",
     version = version::LINE,
     args_conflicts_with_subcommands = true,
-    after_help = "Each flag has a twin in the environment, MESSAGING_RELAY_<FLAG>; a flag wins. Repeatable flags take commas."
+    after_help = "Each flag can also be set as MESSAGING_RELAY_<FLAG>; the flag takes precedence. Repeatable flags accept comma-separated values."
 )]
 struct CommandLine {
     #[command(flatten)]

@@ -159,7 +159,7 @@ impl RelayId {
 }
 
 const NO_ORIGIN: Wrong =
-    Wrong("name the public origin with --relay-id, such as wss://relay.example");
+    Wrong("set the public origin with --relay-id, such as wss://relay.example");
 
 impl FromStr for RelayId {
     type Err = Wrong;
@@ -170,7 +170,7 @@ impl FromStr for RelayId {
         let has_own_path =
             |url: &String| url.matches('/').count() != 4 || !url.ends_with("/v1/connect");
         whole.filter(|url| !has_own_path(url)).and_then(|url| url::origin(&url)).map(Self).ok_or(Wrong(
-            "give an origin without a path, such as wss://relay.example (ws:// only for this machine)",
+            "give an origin without a path, such as wss://relay.example (ws:// only for localhost)",
         ))
     }
 }
@@ -262,7 +262,7 @@ fn nobody() -> GenesisPolicy {
 }
 
 fn founders(lists: &[String]) -> Result<GenesisPolicy, Wrong> {
-    const RULE: Wrong = Wrong("--genesis-allow takes machine ids, or `any` or `none` alone");
+    const RULE: Wrong = Wrong("--genesis-allow accepts device ids, or `any` or `none` alone");
     let words: Vec<&str> = lists.iter().flat_map(|list| input::list(list)).collect();
     match &words[..] {
         [] if !lists.is_empty() => Err(RULE),
@@ -283,7 +283,7 @@ const PREAUTH_PER_ADDRESS: usize = 128;
 /// The flags of a relay that serves. Each has its twin in the environment, `MESSAGING_RELAY_<FLAG>`.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Flags {
-    /// The address to listen on
+    /// Listen on this address
     #[arg(
         long,
         value_name = "HOST:PORT",
@@ -292,11 +292,11 @@ pub(crate) struct Flags {
     )]
     listen: Listen,
 
-    /// The database file, made when it is missing
+    /// Use this database file, creating it if needed
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_DB", default_value = "./relay.db")]
     db: PathBuf,
 
-    /// The origin under which clients reach this relay [default: wss://<listen> with TLS, else ws://<listen> on loopback]
+    /// Set the public origin that clients connect to [default: wss://<listen> with TLS, else ws://<listen> on loopback]
     #[arg(long, value_name = "ORIGIN", env = "MESSAGING_RELAY_RELAY_ID")]
     relay_id: Option<RelayId>,
 
@@ -304,64 +304,64 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_TLS_CERT")]
     tls_cert: Option<PathBuf>,
 
-    /// The certificate's PEM private key [default: the file of --tls-cert]
+    /// Use this PEM private key for the certificate [default: the --tls-cert file]
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_TLS_KEY")]
     tls_key: Option<PathBuf>,
 
-    /// Who may found a team: machine ids, `any` or `none`; repeatable [default: none]
+    /// Allow these devices to create teams: device ids, `any` or `none`; repeatable [default: none]
     #[arg(
         long,
-        value_name = "MACHINE|any|none",
+        value_name = "DEVICE|any|none",
         env = "MESSAGING_RELAY_GENESIS_ALLOW",
         allow_hyphen_values = true
     )]
     genesis_allow: Vec<String>,
 
-    /// A proxy whose X-Forwarded-For is believed; repeatable [default: none]
+    /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
     #[arg(long, value_name = "CIDR", env = "MESSAGING_RELAY_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<Network>))]
     trusted_proxy: Vec<Listed<Network>>,
 
-    /// Authenticated connections in total
+    /// Limit the total number of authenticated connections
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_CONNECTIONS", default_value_t = RelayLimits::default().connections, value_parser = count)]
     max_connections: usize,
 
-    /// Bytes buffered for sending, over all connections
+    /// Limit the bytes buffered for sending, across all connections
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_MAX_BUFFERED_BYTES", default_value_t = RelayLimits::default().buffered_bytes, value_parser = bytes)]
     max_buffered_bytes: usize,
 
-    /// Connections that have not authenticated yet, in total
+    /// Limit the total number of unauthenticated connections
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_PREAUTH_CONNECTIONS", default_value_t = PREAUTH_CONNECTIONS, value_parser = count)]
     preauth_connections: usize,
 
-    /// The same, from one client address (IPv6: one /64 network)
+    /// Limit unauthenticated connections per client address (per /64 for IPv6)
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_PREAUTH_PER_ADDRESS", default_value_t = PREAUTH_PER_ADDRESS, value_parser = count)]
     preauth_per_address: usize,
 
-    /// Envelopes waiting, in total
+    /// Limit the total number of queued envelopes
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_QUEUE_ROWS", default_value_t = RelayLimits::default().queue_rows, value_parser = at_least_1)]
     queue_rows: u64,
 
-    /// Bytes of waiting envelopes, in total
+    /// Limit the total bytes of queued envelopes
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_QUEUE_BYTES", default_value_t = RelayLimits::default().queue_bytes, value_parser = at_least_1)]
     queue_bytes: u64,
 
-    /// Ids remembered against resends, in total
+    /// Limit the total number of envelope ids kept for deduplication
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_ROWS", default_value_t = RelayLimits::default().seen_total, value_parser = at_least_1)]
     seen_rows: u64,
 
-    /// Ids remembered against resends, of one sender machine
+    /// Limit the envelope ids kept for deduplication per sending device
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SEEN_PER_SENDER", default_value_t = RelayLimits::default().seen_per_sender, value_parser = at_least_1)]
     seen_per_sender: u64,
 
-    /// Teams kept, in total
+    /// Limit the number of teams
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_TEAMS", default_value_t = RelayLimits::default().max_teams, value_parser = at_least_1)]
     max_teams: u64,
 
-    /// Serve Prometheus metrics on this address, to whoever reaches it [default: off]
+    /// Serve Prometheus metrics on this address, without authentication [default: off]
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_RELAY_METRICS")]
     metrics: Option<Listen>,
 
-    /// The least important events that are logged: error, warn, info or debug
+    /// Set the log level: error, warn, info or debug
     #[arg(long, value_name = "LEVEL", env = "MESSAGING_RELAY_LOG_LEVEL", default_value = "info", value_parser = level)]
     log_level: Level,
 

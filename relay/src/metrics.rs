@@ -84,7 +84,11 @@ impl Watch {
     }
 
     fn relay(&self, page: &mut Text, store_answers: bool) {
-        page.family("relay_build_info", Kind::Gauge, "Always 1: the release and its store schema.");
+        page.family(
+            "relay_build_info",
+            Kind::Gauge,
+            "Always 1; the labels give the version and the database schema.",
+        );
         let build = [("version", env!("CARGO_PKG_VERSION")), ("schema", schema())];
         page.sample("relay_build_info", &build, 1);
         let conditions = self.health.conditions(store_answers);
@@ -103,7 +107,7 @@ impl Watch {
         for (name, help, value) in [
             (
                 "process_resident_memory_bytes",
-                "Memory of the process that is in place.",
+                "Resident memory of the process.",
                 process::resident_bytes(),
             ),
             ("process_open_fds", "Open files and sockets.", process::open_files()),
@@ -115,7 +119,7 @@ impl Watch {
         page.one(
             "process_start_time_seconds",
             Kind::Gauge,
-            "When the process began, Unix time.",
+            "Start time of the process, Unix time.",
             seconds(self.started.0),
         );
     }
@@ -182,7 +186,7 @@ fn frames(page: &mut Text, survey: &Survey) {
     page.one(
         "relay_rate_limited_total",
         Kind::Counter,
-        "Frames over the budget of their machine.",
+        "Frames over their device's rate limit.",
         counts.rate_limited,
     );
 }
@@ -200,19 +204,19 @@ fn queue(page: &mut Text, survey: &Survey) {
         (
             "relay_seen_full_total",
             Kind::Counter,
-            "Envelopes refused because too many ids are remembered.",
+            "Envelopes refused because the deduplication table is full.",
             counts.seen_full,
         ),
-        ("relay_queue_rows", Kind::Gauge, "Envelopes waiting.", gauges.queue_rows),
-        ("relay_queue_bytes", Kind::Gauge, "Bytes of waiting envelopes.", gauges.queue_bytes),
-        ("relay_seen_rows", Kind::Gauge, "Ids remembered against resends.", gauges.seen_rows),
+        ("relay_queue_rows", Kind::Gauge, "Queued envelopes.", gauges.queue_rows),
+        ("relay_queue_bytes", Kind::Gauge, "Bytes of queued envelopes.", gauges.queue_bytes),
+        ("relay_seen_rows", Kind::Gauge, "Envelope ids kept for deduplication.", gauges.seen_rows),
     ] {
         page.one(name, kind, help, value);
     }
     page.one(
         "relay_queue_oldest_age_seconds",
         Kind::Gauge,
-        "How long the oldest envelope has waited; 0 when none does.",
+        "Age of the oldest queued envelope; 0 if the queue is empty.",
         seconds(oldest_ms),
     );
     page.each(
@@ -259,14 +263,14 @@ fn store(page: &mut Text, survey: &Survey) {
     page.one(
         "relay_commit_writes_total",
         Kind::Counter,
-        "Writes committed; a commit holds several.",
+        "Writes committed; a commit contains several.",
         counts.commit_writes,
     );
     let StoreSurvey { file, log_bytes, .. } = store.unwrap_or_default();
     page.each(
         "relay_store_bytes",
         Kind::Gauge,
-        "The database: what its file holds, what is free in it, and its write-ahead log.",
+        "Database size: used space, free space and write-ahead log.",
         "part",
         [("used", file.used), ("free", file.free), ("wal", log_bytes)],
     );
@@ -279,7 +283,7 @@ fn store(page: &mut Text, survey: &Survey) {
     page.one(
         "relay_store_errors_total",
         Kind::Counter,
-        "Writes that failed with an error of the store.",
+        "Writes that failed with a database error.",
         counts.store_errors,
     );
 }
@@ -298,7 +302,7 @@ fn errors(page: &mut Text, counts: &Metrics, tally: &Tally) {
 
 fn delays(page: &mut Text, delays: &Delays) {
     let name = "relay_event_loop_delay_seconds";
-    page.family(name, Kind::Summary, "How late a timer of the runtime fires, since the start.");
+    page.family(name, Kind::Summary, "Timer delay in the runtime, since startup.");
     for (quantile, delay) in
         [("0.5", delays.percentile(50)), ("0.99", delays.percentile(99)), ("1", delays.longest())]
     {

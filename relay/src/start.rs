@@ -87,44 +87,42 @@ impl StartError {
             Self::Listen(ErrorKind::PermissionDenied) => {
                 "choose a port of 1024 or above with --listen"
             }
-            Self::Listen(_) => "give an address of this machine with --listen",
-            Self::Metrics(_) => "give a free address of this machine with --metrics",
-            Self::NoRelayId => {
-                "name the public origin with --relay-id, such as wss://relay.example"
-            }
-            Self::InUse => "stop the relay that has it, or name another file with --db",
+            Self::Listen(_) => "give a local address with --listen",
+            Self::Metrics(_) => "give a free local address with --metrics",
+            Self::NoRelayId => "set the public origin with --relay-id, such as wss://relay.example",
+            Self::InUse => "stop the other relay, or use another file with --db",
             Self::Store(OpenError::Refused(_)) => {
-                "move the file, with its -wal and -shm, aside, or name another with --db"
+                "move the file aside with its -wal and -shm files, or use another with --db"
             }
             Self::Store(OpenError::Failed(_)) => {
-                "check that the file of --db and its folder can be written"
+                "check that the --db file and its folder are writable"
             }
             Self::Load(_) | Self::Directory(DirectoryRefused::Disagrees) => {
-                "restore the file of --db from a copy"
+                "restore the --db file from a backup"
             }
             Self::Witness(WitnessError::Io(_)) => {
-                "check that the file of --sth-witness and its folder can be written"
+                "check that the --sth-witness file and its folder are writable"
             }
-            Self::Witness(_) => "restore the file of --sth-witness from a copy",
+            Self::Witness(_) => "restore the --sth-witness file from a backup",
             Self::Directory(DirectoryRefused::Store(_)) => {
-                "check that the file of --db and its folder can be written"
+                "check that the --db file and its folder are writable"
             }
             Self::Directory(DirectoryRefused::OtherRealm(_)) => {
-                "start it as before, with the same --relay-id, --issuer and --resource, or name another file with --db"
+                "start with the same --relay-id, --issuer and --resource as before, or use another file with --db"
             }
             Self::Directory(DirectoryRefused::UsedKey) => {
-                "give the newest epoch key, or a new one of `messaging-relay keygen`"
+                "give the newest epoch key, or a new one from `messaging-relay keygen`"
             }
             Self::Directory(DirectoryRefused::EpochKey) => {
-                "give the epoch key before with --previous-epoch-key"
+                "give the previous epoch key with --previous-epoch-key"
             }
             Self::Directory(DirectoryRefused::OtherWitness) => {
-                "name this directory's own file with --sth-witness"
+                "give this directory's own file with --sth-witness"
             }
             Self::Directory(DirectoryRefused::BehindWitness { .. }) => {
-                "restore a newer copy of the database; without one every client would see a fork"
+                "restore a newer backup of the database; otherwise every client would see a fork"
             }
-            Self::Thread(_) => "allow this user more threads",
+            Self::Thread(_) => "raise this user's thread limit",
             Self::Tls(error) => error.next(),
         }
     }
@@ -136,9 +134,9 @@ impl fmt::Display for StartError {
             Self::Listen(kind) => write!(f, "cannot listen: {kind}"),
             Self::Metrics(kind) => write!(f, "cannot serve metrics: {kind}"),
             Self::NoRelayId => f.write_str("the relay has no public origin"),
-            Self::InUse => f.write_str("another relay has the database"),
+            Self::InUse => f.write_str("another relay is using the database"),
             Self::Store(error) => error.fmt(f),
-            Self::Load(error) => write!(f, "cannot read the store: {error}"),
+            Self::Load(error) => write!(f, "cannot read the database: {error}"),
             Self::Witness(error) => error.fmt(f),
             Self::Directory(refused) => refused.fmt(f),
             Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),

@@ -10,7 +10,7 @@ use crate::render::Report;
 
 /// List your agents and read their conversations
 ///
-/// Looking changes nothing: nothing is marked read, and nobody is told.
+/// These commands mark nothing as read and send no read receipts.
 ///
 /// Examples:
 ///   messaging agents

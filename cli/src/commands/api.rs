@@ -17,9 +17,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Call any method of the daemon and print its result
+/// Call a daemon method and print its result
 ///
-/// The parameters are a JSON object: from the argument, from a file as @FILE, or from standard input for `-`.
+/// Give the parameters as a JSON object: in the argument, in a file as @FILE, or on standard input with `-`.
 ///
 /// Examples:
 ///   messaging api daemon.health
@@ -30,13 +30,13 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Api {
-    /// The method
+    /// Method name, from docs/methods.md
     #[arg(value_name = "METHOD", add = ArgValueCompleter::new(complete::methods))]
     method: String,
-    /// Its parameters; none when left out
+    /// Parameters as a JSON object [default: none]
     #[arg(value_name = "PARAMS")]
     params: Option<String>,
-    /// A file with the host's grant for this call
+    /// Read the host's grant for this call from a file
     #[arg(long, value_name = "FILE")]
     grant_file: Option<PathBuf>,
 }
@@ -74,7 +74,7 @@ impl Api {
 fn advised(fault: Fault, method: &str) -> Fault {
     match (fault.code, Method::parse(method)) {
         (Code::InvalidRequest, None) => {
-            fault.next("find its name in docs/methods.md, or by Tab (`messaging completions`).")
+            fault.next("find the method name in docs/methods.md, or with Tab completion (`messaging completions`).")
         }
         (Code::NotFound, Some(known)) if known.row().key == KeyScope::Key => fault.next(
             "use `messaging inbox`, `read`, `send` or `task`, which register a session first.",
@@ -88,14 +88,14 @@ fn object(text: &[u8]) -> Result<Value, Fault> {
     match json::parse(text.as_bytes(), LINE_BYTES) {
         Ok(value) if value.is_object() => Ok(value),
         _ => Err(Fault::usage(
-            "the parameters are no JSON object",
-            "write them as in '{\"limit\":10}', without names twice.",
+            "the parameters are not a JSON object",
+            "use an object without duplicate keys, as in '{\"limit\":10}'.",
         )),
     }
 }
 
 fn from_file(path: &Path, most: usize) -> Result<Vec<u8>, Fault> {
-    let unreadable = |_| Fault::usage("the file could not be read", "check that it is there.");
+    let unreadable = |_| Fault::usage("the file could not be read", "check that the file exists.");
     let mut file = std::fs::File::open(path).map_err(unreadable)?;
     bounded(&mut file, most)
 }
@@ -111,7 +111,7 @@ fn bounded(from: &mut impl std::io::Read, most: usize) -> Result<Vec<u8>, Fault>
     let mut bytes = Vec::new();
     from.take(limit)
         .read_to_end(&mut bytes)
-        .map_err(|_| Fault::usage("the input could not be read", "check that it is there."))?;
+        .map_err(|_| Fault::usage("the input could not be read", "check that the file exists."))?;
     if bytes.len() > most {
         return Err(Fault::new(Code::TooLarge, "the input is too long"));
     }

@@ -18,12 +18,12 @@ use crate::prompt;
 use crate::render::{Facts, Report};
 use crate::screen::Style;
 
-/// Approve another device of yours by the link that it shows
+/// Approve another of your devices, using the link that it shows
 ///
-/// What the link asks for is shown, with six digits and the new device's fingerprint. Its own screen shows the same two: compare
-/// both there, then type the digits. A device that is let in reads and writes as you.
+/// Shows the request, a six-digit code and the new device's fingerprint. Compare both with the new device's screen,
+/// then type the digits. An approved device can read and write as you.
 ///
-/// Where nobody can be asked, the digits are read from standard input, behind the link if that comes from there too.
+/// Without a terminal, the digits are read from standard input, after the link if the link is given there too.
 ///
 /// Examples:
 ///   messaging approve
@@ -34,7 +34,7 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Approve {
-    /// The link [default: asked for, or the first line of standard input]
+    /// Device link from `messaging link` [default: prompt, or the first line of standard input]
     #[arg(value_name = "LINK")]
     link: Option<String>,
 }
@@ -52,20 +52,20 @@ impl Approve {
         let others = daemon.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let is_taken = others.iter().any(|one| one.current && one.label == ask.label);
         context.present(|_| facts(&ask, is_taken));
-        let digits = line("The six digits that the new device shows: ").await?;
+        let digits = line("Six-digit code shown on the new device: ").await?;
         let digits: String = digits.chars().filter(|c| !c.is_whitespace() && *c != '-').collect();
         let sas = Sas::parse(&digits).map_err(|_| {
-            Fault::usage("those are not six digits; nothing was done", "run it again.")
+            Fault::usage("the code must be six digits; nothing was done", "run it again.")
         })?;
         let approved = daemon.call::<call::DeviceApprove>(&Params { link, sas }).await;
         let approved = approved.map_err(|fault| {
             fault.next_if(
                 Code::InvalidRequest,
-                "look at the new device's screen again; when it shows other digits, do not let it in.",
+                "check the new device's screen again; if it shows different digits, do not approve it.",
             )
         })?;
-        let report = Report::of(&approved, format!("let {} in\n", approved.label));
-        Ok(report.noting("Next: look at the new device, which is ready within a minute."))
+        let report = Report::of(&approved, format!("approved {}\n", approved.label));
+        Ok(report.noting("Next: check the new device, which will be ready within a minute."))
     }
 }
 
@@ -76,8 +76,8 @@ async fn line(question: &str) -> Result<String, Fault> {
     }
     prompt::piped(TICKET_CHARS).await.ok_or_else(|| {
         Fault::usage(
-            "there is nobody to ask, and nothing more on standard input; nothing was done",
-            "run it in a terminal, or give the link and the digits on standard input, a line each.",
+            "there is no terminal to prompt on, and standard input has ended; nothing was done",
+            "run the command in a terminal, or give the link and the digits on standard input, one per line.",
         )
     })
 }
@@ -87,12 +87,12 @@ fn facts(ask: &ApproveAsk, is_taken: bool) -> Facts {
     let mut facts = Facts::default();
     facts.add("New device", format!("{} ({})", ask.label, kind(ask.kind)));
     if is_taken {
-        let words = "another device of yours is called so; for another name run `messaging link --label NAME` there";
-        facts.styled("Its name", words, Style::Warn);
+        let words = "another of your devices has this label; to change it, run `messaging link --label NAME` on the new device";
+        facts.styled("Label", words, Style::Warn);
     }
     facts.add("Digits", ask.sas.as_str());
     facts.add("Fingerprint", fingerprint(&ask.device));
-    facts.add("Compare", "both with the new device's own screen; when they differ, stop here");
+    facts.add("Compare", "both with the new device's screen, and stop if they differ");
     facts
 }
 

@@ -37,11 +37,11 @@ use crate::names::Names;
 use crate::remedy;
 use crate::render::Report;
 
-/// Ask an agent something and wait for the answer
+/// Ask an agent a question and wait for the answer
 ///
-/// It ends with whatever comes first: the answer, which is printed and marked read; `expired`; `ended`, when it was refused or
-/// nobody is left who could answer; `held`, when the other person has to allow it first; or `pending` when the time is over.
-/// What is pending goes on with the same text and the --key that is named then: nothing is sent twice.
+/// Prints the answer and marks it as read. Other outcomes are `expired`, `ended` (the question was refused, or the
+/// agent is gone), `held` (waiting for the other person's approval) and `pending` (the wait timed out). To keep
+/// waiting, repeat the command with the same text and the --key that is printed: nothing is sent twice.
 ///
 /// Examples:
 ///   messaging ask bob/api "Which port does the test server use?"
@@ -52,25 +52,25 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Ask {
-    /// <person>/<agent>[@label] or me/<agent>[@label]
+    /// Agent to ask: <person>/<agent>[@label] or me/<agent>[@label]
     #[arg(value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
-    /// The question; `-` reads standard input
+    /// Question text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// How long to wait, up to 50 seconds
+    /// Wait this long for the answer, up to 50 seconds
     #[arg(long, value_name = "TIME", default_value = "50s", value_parser = seconds)]
     wait: Duration,
-    /// As a task, whose result is the answer
+    /// Send the question as a task, and wait for its result
     #[arg(long)]
     task: bool,
-    /// A file to send along, up to eight times
+    /// Attach a file (up to 8)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
-    /// The key of a question that was asked before; or one of your own for a new one
+    /// Set an idempotency key; reuse an earlier key to keep waiting without resending
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// The mailbox to ask from [default: cli]
+    /// Send from this mailbox [default: cli]
     #[arg(long = "as", value_name = "NAME", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: Option<SessionName>,
 }
@@ -94,7 +94,7 @@ impl Ask {
         let to = Recipient::parse(&self.to)?;
         if !to.is_agent() {
             return Err(Fault::usage(
-                "only an agent can be asked, and this is a person or a channel",
+                "only an agent can be asked, but the address is a person or a channel",
                 "name an agent, as in bob/api, or write to them with `messaging send`.",
             ));
         }
@@ -112,7 +112,7 @@ impl Ask {
         reported.map_err(|fault| {
             let message = format!("the question was sent, but waiting failed: {}", fault.message);
             let remedy = format!(
-                "{} Then ask the same with --key {key}; nothing is sent twice.",
+                "{} Then repeat the command with --key {key}; nothing is sent twice.",
                 fault.remedy
             );
             Fault { message: message.into(), ..fault }.next(remedy)
@@ -189,17 +189,17 @@ async fn report(
                     Some(ItemRead::Received { item, message }) => {
                         received(context, &names, item, message)
                     }
-                    _ => format!("answered by {to}; the answer is in the inbox no more\n"),
+                    _ => format!("answered by {to}; the answer is no longer in the inbox\n"),
                 }
             }
         },
         Outcome::Pending => {
             exit = Exit::WaitEnded;
             note = Some(format!(
-                "Next: ask the same with --key {key} to wait on; nothing is sent twice."
+                "Next: repeat the command with --key {key} to keep waiting; nothing is sent twice."
             ));
             let why = if look.stage == Stage::Accepted && posted.link.is_offline().await {
-                "; this machine is offline, and the question goes out when it is connected"
+                "; this device is offline, and the question will be sent when it reconnects"
             } else {
                 ""
             };
@@ -208,13 +208,13 @@ async fn report(
         Outcome::Held => {
             exit = Exit::WaitEnded;
             note = Some(format!(
-                "Next: ask the same with --key {key} later, when they have allowed it."
+                "Next: repeat the command with --key {key} after they approve the question."
             ));
-            format!("held: the person of {to} has to allow it first\n")
+            format!("held: waiting for approval from the owner of {to}\n")
         }
         Outcome::Expired => {
             exit = Exit::Failed;
-            format!("expired: it did not reach {to} in time\n")
+            format!("expired: the question did not reach {to} in time\n")
         }
         Outcome::Ended => {
             exit = look.code.map_or(Exit::NotFound, Exit::of);
@@ -224,8 +224,8 @@ async fn report(
                     exit = Exit::Failed;
                     task::show::report(&context.screen, &names, found).text
                 }
-                (_, Some(code)) => format!("ended: {to} refuses it: {code}\n"),
-                (_, None) => format!("ended: {to} is gone, and nobody will answer\n"),
+                (_, Some(code)) => format!("ended: {to} refused the question: {code}\n"),
+                (_, None) => format!("ended: {to} is gone and cannot answer\n"),
             }
         }
     };

@@ -20,8 +20,8 @@ use crate::render::Report;
 
 /// Create and manage group chats
 ///
-/// A channel is named by the name that this machine holds it under. Quote the `#`, which a shell takes for the start of
-/// a comment, or leave it out.
+/// Refer to a channel by its name on this device. Quote the `#` or omit it, because a shell treats it as the start of a
+/// comment.
 ///
 /// Examples:
 ///   messaging channel create ops bob carol
@@ -68,7 +68,7 @@ async fn find(link: &Link<'_>, name: &ChannelName) -> Result<ConversationView, F
     let wanted = Room::Channel(name.clone());
     let found = channels(link).await?.into_iter().find(|view| view.conversation == wanted);
     found.ok_or_else(|| {
-        Fault::new(Code::NotFound, "you are in no channel of that name")
+        Fault::new(Code::NotFound, "you are not in a channel of that name")
             .next("check `messaging channel list`.")
     })
 }

@@ -29,9 +29,9 @@ use transcript::Transcript;
 
 /// List conversations, show one, or chat interactively (--follow)
 ///
-/// Before a line of yours stands how far it came: `·` on its way, `?` waits for the other person, `✓` on a machine
-/// of everybody, `✗` refused. At a terminal the lines shown count as read. With --follow new lines come as they are
-/// written; what you type there is sent by Enter, Alt-Enter begins a new row, and /quit or Ctrl-D ends.
+/// Your messages have a delivery mark: `·` sending, `?` waiting for the other person, `✓` delivered to everyone, `✗`
+/// refused. On a terminal, the messages shown are marked as read. With --follow, new messages appear as they arrive:
+/// Enter sends, Alt-Enter inserts a line break, and /quit or Ctrl-D exits.
 ///
 /// Examples:
 ///   messaging chat
@@ -43,7 +43,7 @@ use transcript::Transcript;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Chat {
-    /// <person>, '#<channel>' or me; all conversations when left out
+    /// Conversation to show: <person>, '#<channel>' or me [default: list all conversations]
     #[arg(value_name = "WITH", add = ArgValueCompleter::new(complete::rooms))]
     with: Option<String>,
     #[command(flatten)]
@@ -54,25 +54,25 @@ pub(crate) struct Chat {
 #[derive(Debug, clap::Args)]
 #[group(id = "view", multiple = true)]
 pub(in crate::commands) struct View {
-    /// At most this many lines [default: 50]
+    /// Show at most this many chat messages [default: 50]
     #[arg(short = 'n', long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=100))]
     limit: Option<u64>,
-    /// The latest lines before this number
+    /// Show the messages just before this sequence number
     #[arg(long, value_name = "SEQ", conflicts_with_all = ["after", "follow"])]
     before: Option<u64>,
-    /// The earliest lines after this number
+    /// Show the messages just after this sequence number
     #[arg(long, value_name = "SEQ", conflicts_with = "follow")]
     after: Option<u64>,
-    /// One thread only, named by any line of it
+    /// Show only the thread that contains this message
     #[arg(long, value_name = "ID")]
     thread: Option<Ulid>,
-    /// Go on with what is written from now on
+    /// Keep running and show new messages
     #[arg(short, long)]
     follow: bool,
-    /// Do not count the lines as read
+    /// Do not mark messages as read
     #[arg(long)]
     keep_unread: bool,
-    /// Show the id of each line, which `send --reply` takes
+    /// Show message ids, for use with `send --reply`
     #[arg(long)]
     ids: bool,
 }
@@ -83,7 +83,7 @@ impl Chat {
             Some(with) => self.view.show(context, Recipient::parse(&with)?).await,
             None if self.view.is_default() => list(context).await,
             None => Err(Fault::usage(
-                "these options are for one conversation",
+                "these options need a conversation",
                 "name a person or '#<channel>'.",
             )),
         }
@@ -133,9 +133,9 @@ impl View {
         let note = match (page.lines.first(), page.lines.last()) {
             _ if skipped.is_some() => skipped,
             (_, Some(last)) if page.more && self.after.is_some() => {
-                Some(format!("There is more: --after {}", last.seq))
+                Some(format!("More results: --after {}", last.seq))
             }
-            (Some(first), _) if page.more => Some(format!("There is more: --before {}", first.seq)),
+            (Some(first), _) if page.more => Some(format!("More results: --before {}", first.seq)),
             _ => None,
         };
         let note = advice.into_iter().chain(note).reduce(|first, next| format!("{first}\n{next}"));
@@ -183,7 +183,7 @@ async fn page(
     match link.call::<call::ConvRead>(&read).await? {
         ConvPage::Lines { lines, more, .. } => Ok(Page { lines, more }),
         ConvPage::Agent { .. } => Err(Fault::local(
-            "the daemon answered with another kind of page",
+            "the daemon returned an unexpected kind of page",
             "run `messaging doctor`.",
         )),
     }
@@ -229,7 +229,7 @@ fn skipped(
         0 => None,
         left => Some(format!(
             "{} not shown, so nothing is marked as read: --after {up_to}",
-            counted(left, "unread line")
+            counted(left, "unread chat message")
         )),
     }
 }

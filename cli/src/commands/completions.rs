@@ -5,7 +5,7 @@ use clap::ValueEnum;
 
 use crate::fault::Fault;
 use crate::render::Report;
-use crate::{complete, shell_completion};
+use crate::shell_completion;
 
 /// Print a script that completes commands, flags, names and ids in a shell
 ///
@@ -19,7 +19,7 @@ use crate::{complete, shell_completion};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Completions {
-    /// The shell
+    /// Shell to print the script for
     #[arg(value_name = "SHELL")]
     shell: Shell,
 }
@@ -46,8 +46,8 @@ impl Completions {
             shell_completion::script(name).and_then(|script| String::from_utf8(script).ok());
         let script = script.ok_or_else(|| {
             Fault::local(
-                "there is no script for that shell",
-                "use one of the shells that the help names.",
+                "unsupported shell",
+                "use a shell listed in `messaging completions --help`.",
             )
         })?;
         Ok(Report::new(serde_json::json!({"shell": name, "script": script}), script))

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Start, stop and watch the daemon of this machine
+/// Start, stop and inspect this device's daemon
 ///
 /// Examples:
 ///   messaging daemon start

@@ -12,9 +12,9 @@ use crate::render::Report;
 
 /// Run a local demo: two agents exchange an encrypted message and a task
 ///
-/// Starts a relay and two daemons in a temporary folder, founds a team, invites a second person, and sends a message from
-/// one agent to another, which waits until its person allows it. Then it shows what the relay could see of it, and a task,
-/// stops everything and deletes the folder. Nothing of yours is touched, and nothing leaves this machine.
+/// Starts a relay and two daemons in a temporary folder, creates a team and invites a second person. One agent sends a
+/// message to another, and the message waits for approval. The demo then shows what the relay saw, runs a task, stops
+/// everything and deletes the folder. Your own data is not touched, and nothing leaves this computer.
 ///
 /// Examples:
 ///   messaging demo
@@ -25,10 +25,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Demo {
-    /// Keep the folder, and say where it is
+    /// Keep the temporary folder and print its path
     #[arg(long)]
     keep: bool,
-    /// How long to pause between the steps on a terminal
+    /// Set the pause between steps on a terminal
     #[arg(long, value_name = "SPEED", default_value = "normal")]
     speed: Speed,
 }
@@ -39,7 +39,7 @@ enum Speed {
     Slow,
     /// Half a second.
     Normal,
-    /// Not at all.
+    /// No pause.
     Fast,
 }
 

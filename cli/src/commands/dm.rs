@@ -2,10 +2,12 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::input;
 
 use super::chat::View;
 use super::send::Letter;
-use crate::address::Recipient;
+use crate::address::{Recipient, or_teammate};
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
@@ -13,7 +15,7 @@ use crate::render::Report;
 
 /// Send or read direct messages
 ///
-/// With a text it is `messaging send`; without, `messaging chat`.
+/// With a text, works like `messaging send`. Without one, works like `messaging chat`.
 ///
 /// Examples:
 ///   messaging dm bob "Lunch?"
@@ -23,10 +25,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Dm {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
-    /// The text; `-` reads standard input
+    /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true, conflicts_with = "view")]
     text: Option<String>,
     #[command(flatten)]
@@ -38,13 +40,21 @@ impl Dm {
         let whom = Recipient::parse(&self.person)?;
         if !whom.is_person() {
             return Err(Fault::usage(
-                "this is no person",
-                "name a person, as in bob; `messaging send` takes agents and channels.",
+                "expected a person, but the address is an agent or a channel",
+                "name a person, as in bob; use `messaging send` for agents and channels.",
             ));
         }
-        match self.text {
+        let typed = input::address(&self.person);
+        let done = match self.text {
             Some(text) => Letter::line_to(self.person, text).send_line(context, whom).await,
             None => self.view.show(context, whom).await,
+        };
+        match done {
+            Err(fault) if fault.code == Code::NotFound => match context.connect().await {
+                Ok(link) => Err(or_teammate(&link, fault, &typed).await),
+                Err(_) => Err(fault),
+            },
+            done => done,
         }
     }
 }

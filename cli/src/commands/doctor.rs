@@ -22,7 +22,7 @@ use crate::screen::{Screen, Style};
 /// Find problems in this device's setup, and suggest a fix
 ///
 /// Checks the home, the daemon, the relay, and each coding harness that is set up for you or for the current project.
-/// Nothing is changed. The status is 9 when something failed; warnings do not count.
+/// Nothing is changed. Exits with status 9 if a check fails; warnings do not count.
 ///
 /// Examples:
 ///   messaging doctor
@@ -33,7 +33,7 @@ use crate::screen::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Doctor {
-    /// Say what to do about everything that is not in order
+    /// Suggest a fix for every problem, not only the first
     #[arg(long)]
     full: bool,
 }
@@ -176,29 +176,33 @@ fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check 
     match greeting {
         // Two builds of one version have the same hello.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
-            let message = format!("process {} runs a program that was replaced since", hello.pid);
+            let message =
+                format!("process {} is running a binary that has since been replaced", hello.pid);
             Check::warn(id, message, "run `messaging daemon restart`.").coded("program_replaced")
         }
         Ok(hello) if hello.clone().admit().is_ok() => {
-            Check::ok(id, format!("release {} answers, process {}", release(), hello.pid))
+            Check::ok(id, format!("version {} is running, process {}", release(), hello.pid))
         }
         Ok(hello) => {
             let found = messaging_core::peer_text::one_line(&hello.version, 40);
-            let message = format!("release {found} answers, and this is release {}", release());
+            let message =
+                format!("the daemon is version {found}, but this program is version {}", release());
             let code = messaging_core::code::Code::DaemonMismatch;
             Check::fail(id, message, crate::remedy::of(code)).coded(code.as_str())
         }
         Err(error) if is_hidden(error) => {
-            let next = "run it outside the sandbox, or let the sandbox reach the sockets in run/; do not start a second daemon.";
+            let next = "run the command outside the sandbox, or allow the sandbox to use the sockets in run/; do not start a second daemon.";
             Check::fail(id, error.message(), next).coded("socket_unreachable")
         }
-        Err(error) if matches!(error, ClientError::Untrusted(_)) => {
-            Check::fail(id, error.message(), "mend what is said of the home and its run/ first.")
-                .coded(error.code().as_str())
-        }
+        Err(error) if matches!(error, ClientError::Untrusted(_)) => Check::fail(
+            id,
+            error.message(),
+            "first fix the problems reported for the home and its run/ folder.",
+        )
+        .coded(error.code().as_str()),
         Err(error @ (ClientError::Silent | ClientError::Mismatch(Mismatch::NotAHello))) => {
             // It hangs or is suspended, and no restart ends it.
-            let next = "run `messaging daemon stop`, which says what to look at.";
+            let next = "run `messaging daemon stop`, which explains what to check.";
             Check::fail(id, error.message(), next).coded(error.code().as_str())
         }
         Err(error) => Check::fail(id, error.message(), crate::remedy::of(error.code()))

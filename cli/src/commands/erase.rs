@@ -16,10 +16,10 @@ use crate::render::{Facts, Report};
 
 /// Permanently erase your account from the directory
 ///
-/// Every device of yours is removed and nobody can write to you any more. The same account can never come back there. What is on
-/// your devices, and what others got from you, stays where it is.
+/// All your devices are removed, and nobody can write to you any more. The account can never rejoin this directory.
+/// Data on your devices, and messages that others received from you, are not erased.
 ///
-/// You are asked twice, and sign in. --yes answers the first question only.
+/// You must confirm twice and sign in. --yes skips only the first confirmation.
 ///
 /// Examples:
 ///   messaging erase
@@ -29,7 +29,7 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Erase {
-    /// Do it without asking
+    /// Skip the confirmation prompt
     #[arg(long)]
     yes_erase_my_account: bool,
 }
@@ -50,7 +50,7 @@ impl Erase {
                 Report::of(&done, "erased your account\n")
             }
         };
-        Ok(report.noting("What is on this machine can still be read with `messaging chat` and `messaging export`."))
+        Ok(report.noting("You can still read the messages on this device with `messaging chat` and `messaging export`."))
     }
 }
 
@@ -58,15 +58,15 @@ impl Erase {
 async fn is_sure(context: &Context, preview: &ErasePreview) -> Result<bool, Fault> {
     if !prompt::can_ask() {
         return Err(Fault::usage(
-            "this has to be confirmed, and there is nobody to ask; nothing was done",
-            "run it again with --yes-erase-my-account when you are sure; --yes is not enough.",
+            "confirmation is required, but there is no terminal to prompt on; nothing was done",
+            "run the command again with --yes-erase-my-account if you are sure; --yes is not enough.",
         ));
     }
     context.present(|_| facts(preview));
-    if !context.confirm("Erase your account from this directory, for good.").await? {
+    if !context.confirm("Permanently erase your account from this directory.").await? {
         return Ok(false);
     }
-    let question = format!("Type {} to erase it: ", preview.person);
+    let question = format!("Type {} to confirm: ", preview.person);
     Ok(is_named(&preview.person, &prompt::ask(&question).await?))
 }
 

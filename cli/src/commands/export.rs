@@ -34,10 +34,9 @@ use manifest::Manifest;
 
 /// Export this device's mail, chats and tasks to a folder
 ///
-/// Your agents' mail, that which came and, unless `retention.sentText` is off, that which was sent, and the lines of
-/// direct conversations and channels, oldest first. Reading it this way marks nothing as read and tells nobody. Beside
-/// it stands manifest.json, with the size and SHA-256 of each file. Nothing that is there is written over, and a
-/// failure leaves nothing behind.
+/// Exports your agents' received mail, their sent mail (unless `retention.sentText` is off), direct messages and
+/// channels, oldest first. Nothing is marked as read. manifest.json lists the size and SHA-256 of each file. Existing
+/// files are never overwritten, and a failed export leaves no files behind.
 ///
 /// Examples:
 ///   messaging export --format jsonl --to backup
@@ -48,27 +47,28 @@ use manifest::Manifest;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Export {
-    /// What to write
+    /// Export in this format
     #[arg(long, value_name = "FORMAT")]
     format: Format,
-    /// The folder, which is made when it is missing
+    /// Write to this folder, creating it if needed
     #[arg(long, value_name = "DIR")]
     to: PathBuf,
-    /// Only with this person or this agent, or in this channel
+    /// Export only messages with this person, agent or channel
     #[arg(long, value_name = "WHO", add = ArgValueCompleter::new(complete::recipients))]
     with: Option<String>,
-    /// Only from then on: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31 12:00"
+    /// Include only messages since this time: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31
+    /// 12:00"
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Format {
-    /// messages.jsonl: one JSON object for each message, with every byte of it.
+    /// messages.jsonl: one JSON object per message, with its full content.
     Jsonl,
-    /// messages.mbox: mail with its attachments, for a mail program.
+    /// messages.mbox: mail with attachments, for an email client.
     Mbox,
-    /// index.html to look at, and messages.jsonl with every byte.
+    /// index.html for reading, and messages.jsonl with the full content.
     Html,
 }
 
@@ -139,7 +139,7 @@ impl Export {
         Ok(match manifest.without_text {
             0 => Report { exit: Exit::Done, ..report },
             some => report.noting(format!(
-                "{some} were sent while no copies were kept: they are without their text."
+                "{some} were exported without text, because sent text was not being stored at the time."
             )),
         })
     }

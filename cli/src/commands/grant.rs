@@ -13,8 +13,8 @@ use crate::render::Report;
 
 /// Allow, trust, mute or block people and channels
 ///
-/// A grant is signed on this machine and goes to your other machines. Each command changes what it names, keeps the
-/// rest, and first says in one sentence what will then hold.
+/// A grant is a permission that is signed on this device and synced to your other devices. Each command previews the
+/// result first, and changes only the levels that you give.
 ///
 /// Examples:
 ///   messaging grant list

@@ -17,7 +17,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Help {
-    /// The command; the list of all when left out
+    /// Command to describe [default: list all commands]
     #[arg(value_name = "COMMAND")]
     command: Vec<String>,
 }

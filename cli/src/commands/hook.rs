@@ -11,17 +11,18 @@ use messaging_harness::wake;
 
 use crate::context::Context;
 
-/// Show a coding agent its new messages; a harness calls this
+/// Show a coding agent its new messages (called by a harness)
 ///
-/// Reads one hook event on standard input and answers on standard output, in the harness's format. With nothing to say,
-/// no daemon or an unknown event it prints nothing and succeeds. It shows new messages with a prompt and after a tool, a
-/// few at a time. Senders get their receipts once a later event proves that the model was sent the text.
+/// Reads one hook event from standard input and answers on standard output, in the harness's format. Prints nothing and
+/// succeeds if there are no messages, no daemon is running, or the event is unknown. New messages are shown a few at a
+/// time, with a prompt and after a tool call. Senders get receipts once a later event proves that the model received
+/// the text.
 ///
-/// With --hold-stop: a turn's end is held when an answer came that a task of this agent waits for, or anything from whom
-/// --hold-from names, at most three times until the person writes again.
+/// --hold-stop keeps a turn from ending when an answer arrives for one of this agent's tasks, or a message arrives from
+/// a --hold-from sender. It does so at most three times between the person's prompts.
 ///
-/// With --wait: blocks until the idle agent has news from you or a trusted person, then starts a turn. For Claude Code it
-/// does so by exit status 2. `messaging setup --wake` installs this.
+/// --wait blocks until the idle agent has a message from you or a trusted person, then starts a turn (for Claude Code,
+/// by exiting with status 2). `messaging setup --wake` installs this.
 ///
 /// Examples:
 ///   messaging hook claude-code --pointers
@@ -32,28 +33,28 @@ use crate::context::Context;
 #[derive(Clone, Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Hook {
-    /// Who calls
+    /// Harness that calls the hook
     #[arg(value_name = "HARNESS")]
     harness: Name,
-    /// Do not let a turn end while an awaited answer is unseen
+    /// Keep a turn from ending while an awaited answer is unread
     #[arg(long)]
     hold_stop: bool,
-    /// Nor while something from this person or agent is; may be given several times
+    /// Also keep a turn from ending while a message from this person or agent is unread; repeatable
     #[arg(long, value_name = "WHO", value_parser = sender, requires = "hold_stop")]
     hold_from: Vec<Sender>,
-    /// The most items at a time
+    /// Show at most this many items at a time
     #[arg(long, value_name = "N", default_value_t = Budget::default().items, value_parser = items)]
     items: usize,
-    /// The most bytes of text at a time
+    /// Show at most this many bytes of text at a time
     #[arg(long, value_name = "BYTES", default_value_t = Budget::default().bytes, value_parser = bytes)]
     bytes: usize,
     /// Show only sender, kind and id for a guarded sender; the agent reads the text with its tool
     #[arg(long)]
     pointers: bool,
-    /// Keep a waiter running that wakes the idle agent
+    /// Keep a background process running that wakes the idle agent
     #[arg(long)]
     wake: bool,
-    /// Be that waiter
+    /// Run as the background process of --wake
     #[arg(long)]
     wait: bool,
 }

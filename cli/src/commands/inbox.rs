@@ -19,8 +19,8 @@ use crate::screen::Style;
 
 /// List the messages that agents sent to you, newest first
 ///
-/// Unread items only, unless --all is given. Listing marks nothing as read and tells nobody. A note says what else waits
-/// for you: chat lines, requests, questions and alerts.
+/// Shows only unread messages, unless --all is given. Listing marks nothing as read and sends no read receipts. A note
+/// counts your unread chat messages, requests, questions and alerts.
 ///
 /// Examples:
 ///   messaging inbox
@@ -31,13 +31,13 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Inbox {
-    /// What is read too
+    /// Include messages that are already read
     #[arg(long)]
     all: bool,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=200))]
     limit: u64,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -58,7 +58,7 @@ impl Inbox {
         for item in &page.items {
             table.row(row(context, &names, item));
         }
-        let more = page.more.then(|| "There is more: list it with -n.".to_owned());
+        let more = page.more.then(|| "More results: raise the limit with -n.".to_owned());
         let listed = page.items.iter().filter(|item| item.stage != InboxStage::Read).count();
         let notes: Vec<String> =
             more.into_iter().chain(elsewhere(&link, listed as u64).await).collect();

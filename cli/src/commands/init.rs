@@ -48,10 +48,10 @@ use startup::Startup;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Init {
-    /// Your name in the team: lowercase letters, digits and dashes [default: your login name]
+    /// Set your name in the team: lowercase letters, digits and dashes [default: your login name]
     #[arg(long, value_name = "NAME")]
     person: Option<RosterPerson>,
-    /// This device's name among yours [default: the host name]
+    /// Set this device's label [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
     /// Join a team with an invite ticket; `-` reads it from standard input, where other users cannot see it

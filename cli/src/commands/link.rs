@@ -18,11 +18,11 @@ use crate::qr;
 use crate::render::{Facts, Report, line, until};
 use crate::screen::{self, Screen};
 
-/// Add this device to your account by asking another device of yours
+/// Add this device to your account, with approval from another of your devices
 ///
-/// For a machine where you do not want to sign in, a server for example. It prints a link that is no secret. On a device that is signed in,
-/// `messaging approve` takes it. Both show six digits and a fingerprint: compare them, so that no other device slips in. Then this
-/// waits until the other one said yes, for ten minutes at most.
+/// Use this where you do not want to sign in, such as on a server. Prints a link, which is not secret. Give the link to
+/// `messaging approve` on a signed-in device. Both devices show six digits and a fingerprint: compare them to be sure
+/// that you approve the right device. This command waits up to ten minutes for the approval.
 ///
 /// Examples:
 ///   messaging link
@@ -33,19 +33,19 @@ use crate::screen::{self, Screen};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Link {
-    /// The directory's relay, where this home is in none yet
+    /// Host name or URL of the key directory's relay, if this home has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
     named: Named,
-    /// Print the link, and do not wait; the daemon does
+    /// Print the link and exit; the daemon keeps waiting for approval
     #[arg(long)]
     no_wait: bool,
 }
 
 /// What is done on the other device.
-const NEXT: &str = "Next: run `messaging approve` on a device that is signed in, and give it the link. It shows the same digits and \
-                    fingerprint.";
+const NEXT: &str = "Next: run `messaging approve` on a signed-in device and give it the link. Check that it shows the same digits \
+ and fingerprint.";
 
 /// How often the daemon is asked whether it is bound. It asks the directory once a second.
 const AGAIN: Duration = Duration::from_secs(1);
@@ -62,7 +62,7 @@ impl Link {
         let linked = link.call::<call::DeviceLink>(&params).await.map_err(|fault| {
             fault.next_if(
                 Code::InvalidState,
-                "check `messaging device status`: a link is for a device that has no account.",
+                "check `messaging device status`: only a device without an account can be linked.",
             )
         })?;
         if self.no_wait {
@@ -82,9 +82,9 @@ impl Link {
                 if messaging_runtime::clock::wall() > linked.expires {
                     return Err(Fault::new(
                         Code::Expired,
-                        "nobody approved the link within its ten minutes",
+                        "the link was not approved within ten minutes",
                     )
-                    .next("run `messaging link` again for a new one."));
+                    .next("run `messaging link` again for a new link."));
                 }
                 tokio::time::sleep(AGAIN).await;
             }
@@ -92,7 +92,7 @@ impl Link {
         let device = context.step("waiting for the other device", waiting).await?;
         let text = who_i_am(context, &link).await?;
         Ok(Report::of(&device, text)
-            .noting("Next: find somebody with `messaging people search <name>`."))
+            .noting("Next: find people with `messaging people search <name>`."))
     }
 }
 

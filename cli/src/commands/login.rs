@@ -28,12 +28,12 @@ use crate::render::Report;
 
 /// Sign in to a key directory through a browser
 ///
-/// The directory is a relay's name or address, which whoever runs it tells you. It is shown and asked about, and a home stays
-/// in it. Then this prints a page, a code and this device's fingerprint: open the page on any machine, type the code, and
-/// compare the fingerprint. Nobody else may type it for you, and no link does.
+/// Get the directory's host name or URL from its operator. You confirm the directory once; a home cannot switch to
+/// another. The command prints a URL, a code and this device's fingerprint. Open the URL on any device, type the code
+/// yourself, and compare the fingerprint. Never enter a code that came from another person or a link.
 ///
-/// A device has to sign in again every 30 days; `messaging status` says when it is time. Before that this only shows who you are,
-/// with the document of `messaging device status`, unless you say --anew.
+/// A device must sign in again every 30 days, and `messaging status` reminds you. Until then this command only prints
+/// the same as `messaging device status`, unless you pass --anew.
 ///
 /// Examples:
 ///   messaging login relay.example
@@ -59,15 +59,15 @@ enum Verb {
 
 #[derive(Debug, clap::Args)]
 struct Begin {
-    /// The directory's relay, where this home is in none yet
+    /// Host name or URL of the key directory's relay, if this home has not joined one yet
     #[arg(value_name = "DIRECTORY", value_parser = messaging_core::input::relay_url)]
     directory: Option<RelayUrl>,
     #[command(flatten)]
     named: Named,
-    /// Sign in although this device is signed in
+    /// Sign in again even if this device is already signed in
     #[arg(long)]
     anew: bool,
-    /// Print the page and the code, and do not wait
+    /// Print the sign-in URL and code, then exit
     #[arg(long)]
     no_wait: bool,
 }
@@ -75,10 +75,10 @@ struct Begin {
 /// How a device is called in its person's list, and which of the kinds `K` it is.
 #[derive(Debug, clap::Args)]
 pub(in crate::commands) struct Named<K: ValueEnum + Send + Sync + 'static = Kind> {
-    /// This device's name among yours [default: the present one, else the host name]
+    /// Set this device's label [default: the current label, else the host name]
     #[arg(long, value_name = "LABEL")]
     pub(in crate::commands) label: Option<Label>,
-    /// What it is [default: as now, else laptop]
+    /// Set the kind of device [default: the current kind, else laptop]
     #[arg(long, value_name = "KIND")]
     pub(in crate::commands) kind: Option<K>,
 }
@@ -140,7 +140,7 @@ impl Begin {
         if device.binding == Binding::Bound && !self.anew && self.named.is_silent() {
             let text = who_i_am(context, &link).await?;
             return Ok(Report::of(&device, text)
-                .noting("This device is signed in already; --anew has it sign in again."));
+                .noting("This device is already signed in. Use --anew to sign in again."));
         }
         let (label, kind) = self.named.settle(&device)?;
         let login = Params { label, kind, remove: None };
@@ -148,12 +148,12 @@ impl Begin {
         if self.no_wait {
             let text = sign_in::facts(&context.screen, &start).render(&context.screen);
             return Ok(Report::of(&start, text).noting(
-                "Next: type the code there, then run `messaging login status --wait 600`.",
+                "Next: enter the code on that page, then run `messaging login status --wait 600`.",
             ));
         }
         let done = signed_in(context, &link, &start).await?;
         let text = who_i_am(context, &link).await?;
         Ok(Report::of(&done, text)
-            .noting("Next: find somebody with `messaging people search <name>`."))
+            .noting("Next: find people with `messaging people search <name>`."))
     }
 }

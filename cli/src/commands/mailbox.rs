@@ -10,8 +10,8 @@ use crate::render::Report;
 
 /// Manage the mailboxes that you use from a terminal
 ///
-/// `send`, `inbox` and `read` use the mailbox `cli`, or the one that --as names. It is made on first use, lives between
-/// commands, and is kept until it is removed.
+/// `send`, `inbox` and `read` use the mailbox `cli`, or the one given with --as. A mailbox is created on first use, and
+/// kept until you remove it.
 ///
 /// Examples:
 ///   messaging mailbox list

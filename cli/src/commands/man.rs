@@ -25,7 +25,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Man {
-    /// The command; all of `messaging` when left out
+    /// Command to show the page for [default: `messaging` itself]
     #[arg(value_name = "COMMAND")]
     command: Vec<String>,
     /// Write messaging.1, messaging-<command>.1 and the pages of the other programs into this folder
@@ -71,8 +71,9 @@ fn formatted(context: &Context, page: &str) -> bool {
 }
 
 fn write_all(folder: &Path, siblings: Siblings) -> Result<Report, Fault> {
-    let unwritable =
-        |_| Fault::local("the folder cannot be written", "name a folder that is there and yours.");
+    let unwritable = |_| {
+        Fault::local("cannot write to the folder", "use an existing folder that you can write to.")
+    };
     std::fs::create_dir_all(folder).map_err(unwritable)?;
     let mut pages = Vec::new();
     reference::each(&program::command(), &mut |name, command| {

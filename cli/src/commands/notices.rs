@@ -15,8 +15,8 @@ use crate::render::{Report, line};
 
 /// List, watch and acknowledge notifications
 ///
-/// New chat lines, mail to you, questions in your tasks, requests, changes of your own machines, alarms. A notice copies no text: --lines asks for the start of
-/// each line.
+/// Notifications cover new chat messages, mail to you, questions about your tasks, requests, changes to your devices,
+/// and alarms. They contain no message text, unless you pass --lines.
 ///
 /// Examples:
 ///   messaging notices

@@ -27,8 +27,8 @@ use crate::screen::Screen;
 
 /// Read a message, or show the delivery status of one that you sent
 ///
-/// Reading tells the sender so, once. --peek looks without telling. What the terminal could be steered by is
-/// shown as [U+XXXX]; --raw and --save give every byte as it came.
+/// The first read sends a read receipt, unless you pass --peek. Terminal control characters are shown as [U+XXXX];
+/// --raw and --save give the exact bytes.
 ///
 /// Examples:
 ///   messaging read last
@@ -39,20 +39,20 @@ use crate::screen::Screen;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Read {
-    /// The id that `messaging inbox` shows, the `envelopeId` of `messaging send --json`, or a task's; its last four
-    /// or more characters do, and `last` is the newest message
+    /// Message or task id (from `messaging inbox`, or `envelopeId` of `messaging send --json`), its last four or more
+    /// characters, or `last` for the newest message
     #[arg(value_name = "ID")]
     id: Item,
     /// Print the whole A2A message as JSON
     #[arg(long)]
     raw: bool,
-    /// Do not mark it read
+    /// Do not mark the message as read
     #[arg(long)]
     peek: bool,
-    /// Write its parts into this folder; nothing that is there is written over
+    /// Save the message's parts to this folder; existing files are never overwritten
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -103,10 +103,9 @@ impl Read {
                 let text = context.json(&raw, context.screen.tty) + "\n";
                 Ok(Report { json: raw, text, ..report })
             }
-            ItemRead::Sent { .. } if self.raw => Err(Fault::new(
-                Code::NotFound,
-                "no copy of this sent message was kept, so there is no text of it",
-            )),
+            ItemRead::Sent { .. } if self.raw => {
+                Err(Fault::new(Code::NotFound, "the text of this sent message was not stored"))
+            }
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = sent(context, &names.typed(to), history);
                 if let Some(waiting) = waiting {

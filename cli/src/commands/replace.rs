@@ -14,9 +14,9 @@ use crate::render::Report;
 
 /// Replace this device's keys
 ///
-/// For a home that came back from a copy: one without its keys, or an older one, whose keys another machine may still use. Your
-/// conversations, tasks and grants go on under the new keys. It takes up to two sign-ins, one after the other. When it is
-/// interrupted, run it again: it goes on where it was.
+/// Use this for a home that was restored from a backup, if its keys are missing or another device may still use them.
+/// Your conversations, tasks and grants carry over to the new keys. You may have to sign in twice. If the command is
+/// interrupted, run it again to resume.
 ///
 /// Examples:
 ///   messaging replace
@@ -26,7 +26,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Replace {
-    /// This device's new name among yours [default: its present one]
+    /// Set a new label for this device [default: the current label]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
 }
@@ -38,8 +38,8 @@ impl Replace {
         let preview = link.call::<call::IdentityReplacePreview>(&params).await.map_err(unbound)?;
         let sentence = match preview.sign_ins {
             0 => preview.sentence,
-            1 => format!("{} You sign in once.", preview.sentence),
-            count => format!("{} You sign in {count} times.", preview.sentence),
+            1 => format!("{} You will be asked to sign in once.", preview.sentence),
+            count => format!("{} You will be asked to sign in {count} times.", preview.sentence),
         };
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
@@ -55,7 +55,7 @@ impl Replace {
                     signed_in(context, &link, login).await?;
                 }
                 Replaced::Token { .. } => {
-                    let words = "the new keys wait for this device's host to sign them in";
+                    let words = "the new keys are waiting for this device's host to sign in";
                     return Err(Fault::new(Code::TicketRequired, words));
                 }
             }
@@ -69,6 +69,6 @@ fn unbound(fault: Fault) -> Fault {
         .next_if(Code::NoIdentity, "run `messaging login`: this device has no keys to replace yet.")
         .next_if(
             Code::DeviceLimit,
-            "run `messaging device remove` for one you no longer use, on another device.",
+            "on another device, run `messaging device remove` for a device that you no longer use.",
         )
 }

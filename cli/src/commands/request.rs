@@ -11,7 +11,7 @@ use crate::render::Report;
 
 /// Approve or decline messages and tasks from other people
 ///
-/// A message or task for one of your agents waits here until you allow it, unless a grant answers for you.
+/// A message or task for one of your agents waits for your approval, unless a grant already allows or refuses it.
 ///
 /// Examples:
 ///   messaging request list

@@ -17,8 +17,9 @@ use crate::render::{Cell, Report, Table, when};
 
 /// Search your chat messages
 ///
-/// A line is found when it holds every word, in any place and any case. Nothing in a query has a meaning beyond its
-/// letters. SEQ is its number: `messaging chat bob --before SEQ` shows what led to it, --after SEQ what followed.
+/// A message matches if it contains every word, in any order, ignoring case. There is no query syntax. SEQ is the
+/// message's sequence number: `messaging chat bob --before SEQ` shows earlier messages, and --after SEQ shows later
+/// ones.
 ///
 /// Examples:
 ///   messaging search "green build"
@@ -28,13 +29,13 @@ use crate::render::{Cell, Report, Table, when};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Search {
-    /// What to find
+    /// Words to search for
     #[arg(value_name = "QUERY", value_parser = query, allow_hyphen_values = true)]
     query: Str<1, 256>,
-    /// Only with this person or in this channel
+    /// Search only the conversation with this person or channel
     #[arg(long = "in", value_name = "WITH", add = ArgValueCompleter::new(complete::rooms))]
     within: Option<String>,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=100))]
     limit: u64,
 }
@@ -54,7 +55,8 @@ impl Search {
         let limit = Count::clamped(self.limit);
         let search = Params { query: self.query, conversation, limit };
         let found = link.call::<call::Search>(&search).await?;
-        let mut table = Table::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No line found.");
+        let mut table =
+            Table::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No chat messages found.");
         let names = Names::of(&link, &found.hits).await;
         for hit in &found.hits {
             table.row(row(context, &names, hit));
@@ -62,11 +64,11 @@ impl Search {
         let report = Report::of(&found, table.render(&context.screen));
         Ok(if found.hits.is_empty() {
             report.noting(
-                "What agents wrote to each other is found by `messaging mail search`. Lines are kept for 30 days, \
-                 or as long as `retention.transcriptDays` says.",
+                "To search agents' mail, use `messaging mail search`. Chat messages are kept for \
+                 `retention.transcriptDays` (30 days by default).",
             )
         } else if found.more {
-            report.noting("There is more: name more words, or list more with -n.")
+            report.noting("More results: add words, or raise the limit with -n.")
         } else {
             report
         })

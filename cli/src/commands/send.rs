@@ -21,7 +21,7 @@ use messaging_ipc::scalars::{List, Printable, Room, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Expect, Part, Relation, SendResult, TaskOrMessage};
 use tokio::time::{Instant, timeout_at};
 
-use crate::address::Recipient;
+use crate::address::{Recipient, or_teammate};
 use crate::body;
 use crate::complete;
 use crate::context::{Context, Link};
@@ -37,10 +37,10 @@ use crate::waiting;
 
 /// Send a message to an agent, a person or a channel
 ///
-/// To an agent it goes from this terminal's mailbox, and answers come to `messaging inbox`. To a person or a
-/// channel it is a line of your own. In an agent's shell both are the agent's. The text is sent as it is, byte
-/// for byte: from the argument, or from standard input for `-` and when nothing else is given. A message to an
-/// agent holds 511 KiB of text, or 383 KiB of files.
+/// A message to an agent is sent from your command-line mailbox, and replies arrive in `messaging inbox`. A message to
+/// a person or a channel is a chat message from you. In an agent's shell, both are sent as that agent. The text is sent
+/// unchanged, from the argument, or from standard input if the argument is `-` or omitted. A message to an agent can
+/// contain 511 KiB of text, or 383 KiB of files.
 ///
 /// Examples:
 ///   messaging send bob/api "The build is green again."
@@ -55,10 +55,10 @@ use crate::waiting;
 pub(crate) struct Send {
     #[command(flatten)]
     letter: Letter,
-    /// Ask the agent to do it, as a task; to agents only
+    /// Send the message as a task (agents only)
     #[arg(long)]
     task: bool,
-    /// The task, executed by this mailbox, that the new one is part of
+    /// Make the new task a subtask of this task, which this mailbox is working on
     #[arg(long, value_name = "TASK", requires = "task")]
     on_behalf: Option<Ulid>,
 }
@@ -66,31 +66,31 @@ pub(crate) struct Send {
 /// What is sent, and to whom.
 #[derive(Debug, clap::Args)]
 pub(in crate::commands) struct Letter {
-    /// <person>/<agent>[@label], <person>, #<channel>, me or me/<agent>[@label]
+    /// Recipient: <person>/<agent>[@label], <person>, #<channel>, me or me/<agent>[@label]
     #[arg(value_name = "TO", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
-    /// The text; `-` reads standard input
+    /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// Attach a file, up to eight times and 383 KiB in all; to agents only
+    /// Attach a file: up to 8 files and 383 KiB in total (agents only)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
-    /// The message, or the line, that this answers; a message also by the end of its id, or as `last` once it was read
+    /// Reply to this message id; for mail, the end of the id also works, or `last` once the message is read
     #[arg(long, value_name = "ID")]
     reply: Option<Item>,
-    /// The A2A context that this belongs to; to agents only
+    /// Set the A2A context id (agents only)
     #[arg(long, value_name = "ID")]
     context: Option<String>,
-    /// Do not ask the other side's host to wake the agent
+    /// Do not ask the recipient's host to wake the agent
     #[arg(long)]
     no_wake: bool,
-    /// A key of your own: sending again with it sends nothing twice
+    /// Set an idempotency key, so that repeating the command sends only once
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
-    /// Wait until the message is delivered, read or replied to: 60 seconds unless --timeout says otherwise; to agents only
+    /// Wait until the message is delivered, read or replied to, for 60 seconds or --timeout (agents only)
     #[arg(long, value_name = "STAGE", num_args = 0..=1, require_equals = true, default_missing_value = "delivered")]
     wait: Option<Wanted>,
-    /// The mailbox to send from [default: cli]
+    /// Send from this mailbox [default: cli]
     #[arg(long = "as", value_name = "NAME", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: Option<SessionName>,
 }
@@ -98,16 +98,16 @@ pub(in crate::commands) struct Letter {
 /// How far a send is waited for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Wanted {
-    /// It is on the recipient's machine.
+    /// The message is on the recipient's device.
     Delivered,
-    /// The agent has read it.
+    /// The agent has read the message.
     Read,
-    /// The agent has answered.
+    /// The agent has replied.
     Replied,
 }
 
 const WAIT: Duration = Duration::from_secs(60);
-const NO_RELAY: &str = "it waits until the relay can be reached";
+const NO_RELAY: &str = "queued until the relay is reachable";
 const FILES: usize = 8;
 /// Agents that are named when another one is not known.
 const AGENTS: usize = 5;
@@ -177,7 +177,7 @@ impl Letter {
                 }
             }
             Purpose::Task { .. } => Err(Fault::usage(
-                "a task is for an agent, and this is a person or a channel",
+                "a task needs an agent, but the address is a person or a channel",
                 "name an agent, as in bob/api.",
             )),
         }
@@ -277,24 +277,25 @@ impl Letter {
         ];
         if let Some((_, option)) = agents_only.iter().find(|(given, _)| *given) {
             return Err(Fault::usage(
-                format!("{option} is for agents, and this is a person or a channel"),
-                "name an agent, as in bob/api, or leave the option out.",
+                format!("{option} needs an agent, but the address is a person or a channel"),
+                "name an agent, as in bob/api, or omit the option.",
             ));
         }
         let thread = match self.reply {
             Some(Item(Reference::Whole(id))) => Some(id),
             Some(_) => {
                 return Err(Fault::usage(
-                    "a line is named by its whole id",
-                    "take it from `messaging chat --json`.",
+                    "replying to a chat message needs its full id",
+                    "get the id from `messaging chat --ids`.",
                 ));
             }
             None => None,
         };
         let client_id = self.key.as_deref().map(|text| printable("--key", text)).transpose()?;
         let text = body::line(context, self.text).await?;
-        let text = Str::new(text)
-            .map_err(|_| Fault::usage("a line cannot be empty", "write something."))?;
+        let text = Str::new(text).map_err(|_| {
+            Fault::usage("a chat message cannot be empty", "give the message text.")
+        })?;
         let link = context.connect().await?;
         let unknown =
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
@@ -379,8 +380,8 @@ async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
     is_stranger.then(|| Names::found(std::slice::from_ref(&found)).short(&found.person))
 }
 
-/// The failure of a letter to an agent that nobody knows, with the person's agents that are known. Other machines hear of a
-/// new one within seconds.
+/// Names the unknown agent in the failure, and lists the person's known agents. Other devices learn of a new agent within
+/// seconds.
 async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
     let Target::Agent(to) = to else { return fault };
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
@@ -389,27 +390,31 @@ async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
     let called = Names::of(link, &to.person).await;
     let names: Vec<String> =
         theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();
-    let known = if names.is_empty() {
-        format!("no agent of {} is known now", called.short(&to.person))
+    let person = called.short(&to.person);
+    let running = if names.is_empty() {
+        format!("{person} has no running agents")
     } else {
-        format!("known now: {}", names.join(", "))
+        format!("running: {}", names.join(", "))
     };
-    fault.next(format!(
-        "if it was started just now, try again in a few seconds; {known} (`messaging contact list`)."
-    ))
+    let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
+    let message = format!("agent \"{person}/{}{label}\" is not running; {running}", to.session);
+    Fault { message: message.into(), ..fault }.next(
+        "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
+    )
 }
 
-/// The failure of a line to a person who is not there. The next step is the channel, or the person's own agent, of that
-/// name when there is one.
+/// Names the unknown person in the failure of a chat message. Suggests a channel or an own agent of that name, or a teammate
+/// with a similar name.
 async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
     let Ok(name) = ChannelName::parse(typed) else { return fault };
     let Ok(link) = context.connect().await else { return fault };
+    let fault = or_teammate(&link, fault, typed).await;
     let room = Room::Channel(name);
     let Ok(known) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
     if known.conversations.iter().any(|view| view.conversation == room) {
-        fault.next(format!("write '#{typed}', in quotes, for the channel."))
+        fault.next(format!("use '#{typed}', in quotes, for the channel."))
     } else if known.entries.iter().any(|one| one.own.is_some() && one.agent.as_str() == typed) {
-        fault.next(format!("write me/{typed} for your agent."))
+        fault.next(format!("use me/{typed} for your agent."))
     } else {
         fault
     }
@@ -432,13 +437,13 @@ pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &s
         }
         None => format!("{first}, then {check} before you repeat the command."),
     };
-    let message = format!("outcome unknown ({}): it may have been sent", fault.message);
+    let message = format!("outcome unknown ({}): the message may have been sent", fault.message);
     Fault { message: message.into(), ..fault }.next(remedy)
 }
 
 /// A send has one result.
 pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, Fault> {
-    let none = || Fault::new(Code::Internal, "the daemon did not say what became of the message");
+    let none = || Fault::new(Code::Internal, "the daemon did not report the message's status");
     sent.results.into_iter().next().ok_or_else(none)
 }
 
@@ -447,7 +452,7 @@ pub(in crate::commands) fn check_files(files: &[PathBuf]) -> Result<(), Fault> {
     if files.len() <= FILES {
         return Ok(());
     }
-    Err(Fault::usage("there are more than eight files", "send them in several messages."))
+    Err(Fault::usage("too many files: the maximum is 8", "send them in several messages."))
 }
 
 fn printable<const MIN: usize, const MAX: usize>(
@@ -507,7 +512,7 @@ pub(in crate::commands) fn report(
     } else if result.code.is_some() {
         text += &format!(" ({NO_RELAY})");
     } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
-        let asks = asks_first.then_some("its person may be asked first");
+        let asks = asks_first.then_some("may need the recipient's approval");
         let hints: Vec<&str> = result.expect.map(hint).into_iter().chain(asks).collect();
         if !hints.is_empty() {
             text += &format!(" ({})", hints.join("; "));
@@ -538,18 +543,18 @@ const fn word(stage: Stage) -> &'static str {
         Stage::Accepted => "accepted to",
         Stage::Relayed => "relayed to",
         Stage::Delivered => "delivered to",
-        Stage::Held => "held for the person of",
+        Stage::Held => "waiting for approval to reach",
         Stage::HandedToAgent => "handed to",
         Stage::Read => "read by",
         Stage::Replied => "answered by",
         Stage::Rejected => "rejected by",
-        Stage::Expired => "expired on its way to",
+        Stage::Expired => "expired before reaching",
     }
 }
 
 const fn hint(expect: Expect) -> &'static str {
     match expect {
-        Expect::Offline => "it waits until that machine can be reached",
+        Expect::Offline => "queued until that device is online",
         Expect::Kept => "will see it when the agent is started",
         Expect::Wake => "will be woken",
         Expect::OnRead => "will see it when it checks its inbox",
@@ -591,7 +596,7 @@ mod tests {
     #[test]
     fn what_is_held_is_not_said_to_be_seen() {
         let report = report(&sent(Stage::Held, None, Some(Expect::OnRead)), TO, Exit::Done, false);
-        assert_eq!(report.text, "held for the person of alice/api@laptop\n");
+        assert_eq!(report.text, "waiting for approval to reach alice/api@laptop\n");
     }
 
     #[test]
@@ -608,7 +613,7 @@ mod tests {
             report(&sent(Stage::Rejected, Some(Code::Refused), None), TO, Exit::Done, false);
         assert_eq!(report.text, "rejected by alice/api@laptop: refused\n");
         assert_eq!(report.exit, Exit::Refused);
-        assert_eq!(report.note.as_deref(), Some("Next: talk to the person another way."));
+        assert_eq!(report.note.as_deref(), Some("Next: contact the person another way."));
     }
 
     #[test]

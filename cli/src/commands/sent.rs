@@ -20,8 +20,8 @@ use crate::waiting;
 
 /// List the messages that you sent to agents, newest first
 ///
-/// With --unanswered: only what the other side was shown and did not answer. A message about a task is answered
-/// when its agent next says how the task stands.
+/// --unanswered lists only messages that the recipient saw but did not answer. A message about a task counts as
+/// answered at the task's next status update.
 ///
 /// Examples:
 ///   messaging sent
@@ -32,16 +32,16 @@ use crate::waiting;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Sent {
-    /// Only what was shown and not answered
+    /// Show only messages that were seen but not answered
     #[arg(long)]
     unanswered: bool,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=200))]
     limit: u64,
-    /// Where the list before ended
+    /// Continue from the end of the previous page
     #[arg(long, value_name = "AT:ID", value_parser = place)]
     before: Option<EntryCursor>,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -57,7 +57,7 @@ impl Sent {
             before: self.before,
         };
         let page = link.call::<call::SentList>(&list).await?;
-        let empty = if self.unanswered { "Nothing waits for an answer." } else { "Nothing sent." };
+        let empty = if self.unanswered { "No unanswered messages." } else { "Nothing sent." };
         let mut table = Table::new(&["ID", "TO", "STAGE", "AGE", "TEXT"], empty);
         let names = Names::of(&link, &page.items).await;
         for item in &page.items {
@@ -68,7 +68,7 @@ impl Sent {
         let more = page.items.last().filter(|_| page.more);
         let notes = [
             waits.map(|waits| waiting::reason(&context.screen, waits)),
-            more.map(|last| format!("There is more: --before {}:{}", last.at, last.id)),
+            more.map(|last| format!("More results: --before {}:{}", last.at, last.id)),
         ];
         let notes: Vec<String> = notes.into_iter().flatten().collect();
         Ok(if notes.is_empty() { report } else { report.noting(notes.join("\n")) })

@@ -29,22 +29,22 @@ use crate::setup::{Action, Harness, Places, Plan, Refused, Scope, Trouble, Want}
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Setup {
-    /// The harness
+    /// Harness to configure
     #[arg(value_name = "HARNESS")]
     harness: Harness,
-    /// Only for a folder, the present one when none is named; its file can be shared with others
+    /// Configure only this project folder (the current folder if none is given); the file can be shared with others
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = ".")]
     project: Option<PathBuf>,
-    /// Take out what was added
+    /// Remove what `messaging setup` added
     #[arg(long)]
     remove: bool,
-    /// Show what would change, and change nothing
+    /// Show the changes without making them
     #[arg(long)]
     print: bool,
-    /// Leave the hooks out; for OpenCode, add the MCP server instead of the plugin
+    /// Do not add hooks; for OpenCode, add the MCP server instead of the plugin
     #[arg(long, conflicts_with = "remove")]
     no_hooks: bool,
-    /// The name under which others write to the agent [default: mcp]
+    /// Set the agent's name in addresses [default: mcp]
     #[arg(long, value_name = "SESSION", conflicts_with = "remove")]
     name: Option<SessionName>,
     /// Name each agent after its repository or worktree
@@ -59,7 +59,7 @@ pub(crate) struct Setup {
     /// Start the daemon when an agent starts, unless it is running
     #[arg(long, conflicts_with = "remove")]
     start_daemon: bool,
-    /// A channel that the agent may use; may be given several times
+    /// Let the agent use this channel; repeatable
     #[arg(long = "channel", value_name = "NAME", conflicts_with = "remove")]
     channels: Vec<ChannelName>,
 }
@@ -67,19 +67,19 @@ pub(crate) struct Setup {
 impl Setup {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         self.check_options()?;
-        let scope =
-            match &self.project {
-                Some(folder) => Scope::Project(std::path::absolute(folder).map_err(|_| {
-                    Fault::usage("the path of the project is empty", "name a folder.")
-                })?),
-                None => Scope::User,
-            };
+        let scope = match &self.project {
+            Some(folder) => Scope::Project(
+                std::path::absolute(folder)
+                    .map_err(|_| Fault::usage("the project path is empty", "give a folder."))?,
+            ),
+            None => Scope::User,
+        };
         let want = if self.remove { None } else { Some(self.want(context, &scope)?) };
         let home = context.home()?;
         let places = places(context)?;
         let plan = Plan::new(self.harness, &scope, &places, &home, want.as_ref()).map_err(fault)?;
         if plan.is_done() {
-            let text = if self.remove { "nothing of ours is there" } else { "set up already" };
+            let text = if self.remove { "not set up, nothing to remove" } else { "already set up" };
             return Ok(self.report(&plan, false, format!("{}: {text}\n", self.harness.title())));
         }
         let shown = shown(&plan);
@@ -90,10 +90,10 @@ impl Setup {
         let title = self.harness.title();
         let sentence = match self.remove {
             false => {
-                format!("The lines above are written, and {title} then has the messaging tools.")
+                format!("These changes add the messaging tools to {title}.")
             }
             true => {
-                format!("The lines above are written, and {title} then has no messaging tools.")
+                format!("These changes remove the messaging tools from {title}.")
             }
         };
         if !context.confirm(&sentence).await? {
@@ -104,21 +104,22 @@ impl Setup {
         for change in plan.changes.iter().filter(|change| change.action() != Action::Nothing) {
             text += &format!("{} {}\n", word(change.action()), path_of(&change.path));
             if let Some(backup) = change.backup() {
-                text += &format!("  it was: {}\n", path_of(&backup));
+                text += &format!("  backup: {}\n", path_of(&backup));
             }
         }
         let report = self.report(&plan, true, text);
         Ok(report.noting(match self.harness {
             Harness::Codex if plan.hooks_off => {
-                "Its config.toml switches hooks off, and that was left so.\nNext: start Codex again.".to_owned()
+                "Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart Codex.".to_owned()
             }
             Harness::Codex if !self.remove && !self.no_hooks => {
-                "Next: start Codex again, and trust the hooks when it asks.".to_owned()
+                "Next: restart Codex, and trust the hooks when it asks.".to_owned()
             }
             Harness::Gemini if self.wake && self.project.is_some() => {
-                "Gemini CLI ignores a project's policies, so it asks before it starts the command that waits for mail.\nNext: start Gemini CLI again.".to_owned()
+                "Gemini CLI ignores a project's policies, so it asks before it starts the command that waits for \
+                 mail.\nNext: restart Gemini CLI.".to_owned()
             }
-            _ => format!("Next: start {title} again."),
+            _ => format!("Next: restart {title}."),
         }))
     }
 
@@ -158,7 +159,7 @@ impl Setup {
         };
         Err(Fault::usage(
             format!("{option} is not supported for {}", self.harness.title()),
-            format!("leave {option} out; it works with claude-code, codex, gemini and opencode."),
+            format!("omit {option}; it works with claude-code, codex, gemini and opencode."),
         ))
     }
 
@@ -184,14 +185,17 @@ impl Setup {
         };
         if let Some(path) = path {
             let path = path.to_str().map(str::to_owned).ok_or_else(|| {
-                Fault::usage("the path of the home is no text", "name another with --home.")
+                Fault::usage(
+                    "the home's path is not valid UTF-8",
+                    "choose another home with --home.",
+                )
             })?;
             place = vec![option.to_owned(), path];
         }
         if self.start_daemon && option == "--run" {
             return Err(Fault::usage(
-                "--start-daemon cannot start a daemon that has its own folder of sockets",
-                "leave --start-daemon out: the host starts that daemon.",
+                "--start-daemon cannot start a daemon with a separate socket folder",
+                "omit --start-daemon: the host starts that daemon.",
             ));
         }
         let server = self.server(program("messaging-mcp")?, &place);
@@ -244,7 +248,7 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
     let user = environment
         .user
         .clone()
-        .ok_or_else(|| Fault::usage("there is no folder of the user's", "set HOME."))?;
+        .ok_or_else(|| Fault::usage("cannot find the user's home folder", "set HOME."))?;
     Ok(Places {
         config: environment.config.clone().unwrap_or_else(|| user.join(".config")),
         claude: environment.claude.clone(),
@@ -314,24 +318,24 @@ pub(super) fn describe(trouble: Trouble) -> (String, &'static str) {
                     "fix it, then run this again.",
                 ),
                 Refused::Kind(key) if key.is_empty() => {
-                    ("holds no object".to_owned(), "fix it, then run this again.")
+                    ("does not contain an object".to_owned(), "fix it, then run this again.")
                 }
                 Refused::Kind(key) => {
-                    (format!("has something unexpected at {key}"), "fix it, then run this again.")
+                    (format!("has an unexpected value at {key}"), "fix it, then run this again.")
                 }
                 Refused::Twice(key) => {
                     (format!("has {key} twice"), "remove one of the two, then run this again.")
                 }
                 Refused::Taken(key) => (
                     format!("has another program's server at {key}"),
-                    "give that one another name, then run this again.",
+                    "rename that server, then run this again.",
                 ),
                 Refused::Foreign => (
                     "exists and was not written by `messaging setup`".to_owned(),
                     "rename the file, then run this again.",
                 ),
                 Refused::Unfaithful => (
-                    "cannot be written back as it is".to_owned(),
+                    "cannot be edited without changing other content".to_owned(),
                     "add a table [mcp_servers.messaging] with command = \"messaging-mcp\" by hand.",
                 ),
             };

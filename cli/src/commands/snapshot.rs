@@ -20,9 +20,9 @@ use crate::render::Report;
 
 /// Back up the database and settings while the daemon runs
 ///
-/// The copy is of one moment: the store with its mail, and config.json. manifest.json names the size and SHA-256 of each.
-/// Keys are not in it: keep a copy of identity.json, and of the folder cli, apart. The folder must not be there yet, and has
-/// its name only once the copy is whole.
+/// Creates a consistent backup of the database, including mail, and config.json. manifest.json lists the size and
+/// SHA-256 of each file. Keys are not included: back up identity.json and the `cli` folder separately. The target
+/// folder must not exist, and appears only once the backup is complete.
 ///
 /// Examples:
 ///   messaging snapshot --to backup/monday
@@ -34,10 +34,10 @@ use crate::render::Report;
 #[command(verbatim_doc_comment)]
 #[group(required = true, multiple = false)]
 pub(crate) struct Snapshot {
-    /// The folder to make
+    /// Create the backup in this new folder
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
-    /// Let go of the copy that a program took and did not let go of
+    /// Release a snapshot that another program is still holding
     #[arg(long)]
     release: bool,
 }
@@ -60,11 +60,15 @@ impl Snapshot {
         let link = context.connect_for(PATIENCE).await?;
         let taken = link.call::<call::DaemonSnapshot>(&Ask::default()).await;
         let taken = taken.map_err(|fault| {
-            let next = "wait until it is let go, or run `messaging snapshot --release`.";
+            let next =
+                "wait until the snapshot is released, or run `messaging snapshot --release`.";
             fault.next_if(Code::InvalidState, next)
         })?;
         let Snapshotted::Held { folder, files, store_schema, at, .. } = taken else {
-            return Err(Fault::local("the daemon took no snapshot", "run `messaging doctor`."));
+            return Err(Fault::local(
+                "the daemon did not create a snapshot",
+                "run `messaging doctor`.",
+            ));
         };
         let copied = staged.fill(Path::new(&folder), &files);
         // The daemon's copy goes in any case; should this fail, it goes by itself within an hour.
@@ -73,7 +77,7 @@ impl Snapshot {
         staged.keep(&to)?;
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
         let text = format!(
-            "{} files, {bytes} bytes\nKeys are not in it: keep a copy of identity.json, and of the folder cli, apart.\n{KEYCHAIN}",
+            "{} files, {bytes} bytes\nKeys are not included: back up identity.json and the `cli` folder separately.\n{KEYCHAIN}",
             files.len()
         );
         let json = json!({
@@ -86,7 +90,7 @@ impl Snapshot {
 async fn let_go(link: &Link<'_>) -> Result<Report, Fault> {
     let done = link.call::<call::DaemonSnapshot>(&Ask { done: Some(True) }).await?;
     let released = matches!(done, Snapshotted::Released { released: true });
-    let text = if released { "let go\n" } else { "none was held\n" };
+    let text = if released { "released the snapshot\n" } else { "no snapshot was held\n" };
     Ok(Report::new(json!({"released": released}), text))
 }
 
@@ -100,8 +104,8 @@ impl Staged {
     fn make(to: &Path) -> Result<Self, Fault> {
         if fs::symlink_metadata(to).is_ok() {
             return Err(Fault::usage(
-                "the folder is there already, and nothing is written over",
-                "name another folder with --to.",
+                "the folder already exists and will not be overwritten",
+                "choose another folder with --to.",
             ));
         }
         let mut name = to.file_name().map(ToOwned::to_owned).ok_or_else(no_folder)?;
@@ -114,8 +118,8 @@ impl Staged {
         match DirBuilder::new().mode(0o700).create(&path) {
             Ok(()) => Ok(Self { path }),
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(Fault::usage(
-                "a copy into this folder is under way, or was broken off",
-                "delete the folder whose name ends in .part, if nobody writes it.",
+                "a backup to this folder is in progress, or was interrupted",
+                "if no backup is running, delete the folder whose name ends in .part.",
             )),
             Err(_) => Err(no_folder()),
         }
@@ -127,7 +131,10 @@ impl Staged {
             let name = plain(&file.name)?;
             let (bytes, sha256) = self.copy(from, name).map_err(|_| unwritable())?;
             if bytes != file.bytes || sha256 != file.sha256 {
-                return Err(Fault::local("the copy is not what the daemon took", "run it again."));
+                return Err(Fault::local(
+                    "the backup does not match the daemon's snapshot",
+                    "run it again.",
+                ));
             }
         }
         self.copy(from, MANIFEST).map_err(|_| unwritable())?;
@@ -175,17 +182,17 @@ impl Drop for Staged {
 /// A file's name that leads nowhere else.
 fn plain(name: &str) -> Result<&str, Fault> {
     let is_plain = !name.is_empty() && !name.contains('/') && name != "." && name != "..";
-    is_plain
-        .then_some(name)
-        .ok_or_else(|| Fault::local("a file has no plain name", "run `messaging doctor`."))
+    is_plain.then_some(name).ok_or_else(|| {
+        Fault::local("the snapshot has an invalid file name", "run `messaging doctor`.")
+    })
 }
 
 fn no_folder() -> Fault {
-    Fault::usage("the folder cannot be made", "name another folder with --to.")
+    Fault::usage("the folder cannot be created", "choose another folder with --to.")
 }
 
 fn unwritable() -> Fault {
-    Fault::local("the snapshot could not be written", "check that the disk has room.")
+    Fault::local("the snapshot could not be written", "check the free disk space.")
 }
 
 const MANIFEST: &str = "manifest.json";
@@ -220,7 +227,7 @@ mod tests {
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&to), mode(&to.join("messaging.db"))), (0o700, 0o600));
         assert_eq!(fs::read(to.join("manifest.json")).unwrap(), b"{}");
-        assert!(Staged::make(&to).is_err(), "nothing is written over");
+        assert!(Staged::make(&to).is_err(), "will not be overwritten");
         let backup = folder.path().join("backup");
         assert_eq!(mode(&backup), 0o700, "a folder that was made on the way is private too");
 

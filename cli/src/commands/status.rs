@@ -21,9 +21,9 @@ use crate::names::Names;
 use crate::render::{Facts, Report, since, until, when};
 use crate::screen::{Screen, Style};
 
-/// Show the state of this device, its team and its relay, and what waits for you
+/// Show the status of this device, its team and its relay, and your unread counts
 ///
-/// Alarms come first: they need you. The counts say what waits for the person.
+/// Alarms, which need your attention, are shown first.
 ///
 /// Examples:
 ///   messaging status
@@ -34,7 +34,7 @@ use crate::screen::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Status {
-    /// Show it again every two seconds
+    /// Refresh the status every two seconds
     #[arg(long)]
     watch: bool,
 }
@@ -160,7 +160,7 @@ impl Overview {
         let since = since(screen, status.started_at);
         facts.add(
             "Daemon",
-            format!("{state}, release {}, process {}, {since}", status.version, status.pid),
+            format!("{state}, version {}, process {}, {since}", status.version, status.pid),
         );
         if let Some(identity) = &status.identity {
             facts.add("Device", format!("{} ({})", self.place(identity), identity.device));
@@ -169,7 +169,7 @@ impl Overview {
             facts.styled("Device", text, style);
         }
         if let Some(team) = &status.team {
-            let members = counted(team.members, "machine");
+            let members = counted(team.members, "device");
             facts.add(
                 "Team",
                 format!(
@@ -188,10 +188,10 @@ impl Overview {
             let (word, style) = match self.health.directory {
                 DirectoryHealth::Ok => ("checked", Style::Good),
                 DirectoryHealth::Unavailable if self.is_unchecked() => {
-                    ("not reached for two hours", Style::Warn)
+                    ("unreachable for two hours", Style::Warn)
                 }
-                DirectoryHealth::Unavailable => ("not reached now", Style::Warn),
-                DirectoryHealth::Alarm => ("not believed", Style::Bad),
+                DirectoryHealth::Unavailable => ("unreachable", Style::Warn),
+                DirectoryHealth::Alarm => ("not trusted", Style::Bad),
             };
             let text = format!("{word}, epoch of {}", when(screen, head.ts));
             facts.styled("Directory", text, style);
@@ -234,16 +234,16 @@ impl Overview {
                 ("removed from its account; run `messaging login` with another home", Style::Bad)
             }
             (true, Binding::Replace) => {
-                ("its new keys wait for you; run `messaging replace`", Style::Warn)
+                ("key replacement is unfinished; run `messaging replace`", Style::Warn)
             }
-            _ if missing => ("cannot act without its keys", Style::Bad),
+            _ if missing => ("its keys are missing", Style::Bad),
             (true, Binding::AttestDue) => {
-                ("to be vouched for anew soon; run `messaging login`", Style::Warn)
+                ("must sign in again soon; run `messaging login`", Style::Warn)
             }
             _ if is_named => return None,
             (true, Binding::None) => ("not signed in; run `messaging login`", Style::Warn),
             (true, Binding::Bound) => {
-                ("signed in; its keys are on their way to the directory", Style::Warn)
+                ("signed in; publishing its keys to the directory", Style::Warn)
             }
             (false, Binding::Removed) => {
                 ("removed from its team; run `messaging team leave`, then join again", Style::Bad)
@@ -283,7 +283,7 @@ impl Overview {
         let mut alarms = Vec::new();
         match self.status.alarm {
             Some(DaemonAlarm::Restored) => {
-                alarms.push("this device runs from an older copy of its home".to_owned());
+                alarms.push("this device was restored from an older backup of its home".to_owned());
             }
             Some(DaemonAlarm::KeysMissing) => {
                 alarms.push("this device's keys are missing".to_owned())
@@ -291,7 +291,7 @@ impl Overview {
             None => {}
         }
         if self.status.damaged.is_some() {
-            alarms.push("the store is damaged: nothing can be sent or read".to_owned());
+            alarms.push("the database is damaged: nothing can be sent or read".to_owned());
         }
         if self.status.twin_since.is_some() {
             alarms.push(messaging_daemon_engine::TWIN.to_owned());
@@ -301,7 +301,7 @@ impl Overview {
         }
         for split in self.status.divergence.iter().flatten() {
             alarms.push(format!(
-                "{} was shown another history of the team than this device, from entry {}",
+                "{} saw a different team history than this device, starting at entry {}",
                 split.person, split.seq
             ));
         }
@@ -332,7 +332,7 @@ pub(in crate::commands) fn counted(count: u64, one: &str) -> String {
 fn waiting(counts: &Counts) -> Vec<String> {
     let kinds = [
         (counts.mail, "unread message", "inbox"),
-        (counts.unread, "unread chat line", "chat"),
+        (counts.unread, "unread chat message", "chat"),
         (counts.requests, "request", "request list"),
         (counts.questions, "task question", "task list --state input-required"),
         (counts.alerts, "alert", "notices"),

@@ -98,7 +98,7 @@ pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
 pub(super) fn check_name(person: &RosterPerson) -> Result<(), Fault> {
     if person.as_str() == "me" {
         return Err(Fault::usage(
-            "nobody can be called `me`: in an address it is whoever writes it",
+            "the name `me` is reserved: in an address, it means the sender",
             "choose another name.",
         ));
     }
@@ -135,7 +135,7 @@ impl std::str::FromStr for Named {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const DUE: &str = "a machine's id or <person>@<label>, as `messaging team list` shows them";
+        const DUE: &str = "a device id or <person>@<label>, as shown by `messaging team list`";
         if let Some((person, label)) = input::address(text).split_once('@') {
             return match (RosterPerson::parse(person), Label::parse(label)) {
                 (Ok(person), Ok(label)) => Ok(Self::Place(person, label)),
@@ -154,7 +154,7 @@ impl Named {
             Self::Place(person, label) => member.person == *person && member.label == *label,
         });
         found.ok_or_else(|| {
-            Fault::new(Code::NotFound, "no machine of the team is named so")
+            Fault::new(Code::NotFound, "no device in the team has that id or name")
                 .next("check `messaging team list`.")
         })
     }

@@ -9,7 +9,7 @@ use crate::render::Report;
 
 /// Print the version and the supported protocols
 ///
-/// A command line and a daemon work together only when they are of the same release.
+/// The command line and the daemon must be the same version.
 ///
 /// Examples:
 ///   messaging version

@@ -92,8 +92,8 @@ fn own_place(context: &Context) -> Result<Place, Fault> {
         || (context.globals.home.is_none() && context.environment.run.is_some())
     {
         return Err(Fault::usage(
-            "a daemon with a folder of its own for its sockets is started by its host",
-            "name a home with --home instead.",
+            "a daemon with a separate socket folder must be started by its host",
+            "use --home instead.",
         ));
     }
     context.place()
@@ -108,8 +108,11 @@ pub(crate) async fn offline(context: &Context, flags: &[String]) -> Result<Vec<u
         Err(ClientError::Unavailable(_)) => {}
         Err(error @ ClientError::Untrusted(_)) => return Err(error.into()),
         _ => {
-            return Err(Fault::new(Code::InvalidState, "the daemon runs, and has the store")
-                .next("run `messaging daemon stop` first."));
+            return Err(Fault::new(
+                Code::InvalidState,
+                "the daemon is running and has the database open",
+            )
+            .next("run `messaging daemon stop` first."));
         }
     }
     let mut command = program(&home)?;
@@ -141,7 +144,7 @@ fn not_started() -> Fault {
 /// This very executable as the daemon of a home.
 fn program(home: &Path) -> Result<std::process::Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
-        Fault::local("this program does not find itself", "start messagingd yourself.")
+        Fault::local("cannot find the path of this program", "start messagingd yourself.")
     })?;
     let mut command = std::process::Command::new(program);
     command
@@ -178,8 +181,8 @@ async fn failed(child: &mut Child, status: Option<i32>) -> Fault {
     let words = String::from_utf8_lossy(&words);
     said(&words).unwrap_or_else(|| {
         let how =
-            status.map_or_else(|| "was killed".to_owned(), |s| format!("ended with status {s}"));
-        Fault::new(Code::DaemonUnavailable, format!("the daemon {how} before it answered"))
+            status.map_or_else(|| "was killed".to_owned(), |s| format!("exited with status {s}"));
+        Fault::new(Code::DaemonUnavailable, format!("the daemon {how} during startup"))
             .next("run `messaging daemon logs`.")
     })
 }

@@ -59,7 +59,7 @@ pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
         terminate_other_release(place.folder(), pid)?;
     }
     context
-        .step("waiting for the daemon to end", gone(context, place.folder(), pid, at_start))
+        .step("waiting for the daemon to exit", gone(context, place.folder(), pid, at_start))
         .await
 }
 
@@ -69,15 +69,16 @@ fn silent(locked: Option<u32>) -> Fault {
     let fault = Fault::from(ClientError::Mismatch(Mismatch::NotAHello));
     match locked.filter(|pid| is_alive(*pid)) {
         Some(pid) => fault.next(format!(
-            "look at the process with `ps -p {pid}`; if it is the daemon, run `kill -9 {pid}`, then \
-             `messaging daemon start`."
+            "inspect the process with `ps -p {pid}`; if it is the daemon, run `kill -9 {pid}`, then `messaging \
+             daemon start`."
         )),
-        None => fault.next("find the program that has admin.sock of the home open, and end it."),
+        None => fault.next("find the program that has the home's admin.sock open, and stop it."),
     }
 }
 
 async fn ask(context: &Context, found: &Hello) -> Result<(), ClientError> {
-    let place = context.place().map_err(|_| ClientError::Unavailable("the home is gone"))?;
+    let place =
+        context.place().map_err(|_| ClientError::Unavailable("the home no longer exists"))?;
     let (client, _) = Client::connect(&place, Socket::Admin).await?;
     let client = client.with_timeout(ANSWER);
     if client.hello().pid != found.pid {
@@ -93,7 +94,7 @@ fn terminate_other_release(run: &Path, pid: u32) -> Result<(), Fault> {
         return Err(Fault::new(
             Code::DaemonMismatch,
             format!(
-                "the daemon is of another release, and its lock does not name its process {pid}"
+                "the daemon is another version, and its lock file does not contain its process id {pid}"
             ),
         )
         .next("stop that process yourself, after making sure that it is the daemon."));
@@ -121,7 +122,7 @@ fn terminate_unanswered(
         }
         _ => Err(Fault::new(
             Code::DaemonUnavailable,
-            "the daemon does not answer, and its lock names another process",
+            "the daemon is not responding, and its lock file names another process",
         )
         .next("run `messaging daemon status`.")),
     }
@@ -129,11 +130,11 @@ fn terminate_unanswered(
 
 fn signal(pid: u32) -> Result<(), Fault> {
     let Some(process) = process(pid) else {
-        return Err(Fault::new(Code::DaemonMismatch, "the daemon names no process"));
+        return Err(Fault::new(Code::DaemonMismatch, "the daemon did not report a process id"));
     };
     match kill_process(process, Signal::TERM) {
         Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
-        Err(_) => Err(Fault::new(Code::Forbidden, "the daemon is another user's process")),
+        Err(_) => Err(Fault::new(Code::Forbidden, "the daemon belongs to another user")),
     }
 }
 

@@ -50,8 +50,8 @@ impl Household {
             if usual.as_os_str().len() <= BASE_BYTES { usual } else { PathBuf::from("/tmp") };
         let unwritable = |_| {
             Fault::local(
-                "there is no place for a temporary folder",
-                "set TMPDIR to a folder of yours.",
+                "cannot create a temporary folder",
+                "set TMPDIR to a folder that you can write to.",
             )
         };
         // The folder is made with mode 0700 from the start.
@@ -159,8 +159,8 @@ impl Household {
         match stubborn {
             None => Ok(()),
             Some(name) => Err(Fault::local(
-                format!("the {name} did not stop by itself and was ended"),
-                "run the demonstration again; if it repeats, tell whoever maintains this program.",
+                format!("the {name} did not exit and was killed"),
+                "run the demo again; if this repeats, report a bug.",
             )),
         }
     }
@@ -203,7 +203,7 @@ impl Drop for Household {
 /// This very executable, as another of its programs.
 fn command(name: &str) -> Result<Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
-        Fault::local("this program does not find itself", "start it by its full path.")
+        Fault::local("cannot find the path of this program", "run this program by its full path.")
     })?;
     let mut command = Command::new(program);
     // Settings of the person's own daemon and relay have no place here.
@@ -249,11 +249,8 @@ fn listening(line: &str) -> Option<SocketAddr> {
 
 fn not_ready(name: &str, words: &str) -> Fault {
     let words = messaging_core::peer_text::one_line(words, 400);
-    Fault::new(
-        Code::DaemonUnavailable,
-        format!("the {name} of the demonstration did not start: {words}"),
-    )
-    .next("run it again; if it repeats, set TMPDIR to another folder.")
+    Fault::new(Code::DaemonUnavailable, format!("the demo's {name} did not start: {words}"))
+        .next("run the demo again; if this repeats, set TMPDIR to another folder.")
 }
 
 #[cfg(test)]

@@ -67,7 +67,7 @@ pub(super) async fn line(
     bob: &Side,
     teller: &mut Teller<'_>,
 ) -> Result<String, Fault> {
-    teller.step("Bob writes to Alice, from person to person").await;
+    teller.step("Bob sends Alice a direct message").await;
     let room = |person: &str| Room::parse(&format!("dm:{person}")).map_err(|_| broken("a room"));
     let send = PersonSend {
         conversation: room("alice")?,
@@ -91,11 +91,11 @@ pub(super) async fn line(
         {
             let text = line.text.as_untrusted().to_owned();
             teller.fact("alice reads", format!("{}: {text}", line.person));
-            return if text == LINE { Ok(text) } else { Err(broken("the line as it was written")) };
+            return if text == LINE { Ok(text) } else { Err(broken("the original chat message")) };
         }
         sleep(POLL).await;
     }
-    Err(late("the line"))
+    Err(late("the chat message"))
 }
 
 /// Alice's agent asks for work; Bob allows it for good; his agent does it.
@@ -104,7 +104,9 @@ pub(super) async fn task(
     bob: &mut Side,
     teller: &mut Teller<'_>,
 ) -> Result<Value, Fault> {
-    teller.step("Alice's agent asks for work, and Bob lets her agents ask from now on").await;
+    teller
+        .step("Alice's agent sends a task, and Bob approves all future requests from her agents")
+        .await;
     let target = Target::parse("bob/api").map_err(|_| broken("an address"))?;
     let parts = List::new(vec![Part::text(TASK)])?;
     let request = msg::Send {
@@ -134,7 +136,7 @@ pub(super) async fn task(
     let said = completed(alice, id).await?;
     teller.fact("bob's agent", &said);
     if said != RESULT {
-        return Err(broken("the result as it was written"));
+        return Err(broken("the original result"));
     }
     Ok(json!({"id": id, "state": "completed", "result": said, "allowed": sentence}))
 }

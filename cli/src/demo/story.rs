@@ -94,7 +94,7 @@ pub(super) async fn tell(
     household: &mut Household,
     teller: &mut Teller<'_>,
 ) -> Result<Value, Fault> {
-    teller.step("A relay and two daemons start, on loopback, in a folder of their own").await;
+    teller.step("A relay and two daemons start on loopback, in a temporary folder").await;
     let tap = Tap::listen()
         .await
         .map_err(|_| Fault::local("there is no free port", "try again later."))?;
@@ -113,7 +113,7 @@ pub(super) async fn tell(
     let team = found_team(&alice, teller, &origin).await?;
     invite(&alice, &bob, teller).await?;
 
-    teller.step("Each has an agent, and the daemons tell each other so").await;
+    teller.step("Each daemon has an agent, and announces it to the other").await;
     let from = alice.agent("web").await?;
     let to = bob.agent("api").await?;
     teller.fact("alice's agent", &from);
@@ -124,12 +124,13 @@ pub(super) async fn tell(
     let target = Target::parse("bob/api").map_err(|_| broken("an address"))?;
     let parts = List::new(vec![Part::text(TEXT)])?;
     let sent = alice.call::<call::MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
-    let sent =
-        sent.results.into_iter().next().ok_or_else(|| broken("what became of the message"))?;
+    let sent = sent.results.into_iter().next().ok_or_else(|| broken("the message's status"))?;
     teller.fact("text", TEXT);
     teller.fact("envelope", sent.envelope_id);
 
-    teller.step("It waits: Bob has said nothing about Alice's agents yet").await;
+    teller
+        .step("The message waits for approval, because Bob has not allowed Alice's agents yet")
+        .await;
     let allowed = people::allow(&bob, teller, Answer::Once).await?;
     let item = bob
         .event("the message", |event| match event {
@@ -139,7 +140,7 @@ pub(super) async fn tell(
         .await?;
     let relay_saw = look(household.path(), teller, &seen, &item).await?;
 
-    teller.step("Bob's agent reads it, and Alice's learns that it was read").await;
+    teller.step("Bob's agent reads the message, and Alice's agent gets a read receipt").await;
     let read = bob.call::<call::ItemRead>(&ReadItem { key: bob.key()?, id: item.id }).await?;
     let arrived = match &read {
         ItemRead::Received { message, .. } => message.text(),
@@ -150,7 +151,7 @@ pub(super) async fn tell(
     let names: Vec<&str> = stages.iter().map(|stage| stage.as_str()).collect();
     teller.fact("alice sees", names.join(" → "));
     if arrived != TEXT {
-        return Err(broken("the text as it was written"));
+        return Err(broken("the original text"));
     }
 
     let line = people::line(&alice, &bob, teller).await?;
@@ -175,7 +176,7 @@ pub(super) async fn tell(
 }
 
 async fn found_team(alice: &Side, teller: &mut Teller<'_>, origin: &str) -> Result<String, Fault> {
-    teller.step("Alice founds a team at the relay").await;
+    teller.step("Alice creates a team on the relay").await;
     let create = team::Create {
         relay: RelayUrl::parse(&format!("{origin}/v1/connect"))?,
         team: TeamName::parse("garden")?,
@@ -222,7 +223,7 @@ async fn look(
     seen: &Seen,
     item: &InboxItem,
 ) -> Result<Value, Fault> {
-    teller.step("This is what the relay saw of it").await;
+    teller.step("What the relay saw").await;
     let envelope = seen.envelope(&item.id).ok_or_else(|| late("the envelope on the wire"))?;
     let mut header: Map<String, Value> = envelope.clone();
     let body = header.remove("body").unwrap_or_default();
@@ -247,7 +248,10 @@ async fn look(
         },
     );
     if on_wire || in_store {
-        return Err(Fault::new(Code::BadSignature, "the relay saw the text of a sealed message"));
+        return Err(Fault::new(
+            Code::BadSignature,
+            "the relay saw the text of an encrypted message",
+        ));
     }
     let header = jcs::to_value(&header)?;
     Ok(
@@ -291,13 +295,13 @@ async fn stop(side: &Side) -> Result<(), Fault> {
 }
 
 pub(super) fn late(what: &str) -> Fault {
-    Fault::new(Code::DaemonUnavailable, format!("{what} did not come in time"))
-        .next("run it again with --keep, and look at the logs in the folder.")
+    Fault::new(Code::DaemonUnavailable, format!("timed out waiting for {what}"))
+        .next("run the demo again with --keep, and check the logs in its folder.")
 }
 
 pub(super) fn broken(what: &str) -> Fault {
-    Fault::new(Code::Internal, format!("the demonstration did not get {what}"))
-        .next("run it again with --keep, and look at the logs in the folder.")
+    Fault::new(Code::Internal, format!("the demo did not get {what}"))
+        .next("run the demo again with --keep, and check the logs in its folder.")
 }
 
 #[cfg(test)]

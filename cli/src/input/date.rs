@@ -26,10 +26,7 @@ enum Direction {
 /// Reads the value of `--since`. Errors: usage.
 pub(crate) fn since(now: Ms, text: &str) -> Result<Ms, Fault> {
     read(text, now, &TimeZone::system(), Direction::Past).map_err(|expected| {
-        Fault::usage(
-            format!("invalid time \"{}\"", one_line(text, 40)),
-            format!("write {expected}."),
-        )
+        Fault::usage(format!("invalid time \"{}\"", one_line(text, 40)), format!("use {expected}."))
     })
 }
 

@@ -60,7 +60,7 @@ impl Pasted {
                     Fault::usage(format!("the {name} is incomplete or damaged"), whole)
                 }
                 (PasteError::Missing, Some((_, other, command))) => Fault::usage(
-                    format!("wrong kind of text: expected the {name}, found the {other}"),
+                    format!("wrong input: expected the {name}, found the {other}"),
                     format!("give the {other} to `messaging {command}`, or {whole}"),
                 ),
                 (PasteError::Missing, None) if self.is_blank() => {

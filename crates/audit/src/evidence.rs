@@ -246,29 +246,29 @@ impl Lie {
             Self::Epochs { .. } => {
                 "The directory signed a log whose epochs do not follow each other."
             }
-            Self::Date { .. } => "The directory dated a tree head otherwise than its last epoch.",
-            Self::Person { .. } => {
-                "The directory took back or rewrote what it had said of a person."
+            Self::Date { .. } => {
+                "The directory gave a tree head a different time than its last epoch."
             }
+            Self::Person { .. } => "The directory removed or rewrote a person's published entries.",
             Self::Keys { .. } => {
-                "The directory put an older encryption key of a device in the place of a newer one."
+                "The directory replaced a device's encryption key with an older one."
             }
             Self::Rotation { .. } => {
-                "The directory handed its signing key on to two different keys."
+                "The directory named two different successors of its signing key."
             }
             Self::Uncommitted { .. } => {
-                "What the directory served of a person is not what its signed map holds."
+                "The directory served data about a person that does not match its signed map."
             }
             Self::Withheld { .. } => {
                 "The directory left out an entry that it had accepted from a device."
             }
             Self::Old { .. } => "The directory served an old tree head as its latest.",
             Self::Clock { .. } => {
-                "The directory's latest tree head is not of the time at which it was served."
+                "The directory's latest tree head is dated too far from the time at which it was served."
             }
             Self::Unsigned { .. } => "A tree head was served that no key of this directory signed.",
             Self::Unproven { .. } => {
-                "The directory did not prove that its tree head continues what it said before."
+                "The directory did not prove that its tree head extends its earlier history."
             }
         }
     }

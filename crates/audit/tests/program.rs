@@ -133,7 +133,7 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
 
     let (status, said) = run(folder, &follow).await;
     assert_eq!(status, 0, "{said}");
-    assert!(said.contains("the directory's own word") && said.contains("Nothing wrong"), "{said}");
+    assert!(said.contains("This key is unverified") && said.contains("No problems"), "{said}");
     for _ in 0..9 {
         let mut realm = realm.lock().unwrap();
         realm.attest("alice", 1);
@@ -184,7 +184,7 @@ async fn a_directory_is_followed_until_it_lies_and_a_stranger_can_check_it() {
     let begun = format!("{}\n", seen.lines().next().unwrap());
     std::fs::write(folder.join("begun.jsonl"), begun).unwrap();
     let (status, said) = run(folder, &["compare", "audit.jsonl", "begun.jsonl"]).await;
-    assert!(status == 1 && said.contains("says nothing"), "{status}: {said}");
+    assert!(status == 1 && said.contains("nothing was compared"), "{status}: {said}");
 }
 
 #[tokio::test]
@@ -195,8 +195,8 @@ async fn what_stands_in_the_way_is_told_with_a_step() {
     let other = "A".repeat(43);
     for (args, status, words) in [
         (&["follow", "ws://127.0.0.1:1", "--once"][..], 1, "relay_unavailable"),
-        (&["follow", &url, "--once", "--key", &other], 1, "another key"),
-        (&["verify", "nothing.json"], 1, "not_found: nothing.json: there is no such file"),
+        (&["follow", &url, "--once", "--key", &other], 1, "key differs"),
+        (&["verify", "nothing.json"], 1, "not_found: nothing.json: there is no such file or folder"),
         (&["follow", "ws://relay.example"], 2, "wss://"),
     ] {
         let (code, said) = run(folder, args).await;

@@ -42,7 +42,7 @@ impl Blocking {
     pub fn connect(place: &Place, socket: Socket, until: Instant) -> Result<Self, ClientError> {
         let path = place.check(socket)?;
         let socket =
-            dial(&path).ok_or(ClientError::Unavailable("no daemon answers on its socket"))?;
+            dial(&path).ok_or(ClientError::Unavailable("no daemon is listening on the socket"))?;
         let mut connection = Self { socket, lines: Lines::new(HELLO_BYTES), calls: 0, until };
         let hello = connection.line()?.ok_or(LATE)?;
         Hello::parse(&hello).and_then(Hello::admit).map_err(ClientError::Mismatch)?;

@@ -178,7 +178,7 @@ impl Client {
 
 /// Spec: §11
 const CLOSED_TO_US: &str =
-    "this program may not open the daemon's socket; a sandbox or the socket's mode is in the way";
+    "permission denied on the daemon's socket, by a sandbox or by the socket's mode";
 const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the connection");
 
 /// Forgets a call whose caller went away, so that a late answer is dropped.
@@ -208,7 +208,7 @@ async fn open(
         let mut stream = UnixStream::connect(&path).await.map_err(|error| match error.kind() {
             // Somebody may be there: whoever cannot reach them must not take their place.
             std::io::ErrorKind::PermissionDenied => ClientError::Untrusted(CLOSED_TO_US),
-            _ => ClientError::Unavailable("no daemon answers on its socket"),
+            _ => ClientError::Unavailable("no daemon is listening on the socket"),
         })?;
         let mut lines = Lines::new(HELLO_BYTES);
         let mut chunk = vec![0; HELLO_BYTES];
@@ -224,7 +224,7 @@ async fn open(
             match stream.read(&mut chunk).await {
                 Ok(0) | Err(_) => {
                     return Err(ClientError::Unavailable(
-                        "the daemon hung up before it said hello",
+                        "the daemon closed the connection before its hello",
                     ));
                 }
                 Ok(read) => lines.push(chunk.get(..read).unwrap_or_default()),

@@ -51,14 +51,15 @@ impl ClientError {
             Self::Unavailable(why) | Self::Untrusted(why) => Cow::Borrowed(why),
             Self::Unfit { message, .. } => Cow::Borrowed(message),
             Self::Silent => {
-                Cow::Borrowed("something has the daemon's socket open and says nothing")
+                Cow::Borrowed("a process has the daemon's socket open but is not responding")
             }
             Self::Mismatch(Mismatch::NotAHello) => {
-                Cow::Borrowed("what answers on the socket did not say which daemon it is")
+                Cow::Borrowed("the process on the socket did not identify itself as a daemon")
             }
-            Self::Mismatch(Mismatch::Release { daemon }) => {
-                Cow::Owned(format!("the daemon is release {daemon}, this is release {}", release()))
-            }
+            Self::Mismatch(Mismatch::Release { daemon }) => Cow::Owned(format!(
+                "the daemon is version {daemon}, but this program is version {}",
+                release()
+            )),
             Self::Refused(error) => Cow::Borrowed(&error.message),
             Self::Unreadable => Cow::Borrowed("the daemon's answer could not be read"),
         }

@@ -88,21 +88,21 @@ impl Place {
             });
         }
         self.check_above()?;
-        let run = lstat(&self.run, "no daemon has run here: the folder of its sockets is missing")?;
+        let run = lstat(&self.run, "no daemon has run here: the socket folder is missing")?;
         if !run.is_dir() {
-            return Err(ClientError::Untrusted("the folder of the sockets is no real directory"));
+            return Err(ClientError::Untrusted("the socket folder is not a real directory"));
         }
         if !self.trusts(run.uid()) || is_open(&run) {
             return Err(ClientError::Untrusted(
-                "the folder of the sockets is another user's, or others can write it",
+                "the socket folder is owned or writable by another user",
             ));
         }
         let found = lstat(&path, "no daemon is running")?;
         if !found.file_type().is_socket() {
-            return Err(ClientError::Untrusted("the daemon's socket is no socket"));
+            return Err(ClientError::Untrusted("the daemon's socket path is not a socket"));
         }
         if !self.trusts(found.uid()) {
-            return Err(ClientError::Untrusted("the daemon's socket is another user's"));
+            return Err(ClientError::Untrusted("the daemon's socket is owned by another user"));
         }
         Ok(path)
     }
@@ -111,18 +111,16 @@ impl Place {
         let missing = if self.is_home {
             "no daemon has run here: the home is missing"
         } else {
-            "the folder of the sockets is missing"
+            "the socket folder is missing"
         };
         let above = lstat(&self.above, missing)?;
         // A folder of its own often stands in one of the system's, such as /run.
         let owned = self.trusts(above.uid()) || (!self.is_home && above.uid() == 0);
         if !above.is_dir() {
-            return Err(ClientError::Untrusted("the home is no real directory"));
+            return Err(ClientError::Untrusted("the home is not a real directory"));
         }
         if !owned || is_open(&above) {
-            return Err(ClientError::Untrusted(
-                "the home is another user's, or others can write it",
-            ));
+            return Err(ClientError::Untrusted("the home is owned or writable by another user"));
         }
         Ok(())
     }
@@ -135,7 +133,7 @@ impl Place {
 fn lstat(path: &Path, missing: &'static str) -> Result<std::fs::Metadata, ClientError> {
     std::fs::symlink_metadata(path).map_err(|error| match error.kind() {
         std::io::ErrorKind::PermissionDenied => {
-            ClientError::Untrusted("the folder of the daemon's sockets is closed to this user")
+            ClientError::Untrusted("this user has no access to the daemon's socket folder")
         }
         _ => ClientError::Unavailable(missing),
     })
@@ -227,9 +225,9 @@ mod tests {
     fn another_users_home_needs_the_daemons_uid() {
         let home = home();
         let path = home.root.path();
-        // Only root can give a folder away; elsewhere the rule is covered by the end-to-end tests.
         if std::os::unix::fs::chown(path, Some(65_534), None).is_err() {
-            return;
+            let skipped = b"skipped: only root can change a folder's owner\n";
+            return std::io::Write::write_all(&mut std::io::stderr(), skipped).unwrap();
         }
         assert_eq!(code(&Place::home(path)), Some(Code::Forbidden));
         assert_eq!(code(&Place::home(path).trusting(Some(65_534))), None);

@@ -47,7 +47,7 @@ async fn a_refusal_keeps_its_code_and_data() {
     let daemon = FakeDaemon::start(|_, _| Step::Refuse(Refusal::rate_limited(4_000)));
     let client = connect(&daemon).await.unwrap();
     let error = client.call::<call::DaemonHealth>(&Nothing {}).await.unwrap_err();
-    assert_eq!(error.to_string(), "rate_limited: too many; try again in 4 s");
+    assert_eq!(error.to_string(), "rate_limited: rate limit exceeded; try again in 4 s");
 }
 
 #[tokio::test]

@@ -46,48 +46,48 @@ macro_rules! codes {
 }
 
 codes! {
-    InvalidRequest "invalid_request" true "The value breaks a shape or a rule.";
+    InvalidRequest "invalid_request" true "A value is malformed or not allowed.";
     NotMember "not_member" true "Not a current member of the realm.";
     UnknownDevice "unknown_device" true "Not a current device of the directory realm.";
-    BadSignature "bad_signature" true "A signature or a seal does not verify.";
-    UnknownSession "unknown_session" true "No such agent session on that machine.";
+    BadSignature "bad_signature" true "A signature or an encrypted body failed verification.";
+    UnknownSession "unknown_session" true "No such agent session on that device.";
     Refused "refused" true "The recipient does not accept this.";
     Declined "declined" true "The person declined the request.";
-    RequestRequired "request_required" true "The sender must ask to write first.";
-    RateLimited "rate_limited" true "Over a budget; try again later.";
+    RequestRequired "request_required" true "The sender must send a message request first.";
+    RateLimited "rate_limited" true "A rate limit was exceeded; try again later.";
     LoopGuard "loop_guard" true "Too many messages between two agents.";
-    TooLarge "too_large" true "Over a size limit.";
-    Expired "expired" true "Outside its time window.";
-    NotFound "not_found" true "Names nothing known here.";
-    InvalidState "invalid_state" true "Not possible in the present state.";
-    Forbidden "forbidden" true "Not allowed to the caller.";
-    RosterConflict "roster_conflict" true "Another history or a stale head of the team.";
-    InviteInvalid "invite_invalid" true "The invite is unknown, used, revoked, expired or not proven.";
-    BindingInvalid "binding_invalid" true "A device binding does not hold.";
-    JellyUnavailable "jelly_unavailable" true "The account service does not answer.";
-    LogConflict "log_conflict" true "The device log moved on.";
-    DeviceLimit "device_limit" true "The person has the most devices allowed.";
+    TooLarge "too_large" true "A size limit was exceeded.";
+    Expired "expired" true "Expired, or not valid yet.";
+    NotFound "not_found" true "The id or name was not found.";
+    InvalidState "invalid_state" true "Not possible in the current state.";
+    Forbidden "forbidden" true "The caller does not have permission.";
+    RosterConflict "roster_conflict" true "The team's roster has changed or diverged.";
+    InviteInvalid "invite_invalid" true "The invite is unknown, used, revoked or expired, or its proof is invalid.";
+    BindingInvalid "binding_invalid" true "A device binding is invalid.";
+    JellyUnavailable "jelly_unavailable" true "The account service is not responding.";
+    LogConflict "log_conflict" true "The device log changed concurrently.";
+    DeviceLimit "device_limit" true "The person has the maximum number of devices.";
     AdmissionRequired "admission_required" true "The device must be signed in again.";
-    AdmissionInvalid "admission_invalid" true "The sign-in does not admit the device.";
+    AdmissionInvalid "admission_invalid" true "The sign-in is not valid for this device.";
     DirectoryInconsistent "directory_inconsistent" true "The directory contradicts itself.";
-    Internal "internal" true "A fault of this program.";
-    AmbiguousAddress "ambiguous_address" false "The address fits several machines.";
-    NoRecipients "no_recipients" false "The address names nobody here.";
+    Internal "internal" true "An internal error occurred.";
+    AmbiguousAddress "ambiguous_address" false "The address matches several devices.";
+    NoRecipients "no_recipients" false "The address matches no recipient.";
     UnknownAddress "unknown_address" false "No such person, agent or channel.";
-    SecretRefused "secret_refused" false "The text holds a credential.";
-    Duplicate "duplicate" false "Received before; a success.";
+    SecretRefused "secret_refused" false "The text contains a credential.";
+    Duplicate "duplicate" false "Already received; counts as success.";
     RelayUnavailable "relay_unavailable" false "The relay cannot be reached.";
-    GuardedTurn "guarded_turn" false "A guarded turn may answer its starter only.";
+    GuardedTurn "guarded_turn" false "A guarded turn may reply only to the person who started it.";
     NoIdentity "no_identity" false "This device is not set up.";
     DirectoryUnavailable "directory_unavailable" false "The directory cannot be reached or is stale.";
     LoginUnsupported "login_unsupported" false "The account service offers no device sign-in.";
     LoginDenied "login_denied" false "The sign-in was denied.";
     GrantRequired "grant_required" false "The host must approve this call.";
-    GrantInvalid "grant_invalid" false "The host's approval does not fit.";
+    GrantInvalid "grant_invalid" false "The host's approval is invalid.";
     TicketRequired "ticket_required" false "The session needs a ticket.";
-    TicketInvalid "ticket_invalid" false "The session's ticket does not fit.";
-    DaemonUnavailable "daemon_unavailable" false "No daemon answers.";
-    DaemonMismatch "daemon_mismatch" false "The daemon is of another release.";
+    TicketInvalid "ticket_invalid" false "The session's ticket is invalid.";
+    DaemonUnavailable "daemon_unavailable" false "The daemon is not running.";
+    DaemonMismatch "daemon_mismatch" false "The daemon is a different version.";
 }
 
 impl fmt::Display for Code {

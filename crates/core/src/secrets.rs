@@ -34,7 +34,7 @@ pub struct Found {
 
 impl fmt::Display for Found {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} holds {}; nothing was sent", self.field, self.kind.words())
+        write!(f, "{} contains {}; nothing was sent", self.field, self.kind.words())
     }
 }
 

@@ -1,4 +1,4 @@
-//! The engine as a machine: each input goes to the module that owns its noun, and what is due is done after it.
+//! Dispatches each input to the module that owns it, then runs the work that is due.
 //! Spec: §8.1
 
 use messaging_core::loop_guard::LoopGuard;
@@ -43,7 +43,7 @@ use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, In, Out, SaveTokens};
 use crate::turn::store_health::StoreHealth;
 
-/// What the shell knows when it starts the engine.
+/// The values with which the shell starts the engine.
 pub struct Boot {
     /// The configuration.
     pub config: Config,
@@ -76,10 +76,10 @@ impl std::fmt::Display for StartError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Store(error) => error.fmt(f),
-            Self::OtherMachine => {
-                f.write_str("identity.json holds the keys of another machine than the store's")
-            }
-            Self::OtherRealm => f.write_str("config.json names another realm than the store's"),
+            Self::OtherMachine => f.write_str(
+                "the keys in identity.json belong to a different device than the database",
+            ),
+            Self::OtherRealm => f.write_str("the realm in config.json differs from the database's"),
         }
     }
 }
@@ -124,7 +124,7 @@ pub struct DaemonEngine {
     store_health: StoreHealth,
 }
 
-/// What stays the same for the life of the process.
+/// Values that are constant for the life of the process.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts {
     pub(crate) pid: u32,
@@ -204,7 +204,7 @@ impl DaemonEngine {
         })
     }
 
-    /// How the daemon is, in one glance: what `daemon.health` answers. From memory alone.
+    /// Returns the answer to `daemon.health`, without reading the store.
     #[must_use]
     pub fn health(&self) -> DaemonHealth {
         status::health(self)
@@ -318,7 +318,7 @@ pub enum Ticket {
     Call(ConnId, RequestId),
     /// A new connection: it is closed.
     Opened(ConnId),
-    /// Anything else has nobody to tell.
+    /// Any other input has no caller to answer.
     Other,
 }
 
@@ -365,7 +365,7 @@ impl Machine for DaemonEngine {
         if let In::IpcRequest { conn, request } = &input {
             self.calls.taken((*conn, request.id.clone()));
         }
-        // Of a damaged store a person still hears, and its process still stops.
+        // With a damaged store the daemon still reports its status and can be stopped.
         let is_calm = self.store_health.is_damaged()
             && (is_about_the_process(&input) || (self.is_stopping() && is_tick));
         let mut cx = Ctx::new(turn, out);
@@ -416,7 +416,7 @@ impl Machine for DaemonEngine {
             Ticket::Opened(conn) => out.push(Out::IpcClose { conn }),
             Ticket::Other => {}
         }
-        // What this input said on the link was never sent: the conversation starts again from the store.
+        // This input's frames were never sent, so the link restarts from the stored state.
         if let Some(link) = self.link.drop_for_store(self.store_health.next_try(now.mono), now.wall)
         {
             out.push(Out::LinkClose { link });
@@ -476,7 +476,7 @@ impl Machine for DaemonEngine {
             // Nothing else is done any more, however long it is due.
             return self.lifecycle.deadline().map(|at| at.max(rest));
         }
-        // What may not be sent now is not due either.
+        // Nothing is due while sending is paused.
         let sends = self.link.takes_mail() && !self.realm.sends_paused();
         let due = [
             self.lifecycle.deadline(),

@@ -1,9 +1,9 @@
-//! What each method does: one file per noun, reached through one dispatch.
+//! Layer 9: the IPC methods, one file per noun, reached through one dispatch.
 //! Spec: §8.2
 //!
-//! A handler checks everything before its first write: a refusal does not undo anything. A store failure does, and then the
-//! caller is told `internal`. A call that must wait answers [`Answer::Later`] and leaves its [`Reply`] with
-//! [`flows`](crate::membership::flows).
+//! A handler checks everything before its first write, because a refusal undoes nothing. A store
+//! failure undoes the input, and the caller gets `internal`. A call that must wait returns
+//! [`Answer::Later`] and leaves its [`Reply`] with the module that will answer.
 
 mod admit;
 mod agents;
@@ -102,7 +102,7 @@ fn not_found(words: &'static str) -> Halt {
 
 /// The refusal of a key that this connection does not hold.
 fn no_session() -> Halt {
-    Halt::refused(Code::NotFound, "this connection registered no such session key")
+    Halt::refused(Code::NotFound, "this connection has not registered that session key")
 }
 
 /// A client asks.

@@ -1,8 +1,8 @@
-//! The realm as this machine has verified it: whoever asks about a device or a person asks here, whichever the kind.
+//! Layer 1: the verified devices and persons of the realm, and this home's own identity.
 //! Spec: §4, §5 "Realm and anchor", §9 `RealmView`
 //!
-//! [`Realm`] answers what every kind of realm can answer; each kind's own matters are in its module. [`team`] is the roster
-//! realm: only who founds, changes or follows a roster asks for [`Realm::team`].
+//! [`Realm`] answers the questions that teams and directories share. Only code that changes or
+//! follows a roster uses [`Realm::team`]. Owns `realm`, `home` and `supervisor`.
 
 mod directory;
 mod history;
@@ -42,11 +42,11 @@ pub(crate) struct Device {
     pub(crate) machine: MachineId,
     /// The key to seal to.
     pub(crate) enc: EncKey,
-    /// Whose device it is.
+    /// The device's owner.
     pub(crate) person: PersonId,
     /// Its name among the person's devices.
     pub(crate) label: Label,
-    /// What it may decide; everybody in a directory realm is a member.
+    /// Its role. In a directory realm every device is a member.
     pub(crate) role: Role,
 }
 
@@ -54,11 +54,11 @@ pub(crate) struct Device {
 #[derive(Debug, Default)]
 pub(crate) struct Realm {
     authority: Authority,
-    /// Its current devices. Whatever changes the authority brings them up to it in the same step.
+    /// The current devices, updated in the same step as the authority.
     devices: BTreeMap<MachineId, Device>,
 }
 
-/// What says who the devices are.
+/// The source of truth about devices.
 #[derive(Debug, Default)]
 enum Authority {
     /// This home is in no realm yet.
@@ -90,7 +90,7 @@ impl<'r> Deref for AnyView<'r> {
     }
 }
 
-/// How a person is called, as the realm verified it. Nobody in a team has anything but their id.
+/// A person's verified names. In a team there is only the id.
 #[derive(Debug, Default)]
 pub(crate) struct Profile {
     pub(crate) name: Option<PeerText>,
@@ -127,11 +127,11 @@ impl Realm {
                     self.devices = team.devices();
                 }
             }
-            // What was verified is not verified again while nothing of it was to be written.
+            // Without unsaved changes, memory equals the store and need not be verified again.
             Authority::Directory(directory) if directory.unsaved => {
                 let pins = directory.client.pins().clone();
                 *self = Self::of_directory(view, pins, now)?;
-                // What was read may be of a transaction that is still open.
+                // The rows may come from a transaction that is still open.
                 if let Some(directory) = self.directory_mut() {
                     directory.unsaved = true;
                 }
@@ -168,7 +168,7 @@ impl Realm {
         }
     }
 
-    /// What an envelope built now says it has seen.
+    /// Returns the anchor for a new envelope.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
         match &self.authority {
             Authority::None => None,
@@ -192,7 +192,7 @@ impl Realm {
         self.devices().filter(move |device| device.person == *person)
     }
 
-    /// Whether a person has a current device: somebody to write to.
+    /// Whether a person has a current device.
     pub(crate) fn has(&self, person: &PersonId) -> bool {
         self.devices_of(person).next().is_some()
     }
@@ -202,7 +202,7 @@ impl Realm {
         self.devices().map(|device| &device.person).collect()
     }
 
-    /// Whether somebody is a person of the realm, as far as is known here: also one who has no device now.
+    /// Whether a person is known here, with or without a current device.
     pub(crate) fn knows(&self, person: &PersonId) -> bool {
         match &self.authority {
             Authority::None | Authority::Team(_) => self.has(person),
@@ -210,7 +210,7 @@ impl Realm {
         }
     }
 
-    /// Whether somebody is out of the realm for good: without a machine in a team, or erased in a directory.
+    /// Whether a person has left for good: no device in a team, or erased in a directory.
     pub(crate) fn is_gone(&self, person: &PersonId) -> bool {
         match &self.authority {
             Authority::None | Authority::Team(_) => !self.has(person),
@@ -218,7 +218,8 @@ impl Realm {
         }
     }
 
-    /// Whether somebody whom another names may be a person of the realm: in a directory they are looked up later. Spec: §6.8
+    /// Whether a person named by a peer may belong to the realm. In a directory they are looked up
+    /// later. Spec: §6.8
     pub(crate) fn admits(&self, person: &PersonId) -> bool {
         match &self.authority {
             Authority::None | Authority::Team(_) => self.has(person),
@@ -226,7 +227,7 @@ impl Realm {
         }
     }
 
-    /// What is said of a device that is none of the realm's. Spec: §15.9
+    /// Returns the error code for a device outside the realm. Spec: §15.9
     pub(crate) fn stranger(&self) -> Code {
         match &self.authority {
             Authority::None | Authority::Team(_) => Code::NotMember,
@@ -242,7 +243,7 @@ impl Realm {
         }
     }
 
-    /// Whether the realm says anything of this home's device: that it is current, or that it was.
+    /// Whether the realm lists this home's device, as current or as removed.
     pub(crate) fn names(&self, machine: &MachineId) -> bool {
         match &self.authority {
             Authority::None => false,
@@ -267,7 +268,7 @@ impl Realm {
         self.device(machine).is_none()
             && match &self.authority {
                 Authority::None | Authority::Team(_) => self.was_removed(machine),
-                // Of somebody who was erased no log says which devices they had.
+                // An erased person's log no longer lists their devices.
                 Authority::Directory(_) => true,
             }
     }
@@ -280,7 +281,7 @@ impl Realm {
         }
     }
 
-    /// Whether a device of somebody is connected, as far as the realm tells.
+    /// Whether the realm reports a device as connected.
     pub(crate) fn is_online(&self, machine: &MachineId) -> bool {
         match &self.authority {
             Authority::None => false,
@@ -298,7 +299,8 @@ impl Realm {
         }
     }
 
-    /// How `person` stands to this home's person `own`. `granted` is whether a grant that counts says anything about them.
+    /// Returns the relation of `person` to this home's person `own`. `granted` is whether a valid
+    /// grant names them.
     pub(crate) fn relation(&self, own: &PersonId, person: &PersonId, granted: bool) -> Relation {
         match &self.authority {
             Authority::None | Authority::Team(_) => {
@@ -321,7 +323,7 @@ impl Realm {
         })
     }
 
-    /// How a person is called.
+    /// Returns a person's verified names.
     pub(crate) fn profile(&self, person: &PersonId) -> Profile {
         match &self.authority {
             Authority::None | Authority::Team(_) => Profile::default(),
@@ -329,12 +331,12 @@ impl Realm {
         }
     }
 
-    /// A person in a sentence of this machine's own: their verified name, or what is known of them instead. One line, whoever chose
-    /// it. Spec: §8.2
+    /// Returns a person's verified name, email address or id, cleaned to one line for use in a
+    /// sentence. Spec: §8.2
     pub(crate) fn who(&self, person: &PersonId) -> String {
         let Profile { name, email, .. } = self.profile(person);
         let mut shown = [name, email].into_iter().flatten().map(|name| name.one_line(WHO_UNITS));
-        // A name of nothing but spaces names nobody.
+        // A blank name counts as none.
         let shown = shown.find(|name| !name.is_empty());
         shown.unwrap_or_else(|| one_line(person.as_str(), WHO_UNITS))
     }
@@ -360,7 +362,7 @@ impl Realm {
         }
     }
 
-    /// Whether somebody who had seen no more than `anchor` did not know a current device's present key.
+    /// Whether `anchor` is older than a current device's present key.
     pub(crate) fn is_before_key(&self, anchor: &Anchor, machine: &MachineId) -> bool {
         match &self.authority {
             Authority::None => false,
@@ -391,7 +393,7 @@ impl Realm {
         }
     }
 
-    /// How far the history goes that tells of the devices of this home's person: its newest place.
+    /// Returns the newest position in the history of the own person's devices.
     pub(crate) fn last_place(&self) -> Option<u64> {
         match &self.authority {
             Authority::None => None,
@@ -409,8 +411,7 @@ impl Realm {
         }
     }
 
-    /// What that history says after a place, but for what the device `own` did itself, or had done to it: of that, only that
-    /// its role is another.
+    /// Lists the events after a position. Of the device `own`, only role changes are included.
     pub(crate) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         match &self.authority {
             Authority::None => Vec::new(),
@@ -420,14 +421,14 @@ impl Realm {
     }
 }
 
-/// What is said of a person who is named as in a team, where persons have ids: no name is one person's alone there.
+/// Returns a hint when a team-style name is used in a directory, where names are not unique.
 pub(crate) fn misnamed(realm: &Realm, person: &PersonId) -> Option<&'static str> {
     (realm.directory().is_some() && !person.is_hosted()).then_some(BY_ID)
 }
 
-/// The refusal of somebody whom the realm does not have.
+/// Returns the refusal for an unknown person.
 pub(crate) fn nobody() -> Halt {
-    Halt::refused(Code::NotFound, "there is no such person here")
+    Halt::refused(Code::NotFound, "unknown person")
 }
 
 /// The most of a name in a sentence, UTF-16 units.

@@ -96,7 +96,7 @@ pub(crate) fn home<'a>(
     page(
         "An issuer for development",
         &format!(
-            "<p>Issuer {issuer}, resource {resource}. It believes whoever names an account: never let others reach it.</p>\
+            "<p>Issuer {issuer}, resource {resource}. It accepts any account name without authentication: never expose it to others.</p>\
              <p><a href=\"/link\">Link a device</a></p><h2>Accounts</h2><ul>{rows}</ul>\
              <h2>What is wrong</h2><form method=\"post\" action=\"/dev/faults\">\
              <p><label><input type=\"checkbox\" name=\"down\"{down}> Down</label></p>\

@@ -373,7 +373,7 @@ impl Job {
             _ => None,
         };
         match newer {
-            Some(_) => refused(Code::LogConflict, "the log moved on"),
+            Some(_) => refused(Code::LogConflict, "the device log changed concurrently"),
             None => Refused::from(Failure::new(Code::DirectoryUnavailable, "directory")),
         }
     }

@@ -38,7 +38,7 @@ def test_the_codex_rule_lets_only_messaging_send_out_of_the_sandbox(lab):
 
     for command in ("messaging grant trust alice --yes", "./messaging send", f"{work}/messaging send"):
         turn = turn.call(*agent.shell(command))
-        assert "may not open the daemon's socket" in turn.new, command
+        assert "permission denied on the daemon's socket" in turn.new, command
     for options in ("--file .env", "--file ../outside.txt", "--as other"):
         turn = turn.call(*agent.shell(f"messaging send alice/cli refused {options}"))
         assert "forbidden" in turn.new and "daemon's socket" not in turn.new, options

@@ -67,7 +67,7 @@ impl Refusal {
             Self::Private => "files in the messaging home cannot be attached",
             Self::NotRegular => "only a regular file can be attached",
             Self::HardLinked => "a file with several hard links cannot be attached",
-            Self::TooLarge => "the file is too large: a message holds 383 KiB of files",
+            Self::TooLarge => "the file is too large: a message can contain 383 KiB of files",
             Self::Unreadable => "the file could not be read",
         }
     }

@@ -184,8 +184,8 @@ impl Hook<'_> {
         let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
         // A home in which no daemon ever ran is somebody who does not use it.
         (begins && is_down && self.place.folder().exists()).then_some(
-            "Messaging is set up but its daemon does not run, so nobody can reach you. Your person can start it with \
-             `messaging daemon start`.",
+            "Messaging is set up but its daemon is not running, so nobody can reach you. Your person can start \
+             it with `messaging daemon start`.",
         )
     }
 

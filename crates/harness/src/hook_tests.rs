@@ -150,9 +150,7 @@ fn a_conversation_is_introduced_once_and_counts_what_waits() {
     let mut scene = Scene::new();
     scene.arrives(1);
     let text = scene.text(Moment::Start { afresh: true }).unwrap();
-    assert!(
-        text.contains("You are alice/mcp@laptop.") && text.contains("One unread message waits")
-    );
+    assert!(text.contains("You are alice/mcp@laptop.") && text.contains("1 unread message: call"));
     // It was counted, not shown.
     let text = scene.prompt().unwrap();
     assert!(text.starts_with("New through messaging.") && text.contains(id(1).as_str()), "{text}");

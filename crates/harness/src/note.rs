@@ -79,8 +79,8 @@ pub fn introduction(address: Option<&SessionAddress>, unread: u64) -> String {
     let me = address.map_or_else(String::new, |address| format!(" You are {address}."));
     let waits = match unread {
         0 => String::new(),
-        1 => " One unread message waits: call messaging_inbox.".to_owned(),
-        n => format!(" {n} unread messages wait: call messaging_inbox."),
+        1 => " 1 unread message: call messaging_inbox.".to_owned(),
+        n => format!(" {n} unread messages: call messaging_inbox."),
     };
     format!(
         "Messaging is on: people and their agents can write to you, and you to them.{me} Tools: messaging_contacts, \
@@ -156,7 +156,7 @@ pub fn of_news(
     }
     let more = usize::try_from(waits).unwrap_or(usize::MAX).saturating_sub(note.items.len());
     if more > 0 {
-        note.text.push_str(&format!("\n{more} more wait: call messaging_inbox."));
+        note.text.push_str(&format!("\n{more} more unread: call messaging_inbox."));
     }
     let tasks = entries.iter().filter(|entry| matches!(entry, NewsEntry::Task { .. })).count();
     if tasks > note.tasks {
@@ -190,7 +190,7 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
                     format!("- task {id} that you asked {peer} for is now {state}")
                 }
                 TaskRole::Executor => format!(
-                    "- task {id} that {peer} asked of you is now {state}, so stop working on it"
+                    "- task {id} that {peer} gave you is now {state}, so stop working on it"
                 ),
             };
             let full =
@@ -243,7 +243,7 @@ fn line_row(line: &ChatLine, class: ConsentClass, rng: &mut (impl Random + ?Size
     let read = format!("messaging_read with \"{room}\" shows it.");
     let start = utf16_cut(line.text.as_untrusted(), PREVIEW_UNITS);
     let rest = match start.len() < line.text.as_untrusted().len() {
-        true => format!(" That is its beginning: {read}"),
+        true => format!(" Truncated: {read}"),
         false => String::new(),
     };
     let full = format!("{head}: {}{rest}", fence(start, &from, FenceKind::Preview, rng));
@@ -273,7 +273,7 @@ fn what(item: &InboxItem) -> String {
     let from = address(&item.from);
     match (item.kind, &item.task_id) {
         (TaskOrMessage::Task, _) => format!("task request from {from}"),
-        (TaskOrMessage::Message, Some(task)) => format!("word from {from} on task {task}"),
+        (TaskOrMessage::Message, Some(task)) => format!("update from {from} on task {task}"),
         (TaskOrMessage::Message, None) => format!("message from {from}"),
     }
 }
@@ -298,7 +298,7 @@ fn rest_of(item: &InboxItem) -> String {
     let is_cut = item.preview.as_untrusted().encode_utf16().count() + 2 > PREVIEW_UNITS;
     match (is_cut, item.attachments) {
         (false, 0) => String::new(),
-        (true, 0) => " That is its beginning: messaging_read shows all.".to_owned(),
+        (true, 0) => " Truncated: messaging_read shows all.".to_owned(),
         (_, 1) => " It has an attachment: messaging_read shows all.".to_owned(),
         (_, n) => format!(" It has {n} attachments: messaging_read shows all."),
     }
@@ -335,7 +335,7 @@ mod tests {
         let note = write_all(&list, 12, Budget::default()).unwrap();
         assert_eq!(note.items, (0..5).map(id).collect::<Vec<_>>());
         assert!(note.text.len() <= 4_096);
-        assert!(note.text.ends_with("7 more wait: call messaging_inbox."), "{}", note.text);
+        assert!(note.text.ends_with("7 more unread: call messaging_inbox."), "{}", note.text);
         assert!(
             note.text
                 .contains("message from bob/api@desk (trusted), id 01ARZ3NDEKTSV4RR0000000000")
@@ -362,7 +362,7 @@ mod tests {
     #[test]
     fn what_is_cut_or_has_attachments_says_where_the_rest_is() {
         let cut = write_all(&items(1, &"x".repeat(280)), 1, Budget::default()).unwrap();
-        assert!(cut.text.contains("That is its beginning: messaging_read shows all."));
+        assert!(cut.text.contains("Truncated: messaging_read shows all."));
         let mut with = item(1, "see the file");
         with.attachments = 2;
         let with = write_all(&[with], 1, Budget::default()).unwrap();
@@ -455,7 +455,7 @@ mod tests {
         let address = SessionAddress::parse("alice/mcp@laptop").unwrap();
         let text = introduction(Some(&address), 3);
         assert!(
-            text.contains("You are alice/mcp@laptop.") && text.contains("3 unread messages wait")
+            text.contains("You are alice/mcp@laptop.") && text.contains("3 unread messages: call")
         );
         assert!(!introduction(None, 0).contains("unread"));
     }

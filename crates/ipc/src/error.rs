@@ -44,14 +44,14 @@ pub struct ErrorData {
 pub const RETRY_IN: &str = "try again in";
 /// The next step after a `rate_limited` refusal that has no time.
 pub const RETRY_UNTIMED: &str =
-    "wait a minute, then try once more. If too many of something exist, remove one first.";
+    "wait a minute, then try again. If you reached a maximum count, remove an item first.";
 /// The next step after the recipient's device refused a message as `rate_limited`. A receipt has no time.
 pub const RETRY_REJECTED: &str =
     "wait a minute, then send it again. If the recipient's limit refuses it again, wait an hour.";
 /// The refusal of an act on a device that was restored from a backup.
-pub const RESTORED: &str = "this device runs from an older copy; replace it first";
+pub const RESTORED: &str = "this device was restored from an older backup; replace its keys first";
 /// The refusal of a call that needs the key directory while its relay is down.
-pub const RELAY_DOWN: &str = "the relay cannot be reached, so the key directory cannot be asked";
+pub const RELAY_DOWN: &str = "the relay is unreachable, so the key directory is unavailable";
 
 /// Why a call is refused, before it is put into numbers and words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,7 +104,7 @@ impl Refusal {
         };
         Self::Call {
             code: Code::RateLimited,
-            message: format!("too many; {RETRY_IN} {seconds} s{about}").into(),
+            message: format!("rate limit exceeded; {RETRY_IN} {seconds} s{about}").into(),
             field: None,
             retry_after_ms: Some(retry_after_ms),
             kind: None,
@@ -152,7 +152,7 @@ impl From<Failure> for Refusal {
         let is_field = failure.words() != failure.at && !failure.at.is_empty();
         match failure.code {
             Code::InvalidRequest if is_field => {
-                Self::new(failure.code, format!("{} has a value that it cannot have", failure.at))
+                Self::new(failure.code, format!("invalid value for {}", failure.at))
             }
             code => Self::new(code, failure.words()),
         }
@@ -170,13 +170,13 @@ impl From<Refusal> for RpcError {
         let code = refusal.as_code();
         let plain = |number: i64, message: &str| (number, message.to_owned(), None, None, None);
         let (number, message, field, retry_after_ms, kind) = match refusal {
-            Refusal::NotJson => plain(-32_700, "the line is not wire JSON"),
-            Refusal::NotARequest => plain(-32_600, "the line is not a request"),
-            Refusal::UnknownMethod => plain(-32_601, "there is no such method"),
+            Refusal::NotJson => plain(-32_700, "the line is not valid JSON for this protocol"),
+            Refusal::NotARequest => plain(-32_600, "the line is not a JSON-RPC request"),
+            Refusal::UnknownMethod => plain(-32_601, "unknown method"),
             Refusal::LineTooLong => plain(-32_000, "the line is longer than 4 MiB"),
             Refusal::Params(Misshape { path }) if path.is_empty() => plain(
                 -32_602,
-                "the parameters are not those of the method (a member is unknown, or they are no object)",
+                "invalid parameters: expected an object with only this method's members",
             ),
             Refusal::Params(Misshape { path }) => (
                 -32_602,
@@ -201,31 +201,32 @@ impl From<Refusal> for RpcError {
 }
 
 /// The message of whatever needs the keys of a home that was set up and has lost them; with `no_identity`.
-pub const KEYS_MISSING: &str = "this machine's keys are missing";
+pub const KEYS_MISSING: &str = "this device's keys are missing";
 
 /// The message of whatever needs a team, on a machine that was removed from its own, or left it; with `not_member`.
-pub const REMOVED: &str = "this machine was removed from its team";
+pub const REMOVED: &str = "this device was removed from its team";
 
 /// The message of whatever needs an account, on a device of a key directory that never had one; with `no_identity`.
-pub const NOT_BOUND: &str = "this device has no account yet; its person signs in on it first, or lets it in from another device";
+pub const NOT_BOUND: &str =
+    "this device has no account yet; sign in, or approve it from another device";
 
 /// A device of a key directory that its person, or the account's end, removed.
 pub const UNBOUND: &str = "this device was removed from its account";
 
 /// The message of a call that names a person of a key directory as one of a team, by a name; with `no_recipients` or `not_found`.
-pub const BY_ID: &str = "in a directory an address begins with the person's id (p_ and 26 characters), not with their name";
+pub const BY_ID: &str = "in a key directory, an address starts with the person's id (p_ and 26 characters), not their name";
 
 /// The message of an act of the person that was called from an agent's shell; with `forbidden`.
-pub const AGENTS_SHELL: &str = "this shell is an agent's, and that is for its person to do";
+pub const AGENTS_SHELL: &str = "only the person can do this, and this shell belongs to an agent";
 
 /// The message of an act that is for the admins of the team, to everybody else; with `forbidden`.
-pub const ADMINS_ONLY: &str = "only an admin of the team may do this";
+pub const ADMINS_ONLY: &str = "only a team admin can do this";
 
 /// The message of an act that would leave a team without an admin; with `forbidden`.
-pub const LAST_ADMIN: &str = "a team keeps at least one admin";
+pub const LAST_ADMIN: &str = "a team must keep at least one admin";
 
 /// `relay.lastError`, and the message of `not_member` for a send, while the relay does not accept this device as a member.
-pub const TURNED_AWAY: &str = "the relay does not count this machine as a member";
+pub const TURNED_AWAY: &str = "the relay does not recognize this device as a member";
 
 /// The message of `invalid_state` for creating or joining a team in a home whose keys belong to one already.
 pub const HAS_KEYS: &str = "this home has the keys of a team, but not its database";
@@ -234,10 +235,11 @@ pub const HAS_KEYS: &str = "this home has the keys of a team, but not its databa
 pub const NO_RELAY: &str = "this is a personal team, which has no relay yet";
 
 /// The message of a new machine whose label another machine of the person has; with `forbidden`.
-pub const LABEL_TAKEN: &str = "this person has a machine with that label already";
+pub const LABEL_TAKEN: &str = "this person already has a device with that label";
 
 /// The message of a task that was asked of a person's terminal; with `refused`.
-pub const NO_TASKS: &str = "this is a person's terminal, which takes no tasks";
+pub const NO_TASKS: &str =
+    "the address is a person's command-line mailbox, which does not accept tasks";
 
 impl RpcError {
     /// The code of §13: of `data`, else what the number implies.
@@ -302,7 +304,7 @@ mod tests {
     #[test]
     fn a_rate_limit_says_when() {
         let error = RpcError::from(Refusal::rate_limited(1_001));
-        assert_eq!(error.message, "too many; try again in 2 s");
+        assert_eq!(error.message, "rate limit exceeded; try again in 2 s");
         assert_eq!(error.data.unwrap().retry_after_ms, Some(1_001));
         let error = RpcError::from(Refusal::rate_limited(0));
         assert_eq!(error.data.unwrap().retry_after_ms, Some(1));

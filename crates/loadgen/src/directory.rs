@@ -73,9 +73,7 @@ struct Resident {
 pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
     let devices = plan.lookups.div_ceil(A_DEVICE).max(1);
     if plan.persons <= devices {
-        return Err(
-            "a device may look up 100 times: ask for more persons, or for fewer lookups".into()
-        );
+        return Err("a device is limited to 100 lookups: use more persons, or fewer lookups".into());
     }
     let issuer = DevIssuer::start(RESOURCE).await?;
     let relay = OwnRelay::start_directory(folder, issuer.url())?;

@@ -82,7 +82,7 @@ pub(crate) async fn measure(
     let acks = busy.times.len();
     let mut goals = vec![Goal {
         name: "P3",
-        what: "16 senders with 64 on the way: acks a commit",
+        what: "16 senders with 64 in flight: acks per commit",
         value: rate(acks, Duration::from_secs(u64::try_from(commits)?)),
         bound: Bound::AtLeast(50.0),
         beside: format!("{acks} acks, {commits} commits, each with one sync"),
@@ -150,7 +150,7 @@ fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
     }
     goals.push(Goal {
         name: "P2",
-        what: "16 senders with 64 on the way, taken, in V",
+        what: "16 senders with 64 in flight, received, in V",
         value: busy.taken_per_second() / yardsticks.verify,
         bound: Bound::AtLeast(if yardsticks.is_contended() { 0.55 } else { 0.85 }),
         beside: format!("{:.0} a second; V {:.0}", busy.taken_per_second(), yardsticks.verify),
@@ -161,11 +161,11 @@ fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
     let probe = alone.yardsticks.probe;
     let (ack, delivered) = (alone.ack(), alone.delivered());
     let times = if alone.yardsticks.is_contended() {
-        vec![("one on the way: ack p99, in syncs", ack.p99, 3.0)]
+        vec![("one in flight: ack p99, in syncs", ack.p99, 3.0)]
     } else {
         vec![
-            ("one on the way: ack p50, in syncs", ack.p50, 3.3),
-            ("one on the way: delivered p50, in syncs", delivered.p50, 4.5),
+            ("one in flight: ack p50, in syncs", ack.p50, 3.3),
+            ("one in flight: delivered p50, in syncs", delivered.p50, 4.5),
         ]
     };
     for (what, time, most) in times {

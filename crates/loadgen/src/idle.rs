@@ -31,13 +31,13 @@ pub(crate) async fn measure(
 ) -> Result<Idle, Problem> {
     let wanted = u64::try_from(connections)?.saturating_add(OTHER_FILES);
     if files::allow(wanted) < wanted {
-        return Err(format!("this user may not open {wanted} files; see `ulimit -n`").into());
+        return Err(format!("this user cannot open {wanted} files; see `ulimit -n`").into());
     }
     let process = relay.process();
     let at_start = process.resident();
     let mut members = Vec::new();
     while members.len() < connections {
-        progress.step(&format!("{} of {connections} machines have a team", members.len()));
+        progress.step(&format!("{} of {connections} devices have a team", members.len()));
         let machines: Vec<Machine> = (0..TEAM.min(connections - members.len()))
             .map(|n| Machine::new(n, &mut SystemRandom))
             .collect::<Result<_, _>>()?;

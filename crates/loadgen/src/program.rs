@@ -19,15 +19,15 @@ use crate::relay::{self, OwnRelay};
 use crate::report::{self, BODY};
 use crate::send::Pace;
 
-/// Loads a relay with the mail of machines that sign, send and take as real ones do, and says what it carries.
+/// Load-test a relay with simulated devices that sign, send and receive messages, and report its throughput
 ///
-/// Without --relay it starts one for the run, on a free loopback port. Everything is signed before the clock starts.
+/// Without --relay, starts a temporary relay on a free loopback port. All messages are signed before timing starts.
 #[derive(Debug, Parser)]
 #[command(
     name = "messaging-loadgen",
     version,
     args_conflicts_with_subcommands = true,
-    after_help = "A relay that runs already must allow the founding of teams (--genesis-allow any). Aim at your own relays only."
+    after_help = "An existing relay must allow creating teams (--genesis-allow any). Test only your own relays."
 )]
 struct Flags {
     #[command(subcommand)]
@@ -38,51 +38,51 @@ struct Flags {
 
 #[derive(Debug, clap::Args)]
 struct LoadFlags {
-    /// A relay that runs already, such as ws://127.0.0.1:8080
+    /// Test this running relay, such as ws://127.0.0.1:8080
     #[arg(long, value_name = "URL")]
     relay: Option<String>,
 
-    /// Its process, when it runs on this machine: its CPU and memory are then told
+    /// Report the CPU and memory of the relay with this local process id
     #[arg(long, value_name = "N", requires = "relay")]
     pid: Option<u32>,
 
-    /// Teams, which share the senders and the recipients
+    /// Split the senders and recipients into this many teams
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = count)]
     teams: usize,
 
-    /// Machines that send
+    /// Simulate this many sending devices
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = count)]
     senders: usize,
 
-    /// Machines that take
+    /// Simulate this many receiving devices
     #[arg(long, value_name = "N", default_value_t = 16, value_parser = count)]
     recipients: usize,
 
-    /// Closed loop: messages that each sender has on the way at once
+    /// Keep this many messages in flight per sender (closed loop)
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = count)]
     in_flight: usize,
 
-    /// Open loop: messages a second, all senders together, whatever the relay does
+    /// Send this many messages per second in total, however fast the relay is (open loop)
     #[arg(long, value_name = "N", conflicts_with = "in_flight", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,
 
-    /// The end: so many messages [default: 20000, or none with --seconds]
+    /// Stop after this many messages [default: 20000, or no limit with --seconds]
     #[arg(long, value_name = "N", value_parser = count)]
     messages: Option<usize>,
 
-    /// The end: so many seconds of sending
+    /// Stop after this many seconds of sending
     #[arg(long, value_name = "N", value_parser = messaging_core::input::seconds(1, u32::MAX.into()))]
     seconds: Option<u64>,
 
-    /// Characters of each text
+    /// Send texts of this many characters
     #[arg(long, value_name = "N", default_value_t = BODY, value_parser = count)]
     body: usize,
 
-    /// Where the disk is measured, and where the store of a relay of its own is
+    /// Use this folder for the disk benchmark and the temporary relay's database
     #[arg(long, value_name = "PATH", default_value = ".")]
     folder: PathBuf,
 
-    /// Write a line for each second to this file
+    /// Write one CSV row per second to this file
     #[arg(long, value_name = "PATH")]
     csv: Option<PathBuf>,
 
@@ -93,17 +93,17 @@ struct LoadFlags {
 
 #[derive(Debug, Subcommand)]
 enum Other {
-    /// Measure this project's goals for a relay, each beside its yardsticks
+    /// Measure a relay against the project's performance goals and their baselines
     Goals {
-        /// Messages of each saturated run
+        /// Send this many messages in each saturated run
         #[arg(long, value_name = "N", default_value_t = 40_000, value_parser = count)]
         messages: usize,
 
-        /// Connections that say nothing
+        /// Open this many idle connections
         #[arg(long, value_name = "N", default_value_t = 5_000, value_parser = count)]
         connections: usize,
 
-        /// Where the disk is measured, and where the relays' stores are
+        /// Use this folder for the disk benchmark and the relays' databases
         #[arg(long, value_name = "PATH", default_value = ".")]
         folder: PathBuf,
 
@@ -111,20 +111,20 @@ enum Other {
         #[arg(long)]
         json: bool,
     },
-    /// Load a key directory and an issuer that are started for it
+    /// Load-test a temporary key directory and token issuer
     // Hidden: the help stays the same in every build.
     #[cfg(feature = "dev")]
     #[command(hide = true)]
     Directory {
-        /// Persons, with a device each
+        /// Simulate this many people, with one device each
         #[arg(long, value_name = "N", default_value_t = 2_000, value_parser = count)]
         persons: usize,
 
-        /// Lookups of one person each
+        /// Run this many single-person lookups
         #[arg(long, value_name = "N", default_value_t = 5_000, value_parser = count)]
         lookups: usize,
 
-        /// Where the relay's store is
+        /// Use this folder for the relay's database
         #[arg(long, value_name = "PATH", default_value = ".")]
         folder: PathBuf,
 
@@ -132,7 +132,7 @@ enum Other {
         #[arg(long)]
         json: bool,
     },
-    /// Be the relay of a run
+    /// Run the temporary relay of a load test
     #[command(name = relay::WORD, hide = true)]
     Serve { db: PathBuf, issuer: Option<String> },
 }
@@ -173,7 +173,8 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(problem) => {
-            let next = "see that the relay runs, and that teams may be founded there (--genesis-allow any)";
+            let next =
+                "check that the relay is running and allows creating teams (--genesis-allow any)";
             let _ = writeln!(std::io::stderr(), "messaging-loadgen: {problem}\nNext: {next}");
             ExitCode::FAILURE
         }
@@ -242,7 +243,7 @@ const MESSAGES: usize = 20_000;
 fn count(text: &str) -> Result<usize, &'static str> {
     match text.parse() {
         Ok(count @ 1..) => Ok(count),
-        _ => Err("a whole number from 1 is wanted"),
+        _ => Err("expected a whole number, at least 1"),
     }
 }
 

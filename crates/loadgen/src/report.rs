@@ -17,7 +17,7 @@ pub(crate) const BODY: usize = 1_024;
 pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
     let (size, yardsticks) = (plan.size, &figures.yardsticks);
     let pace = match plan.pace {
-        Pace::InFlight(count) => format!("{count} on the way from each"),
+        Pace::InFlight(count) => format!("{count} in flight from each"),
         Pace::Every(pause) => format!("one every {:.2} ms from each", ms(pause)),
     };
     let mut text = format!(
@@ -59,7 +59,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
         let _ = writeln!(
             text,
             "{:14}{:>9.1} MiB and {} open files; when it was warm {:.1} MiB and {}",
-            "it holds",
+            "resources",
             kib(relay.end.resident) / 1_024.0,
             relay.end.files,
             kib(relay.warm.resident) / 1_024.0,
@@ -69,7 +69,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
     let _ = writeln!(
         text,
         "{:14}{:>9.0} signature checks a second (V), a sync {:.2} ms, {:.0} commits a second",
-        "this machine",
+        "this device",
         yardsticks.verify,
         ms(yardsticks.probe),
         yardsticks.commit,
@@ -78,7 +78,7 @@ pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
         let _ = writeln!(text, "{:14}{count:>9} with {code}", "refused");
     }
     if figures.refused.contains_key("rate_limited") {
-        text += "Next: a relay takes 600 frames a minute from a machine; give more --senders or a lower --rate\n";
+        text += "Next: a relay accepts 600 frames a minute per device; use more --senders or a lower --rate\n";
     }
     text + &figures.steal.warning()
 }

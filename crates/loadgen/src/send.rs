@@ -91,19 +91,19 @@ pub(crate) async fn send_all(
         let mut answer = tokio::select! {
             biased;
             answer = socket.next() => Some(answer),
-            () = until_then(patience) => return Err("an answer stays away".into()),
+            () = until_then(patience) => return Err("timed out waiting for an answer".into()),
             () = until_then(next) => None,
         };
         // Whatever else has come is taken before the next write.
         while let Some(message) = answer {
             match Answer::of(&message.ok_or("the relay hung up")??) {
                 Answer::Acked => {
-                    sheet.acked(waiting.pop_front().ok_or("an ack too many")?);
+                    sheet.acked(waiting.pop_front().ok_or("unexpected ack")?);
                     outcome.acked += 1;
                     since = Instant::now();
                 }
                 Answer::Refused(code) => {
-                    waiting.pop_front().ok_or("a refusal too many")?;
+                    waiting.pop_front().ok_or("unexpected refusal")?;
                     *outcome.refused.entry(code).or_default() += 1;
                     since = Instant::now();
                 }
@@ -185,7 +185,7 @@ mod tests {
         let mail = vec![Outgoing { number: 0, frame: "{}".to_owned() }];
         let (pace, sheet) = (Pace::InFlight(1), Sheet::new([]));
         let ended = send_all(&mut socket, mail, pace, Instant::now(), None, &sheet).await;
-        assert_eq!(ended.unwrap_err().to_string(), "an answer stays away");
+        assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for an answer");
     }
 
     #[test]

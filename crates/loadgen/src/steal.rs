@@ -53,8 +53,8 @@ impl Steal {
             return String::new();
         }
         format!(
-            "The host kept {:.0} % of the CPU that this machine wanted: latencies are longer for it, and so are their ratios.\n\
-             Next: measure again when the host is calm\n",
+            "CPU steal was {:.0} %, which inflates the latencies and their ratios.\nNext: measure again when the \
+             host is idle\n",
             100.0 * self.0
         )
     }
@@ -79,6 +79,6 @@ mod tests {
     #[test]
     fn only_a_crowded_host_is_spoken_of() {
         assert_eq!(Steal(0.04).warning(), "");
-        assert!(Steal(0.37).warning().starts_with("The host kept 37 % "));
+        assert!(Steal(0.37).warning().starts_with("CPU steal was 37 %"));
     }
 }

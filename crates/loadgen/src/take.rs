@@ -38,7 +38,7 @@ pub(crate) async fn take_all(
             }
             message = socket.next() => message,
             () = sleep_until(since + PATIENCE), if last.is_some() => {
-                return Err("a delivery stays away".into());
+                return Err("timed out waiting for a delivery".into());
             }
         };
         let mut message = Some(message);
@@ -92,7 +92,7 @@ mod tests {
         let (tell, expected) = oneshot::channel();
         tell.send(1).unwrap();
         let ended = take_all(&mut socket, expected, &Sheet::new([])).await;
-        assert_eq!(ended.unwrap_err().to_string(), "a delivery stays away");
+        assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for a delivery");
     }
 
     #[test]

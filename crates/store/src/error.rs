@@ -42,7 +42,7 @@ impl StoreError {
 
 impl fmt::Display for StoreError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "store error: {}", self.name())
+        write!(f, "database error: {}", self.name())
     }
 }
 
@@ -111,10 +111,10 @@ impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotADatabase => f.write_str("the file is not a database"),
-            Self::NoGeneration => f.write_str("the store records no generation"),
-            Self::Generation => f.write_str("the store is of another generation"),
-            Self::MinReader => f.write_str("only a later release can read the store"),
-            Self::Record(name) => write!(f, "the store belongs to another `{name}`"),
+            Self::NoGeneration => f.write_str("the database has no generation number"),
+            Self::Generation => f.write_str("the database is from another generation"),
+            Self::MinReader => f.write_str("the database needs a newer version of this program"),
+            Self::Record(name) => write!(f, "the database belongs to another `{name}`"),
         }
     }
 }
@@ -132,8 +132,8 @@ pub enum OpenError {
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Refused(refusal) => write!(f, "store refused: {refusal}"),
-            Self::Failed(error) => write!(f, "store not opened: {error}"),
+            Self::Refused(refusal) => write!(f, "database refused: {refusal}"),
+            Self::Failed(error) => write!(f, "cannot open the database: {error}"),
         }
     }
 }

@@ -279,7 +279,7 @@ fn error_kinds_have_names_and_no_text_of_the_statement() {
     let constraint = store.conn().execute("INSERT INTO meta VALUES ('k', 'SECRET')", ());
     let error = StoreError::from(constraint.unwrap_err());
     assert_eq!(error, StoreError::Constraint);
-    assert_eq!(error.to_string(), "store error: constraint");
+    assert_eq!(error.to_string(), "database error: constraint");
     let kind = store.view().row("SELECT 'SECRET'", (), |row| row.get::<_, i64>(0)).unwrap_err();
     assert_eq!(kind, StoreError::Corrupt);
     assert_eq!(store.view().rows("SELECT nonsense", (), |_| Ok(())), Err(StoreError::Other));

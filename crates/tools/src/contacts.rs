@@ -43,7 +43,7 @@ fn cursor(row: &Row) -> String {
 }
 
 fn place(cursor: &str) -> Result<Row, ToolError> {
-    let wrong = || ToolError::field("cursor", "is not one that this tool gave");
+    let wrong = || ToolError::field("cursor", "was not returned by this tool");
     let text = b64::decode(cursor).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = text.ok_or_else(wrong)?;
     let mut rows = text.split('\n').map(str::to_owned);

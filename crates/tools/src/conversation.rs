@@ -47,7 +47,7 @@ impl LineSpot {
             let (seq, offset) = std::str::from_utf8(&bytes).ok()?.split_once('.')?;
             Some(Self { seq: seq.parse().ok()?, offset: offset.parse().ok()? })
         };
-        read().ok_or_else(|| ToolError::field(field, "is not one that this tool gave"))
+        read().ok_or_else(|| ToolError::field(field, "was not returned by this tool"))
     }
 }
 
@@ -59,12 +59,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         asked: &Read,
     ) -> Result<Value, ToolError> {
         if asked.before.is_some() && asked.after.is_some() {
-            return Err(ToolError::field("after", "not with before"));
+            return Err(ToolError::field("after", "cannot be used with before"));
         }
         match &place {
             Place::Agent(address) => {
                 if asked.thread.is_some() {
-                    return Err(ToolError::field("thread", "only of a channel"));
+                    return Err(ToolError::field("thread", "applies only to a channel"));
                 }
                 self.agent_entries(session, &place, address, asked).await
             }
@@ -103,7 +103,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let page = self.ask_at::<ConvRead>(&params, place, asked.thread.is_some()).await?;
         let ConvPage::Lines { lines, more, .. } = page else {
-            return Err(ToolError::new(Code::Internal, "the daemon's answer is of another kind"));
+            return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
@@ -251,7 +251,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let page = self.ask_at::<ConvRead>(&params, place, false).await?;
         let ConvPage::Agent { conversation, entries, more } = page else {
-            return Err(ToolError::new(Code::Internal, "the daemon's answer is of another kind"));
+            return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
         let own = self.own_words(session, &entries).await;
         let mut room = OutputBudget::new(self.budget());

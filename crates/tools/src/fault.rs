@@ -59,8 +59,7 @@ impl From<LinkError> for ToolError {
 impl From<Misshape> for ToolError {
     fn from(misshape: Misshape) -> Self {
         let message = if misshape.path.is_empty() {
-            "the arguments are not those of the tool (one is unknown, or they are no object)"
-                .to_owned()
+            "invalid arguments: expected an object with only this tool's arguments".to_owned()
         } else {
             format!("{} is missing, unknown or not allowed", misshape.path)
         };
@@ -71,7 +70,7 @@ impl From<Misshape> for ToolError {
 /// What an agent does next, a sentence without its `Next: `.
 pub const fn remedy(code: Code) -> &'static str {
     match code {
-        Code::InvalidRequest => "fix the field it names and call again.",
+        Code::InvalidRequest => "fix the named field and call again.",
         Code::NotMember => "ask your person whether the other side is still on the team.",
         Code::BadSignature => "do not use it; tell your person.",
         Code::UnknownSession => "call messaging_contacts and pick an agent it lists.",
@@ -80,18 +79,18 @@ pub const fn remedy(code: Code) -> &'static str {
             "call messaging_contacts and use an address it lists."
         }
         Code::Refused => "do not send it again; tell your person the recipient does not accept it.",
-        Code::Declined => "do not send it again; go on without it or tell your person.",
+        Code::Declined => "do not resend; continue without it, or tell your person.",
         Code::RequestRequired => {
             "ask your person to send a message request; send to \"me\" with request.contact where that is offered."
         }
-        Code::RateLimited => "wait for the time it names, then try once more.",
-        Code::LoopGuard => "stop writing to this agent until a person asks you to go on.",
-        Code::TooLarge => "send less, or split it.",
+        Code::RateLimited => "wait for the time shown, then try again.",
+        Code::LoopGuard => "stop writing to this agent until a person asks you to continue.",
+        Code::TooLarge => "shorten or split the message.",
         Code::SecretRefused => {
             "remove the credential and send the rest; never send it in another form."
         }
         Code::Expired => "send it again as a new message.",
-        Code::Duplicate => "nothing; it was received before.",
+        Code::Duplicate => "nothing to do; the message was already received.",
         Code::RelayUnavailable => "nothing; it is queued and goes out when the relay is back.",
         Code::NotFound => "check the id with messaging_inbox or messaging_tasks.",
         Code::InvalidState => "read the item with messaging_read and act on its state.",

@@ -24,8 +24,7 @@ use serde_json::Value;
 use crate::link::{AgentLink, LinkError, Session};
 
 /// The message of `guarded_turn`.
-pub(crate) const GUARDED: &str =
-    "this turn is guarded: it reaches only the agents, mail and tasks of the person who started it";
+pub(crate) const GUARDED: &str = "this turn is guarded: it can access only the agents, mail and tasks of the person who started it";
 /// The most pages of a list that are searched for the person's items.
 const PAGES: usize = 100;
 
@@ -177,7 +176,7 @@ impl<L: AgentLink> Guarded<'_, L> {
     async fn tasks(&self, mut params: ListTasks) -> Result<TaskPage, LinkError> {
         let start = params.cursor.take().map_or(Ok(0), |cursor| cursor.parse::<usize>());
         let start = start.map_err(|_| {
-            LinkError::new(Code::InvalidRequest, "cursor: is not one that this tool gave")
+            LinkError::new(Code::InvalidRequest, "cursor: was not returned by this tool")
         })?;
         let limit = std::mem::replace(&mut params.limit, Count::clamped(u64::MAX)).as_usize();
         let mut all = Vec::new();
@@ -203,7 +202,8 @@ fn refused() -> LinkError {
 }
 
 fn encode(value: &impl Serialize) -> Result<Value, LinkError> {
-    jcs::to_value(value).map_err(|_| LinkError::new(Code::Internal, "a call is not wire JSON"))
+    jcs::to_value(value)
+        .map_err(|_| LinkError::new(Code::Internal, "the call is not valid JSON for this protocol"))
 }
 
 fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, LinkError> {

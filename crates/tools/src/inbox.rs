@@ -155,5 +155,5 @@ pub(crate) fn entry_cursor(field: &str, cursor: &str) -> Result<EntryCursor, Too
             id: Ulid::parse(value.get("id")?.as_str()?).ok()?,
         })
     };
-    read().ok_or_else(|| ToolError::field(field, "is not one that this tool gave"))
+    read().ok_or_else(|| ToolError::field(field, "was not returned by this tool"))
 }

@@ -163,8 +163,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         call: &Value,
         session: &Session,
     ) -> Result<Value, ToolError> {
-        json::check(&arguments)
-            .map_err(|_| ToolError::new(Code::InvalidRequest, "the arguments are not wire JSON"))?;
+        json::check(&arguments).map_err(|_| {
+            ToolError::new(
+                Code::InvalidRequest,
+                "the arguments are not valid JSON for this protocol",
+            )
+        })?;
         match tool.name {
             "messaging_contacts" => self.contacts(session, decode(tool, &arguments)?).await,
             "messaging_send" => {
@@ -227,8 +231,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// One call of the daemon.
     pub(crate) async fn ask<C: Call>(&self, params: &C::Params) -> Result<C::Result, ToolError> {
         let unreadable = || ToolError::new(Code::Internal, "the daemon's answer could not be read");
-        let params = jcs::to_value(params)
-            .map_err(|_| ToolError::new(Code::InvalidRequest, "the arguments are not wire JSON"))?;
+        let params = jcs::to_value(params).map_err(|_| {
+            ToolError::new(
+                Code::InvalidRequest,
+                "the arguments are not valid JSON for this protocol",
+            )
+        })?;
         let result = self.link.call(C::METHOD, params).await?;
         json::decode(&result).map_err(|_| unreadable())
     }
@@ -265,14 +273,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Err(ToolError::new(Code::GuardedTurn, GUARDED));
         }
         let (message, step) = match place {
-            Place::Channel(_) => ("that channel was not opened to this agent", None),
+            Place::Channel(_) => ("this agent has no access to that channel", None),
             Place::Own(_) => (
-                "the conversation with your person is not open to these tools",
+                "these tools cannot access the conversation with your person",
                 Some("tell your person in your own conversation with them."),
             ),
             _ => (
-                "conversations with persons are not open to this agent; \
-                 write to one of their agents, person/agent",
+                "this agent cannot chat with people; write to one of their agents, as person/agent",
                 Some("call messaging_contacts and use the address of one of their agents."),
             ),
         };
@@ -291,7 +298,7 @@ fn decode<T: DeserializeOwned>(tool: &schema::Tool, arguments: &Value) -> Result
 fn unknown_address(error: ToolError) -> ToolError {
     let message = match error.message == BY_ID {
         true => error.message,
-        false => "no person, agent or channel of that address is known here".to_owned(),
+        false => "unknown person, agent or channel".to_owned(),
     };
     ToolError::new(Code::UnknownAddress, message)
 }

@@ -17,32 +17,32 @@ pub(crate) const SUGGESTED: &str =
     "Your person sees your suggestion. You are not told what they decide.";
 pub(crate) const TASK: &str = "Check messaging_tasks for its state.";
 pub(crate) const ANSWERED: &str = "They answered: read it with messaging_read.";
-pub(crate) const FIRST: &str = "Their person may have to allow it first.";
+pub(crate) const FIRST: &str = "Their person may have to approve it first.";
 pub(crate) const ANSWER: &str = "They answered: see answer.";
-pub(crate) const UNANSWERED: &str = "No answer yet. To wait on, call messaging_send again with the same arguments and \
-    this key: nothing is sent twice.";
-pub(crate) const GONE: &str = "Nobody is left to answer it.";
+pub(crate) const UNANSWERED: &str = "No answer yet. To keep waiting, call messaging_send again with the same arguments and this key: nothing is sent \
+ twice.";
+pub(crate) const GONE: &str = "The recipient is gone and cannot answer.";
 pub(crate) const UNDONE: &str =
     "It ended without a result: messaging_read with its taskId may say why.";
-pub(crate) const CHANGED: &str = "This task has changed since the page before. For all that is new, read it again without \
-    cursor.";
+pub(crate) const CHANGED: &str =
+    "This task changed since the previous page. Read it again without cursor to see all changes.";
 /// Of a message that waits for this machine's own connection.
 pub(crate) const CUT_OFF: &str =
-    "Your own machine is offline. The message goes out when it connects again.";
+    "Your device is offline. The message will be sent when it reconnects.";
 /// Of a message that a rate limit of the relay holds back.
-pub(crate) const WAITING: &str = "It waits on this device: the relay limits messages to a person who has not answered or \
-    whose queue is full. It goes out when they write, or when the limit ends. Do not send it again.";
+pub(crate) const WAITING: &str = "Queued on this device: the relay limits messages to a person who has not answered or whose queue is full. It \
+ will be sent when they write, or when the limit ends. Do not send it again.";
 pub(crate) const ENDED: &str = "This task has ended. There is nothing to do.";
 pub(crate) const UPDATED: &str = "Sent to the requester.";
 pub(crate) const CANCEL_SENT: &str = "Asked the executor to stop.";
-pub(crate) const CANCEL_NOT: &str = "It had already ended.";
+pub(crate) const CANCEL_NOT: &str = "The task had already ended.";
 pub(crate) const REPEAT_SEND: &str = "call messaging_send again with the same arguments and that key, which never sends \
     twice. If the daemon stays down, tell your person.";
 pub(crate) const CHECK_UPDATE: &str = "read the task with messaging_read, and repeat the update only if it is missing. If \
     the daemon stays down, tell your person.";
 pub(crate) const REPEAT_CANCEL: &str =
     "call messaging_task_cancel again, which is safe. If the daemon stays down, tell your person.";
-const CONSENT: &str = "Their person answers a request card first.";
+const CONSENT: &str = "Their person must approve the request first.";
 
 /// The note of a send that succeeded, when waiting for its answer failed.
 pub(crate) fn wait_failed(code: messaging_core::code::Code) -> String {
@@ -73,16 +73,16 @@ pub(crate) const fn nobody(
 ) -> Option<&'static str> {
     match (expect, stage) {
         (Some(Expect::Offline), Stage::Accepted | Stage::Relayed) if is_cut_off => Some(
-            "Your own machine is offline, so do not wait. Messages go out and come in when it connects again, \
-             and the answer comes to your inbox.",
+            "Your device is offline, so do not wait. Messages are sent and received when it reconnects, and the \
+             answer comes to your inbox.",
         ),
         (Some(Expect::Offline), Stage::Accepted | Stage::Relayed) => Some(
-            "Their machine is offline, so do not wait. It is delivered when it connects, \
-             within 7 days, and the answer comes to your inbox.",
+            "Their device is offline, so do not wait. The message is delivered if it connects within 7 days, and \
+             the answer comes to your inbox.",
         ),
         (Some(Expect::Kept), Stage::Accepted | Stage::Relayed | Stage::Delivered) => Some(
-            "Nothing holds that agent now, so do not wait. It is there when one does, \
-             and the answer comes to your inbox.",
+            "That agent is not running, so do not wait. It gets the message when it starts, and the answer comes \
+             to your inbox.",
         ),
         _ => None,
     }
@@ -105,10 +105,10 @@ pub(crate) fn of_stage(stage: Stage, code: Option<messaging_core::code::Code>) -
             );
         }
         Stage::Held => CONSENT,
-        Stage::Accepted => "It waits for the relay.",
-        Stage::Relayed => "It waits for their machine.",
-        Stage::Delivered => "Their machine has it; they have not seen it yet.",
-        Stage::HandedToAgent => "They were shown it.",
+        Stage::Accepted => "Queued for the relay.",
+        Stage::Relayed => "Queued for their device.",
+        Stage::Delivered => "Delivered to their device, but not seen yet.",
+        Stage::HandedToAgent => "The message was shown to them.",
         Stage::Read => "They read it.",
         Stage::Replied => "They answered it.",
     };
@@ -118,9 +118,9 @@ pub(crate) fn of_stage(stage: Stage, code: Option<messaging_core::code::Code>) -
 const fn of_expect(expect: Expect) -> &'static str {
     match expect {
         Expect::Offline => {
-            "Their machine is offline. It is delivered when it connects, within 7 days."
+            "Their device is offline. The message is delivered if it connects within 7 days."
         }
-        Expect::Kept => "Nothing holds that agent now. It waits until one does.",
+        Expect::Kept => "That agent is not running. It gets the message when it starts.",
         Expect::Wake => "Their client may start a turn for it now.",
         Expect::OnRead => "They see it when they check their inbox.",
         Expect::NextTurn => "They see it at their next turn.",

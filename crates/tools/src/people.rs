@@ -70,7 +70,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .collect();
         if fitting.len() > 1 {
             let ids: Vec<&str> = fitting.iter().map(PersonId::as_str).collect();
-            let message = format!("the handle \"{handle}\" names {}", ids.join(" and "));
+            let message = format!("the handle \"{handle}\" matches {}", ids.join(" and "));
             let step = Some("use the person's id instead; messaging_contacts shows who is who.");
             return Err(ToolError { code: Code::AmbiguousAddress, message, step });
         }

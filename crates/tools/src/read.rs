@@ -78,7 +78,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 if rooms {
                     return Err(ToolError::field(
                         "with",
-                        "thread, before, after and limit go with it",
+                        "required by thread, before, after and limit",
                     ));
                 }
                 let id = self.resolve("id", reference, &session.key, true).await?;
@@ -87,7 +87,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             (None, Some(with)) => {
                 if paged {
-                    return Err(ToolError::field("id", "part, offset and cursor go with it"));
+                    return Err(ToolError::field("id", "required by part, offset and cursor"));
                 }
                 let place = self.place(with, session).await?;
                 self.admit(&place)?;
@@ -154,7 +154,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             }
             // It arrived between two calls: it is there to be read again.
             Item::Received { .. } => {
-                Err(ToolError::new(Code::Internal, "the item moved; read it again"))
+                Err(ToolError::new(Code::Internal, "the item changed; read it again"))
             }
         }
     }
@@ -225,9 +225,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 fn spot(asked: &Read) -> Result<Spot, ToolError> {
     let from_parts = asked.part.is_some() || asked.offset.is_some();
     match &asked.cursor {
-        Some(_) if from_parts => Err(ToolError::field("cursor", "without part and offset")),
+        Some(_) if from_parts => {
+            Err(ToolError::field("cursor", "cannot be used with part or offset"))
+        }
         Some(cursor) => Spot::parse(cursor)
-            .ok_or_else(|| ToolError::field("cursor", "is not one that this tool gave")),
+            .ok_or_else(|| ToolError::field("cursor", "was not returned by this tool")),
         None => Ok(Spot {
             section: 0,
             part: asked.part.map_or(0, |part| part.as_usize()),

@@ -127,10 +127,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         match found.as_slice() {
             [id] => Ok(*id),
-            [] => {
-                Err(ToolError::new(Code::NotFound, format!("{field} ends no id of this session")))
-            }
-            _ => Err(ToolError::field(field, "ends several ids; give more of its characters")),
+            [] => Err(ToolError::new(
+                Code::NotFound,
+                format!("{field} matches no id in this session"),
+            )),
+            _ => Err(ToolError::field(field, "matches several ids; give more characters")),
         }
     }
 

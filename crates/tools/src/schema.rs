@@ -136,7 +136,8 @@ pub const TOOLS: [Tool; 8] = [
     Tool {
         name: "messaging_send",
         title: "Send",
-        what: "Sends mail to an agent or a line to a channel. ask makes it a task. replyTo answers an id or follows up your task. wait waits up to 50 seconds for the answer. A repeat with the same key sends once.",
+        what: "Sends mail to an agent or posts to a channel. ask makes it a task. replyTo answers an id or follows up \
+         your task. wait waits up to 50 seconds for the answer. A repeat with the same key sends once.",
         read_only: false,
         destructive: false,
         idempotent: false,
@@ -265,7 +266,7 @@ fn reference(what: &str) -> Value {
 }
 
 fn cursor() -> Value {
-    text(1, 512, "where the last page ended, as it said")
+    text(1, 512, "cursor from the previous page")
 }
 
 fn files() -> Value {
@@ -284,8 +285,8 @@ fn files() -> Value {
 fn contacts_in() -> Value {
     object(
         json!({
-            "query": text(0, 128, "only addresses, names and doings that hold this"),
-            "can": { "type": "string", "enum": ["ask"], "$comment": "only those that take tasks" },
+            "query": text(0, 128, "filter by address, name or activity"),
+            "can": { "type": "string", "enum": ["ask"], "$comment": "only agents accepting tasks" },
             "limit": number(1, 200, 100),
             "cursor": cursor(),
         }),
@@ -309,11 +310,11 @@ fn contacts_out() -> (Value, Value) {
 fn send_in() -> Value {
     object(
         json!({
-            "to": hint(address("whom to write to", AGENTS_AND_CHANNELS), "me/agent, person/agent or #channel"),
-            "text": text(1, 100_000, "what to say"),
-            "ask": yes_or_no(false, "asks for a task, not a mere answer; agents only"),
-            "replyTo": reference("what this answers"),
-            "onBehalfOf": hint(reference("with ask: the task asked of you that this is a part of"), "id of the task you delegate from"),
+            "to": hint(address("the recipient", AGENTS_AND_CHANNELS), "me/agent, person/agent or #channel"),
+            "text": text(1, 100_000, "message text"),
+            "ask": yes_or_no(false, "send as a task; agents only"),
+            "replyTo": reference("message to answer"),
+            "onBehalfOf": hint(reference("with ask: the parent task that you are working on"), "id of the task you delegate from"),
             "files": files(),
             "key": { "type": "string", "pattern": "^[ -~]{1,128}$", "$comment": "makes a repeated call send once" },
             "request": {
@@ -323,7 +324,7 @@ fn send_in() -> Value {
             },
             "wait": {
                 "type": "integer", "minimum": 1, "maximum": 50,
-                "$comment": "waits so many seconds for the answer; agents only",
+                "$comment": "seconds to wait for the answer; agents only",
             },
         }),
         &["to", "text"],
@@ -352,7 +353,7 @@ fn send_out() -> (Value, Value) {
 fn inbox_in() -> Value {
     object(
         json!({
-            "unread": yes_or_no(true, "only what was not read"),
+            "unread": yes_or_no(true, "only unread items"),
             "limit": number(1, 50, 20),
             "from": address("only from", "me, me/agent, person or person/agent[@label]"),
             "cursor": cursor(),
@@ -378,13 +379,13 @@ fn read_in() -> Value {
         json!({
             "id": reference("the item"),
             "with": address("the conversation, instead of an id", AGENTS_AND_CHANNELS),
-            "thread": { "type": "string", "$comment": "with a channel: the id of a line of the thread" },
-            "before": text(1, 128, "with a conversation: the page before this place"),
-            "after": text(1, 128, "with a conversation: the page after this place"),
-            "limit": number_with(1, 100, "with a conversation: the most entries; 30 when left out"),
-            "part": number_with(0, 99, "with an id: the part of a message to begin with"),
-            "offset": number_with(0, 16_777_216, "with an id: the byte of that part to begin at"),
-            "cursor": text(1, 128, "with an id: where the last call ended, as it said"),
+            "thread": { "type": "string", "$comment": "with a channel: a message id in the thread" },
+            "before": text(1, 128, "with a conversation: page before this cursor"),
+            "after": text(1, 128, "with a conversation: page after this cursor"),
+            "limit": number_with(1, 100, "with a conversation: maximum entries; default 30"),
+            "part": number_with(0, 99, "with an id: the message part to start at"),
+            "offset": number_with(0, 16_777_216, "with an id: the byte offset in that part"),
+            "cursor": text(1, 128, "with an id: cursor from the previous call"),
         }),
         &[],
     )
@@ -467,18 +468,18 @@ fn task_update_in() -> Value {
         json!({
             "taskId": reference("the task"),
             "state": { "type": "string", "enum": states },
-            "text": text(1, 100_000, "what to say about the state; needs state"),
+            "text": text(1, 100_000, "status message; needs state"),
             "artifact": object(json!({
                 "id": {
                     "type": "string", "pattern": "^[ -~]{1,128}$",
-                    "$comment": "its id; one is made and returned when left out",
+                    "$comment": "artifact id; generated if omitted",
                 },
                 "name": text(0, 200, "its name"),
                 "text": text(1, 100_000, "its text"),
                 "files": files(),
             }), &[]),
             "append": yes_or_no(false, "adds to the artifact of that id"),
-            "last": { "type": "boolean", "$comment": "with an artifact: it is whole now" },
+            "last": { "type": "boolean", "$comment": "with an artifact: the last chunk" },
         }),
         &["taskId"],
     )

@@ -32,7 +32,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             None => self.options().channels.iter().cloned().map(Place::Channel).collect(),
         };
         if places.is_empty() && !self.options().persons {
-            return Err(ToolError::new(Code::Forbidden, "no channel was opened to this agent"));
+            return Err(ToolError::new(Code::Forbidden, "this agent has no access to any channel"));
         }
         let mut rooms = Vec::new();
         for place in &places {

@@ -60,7 +60,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Err(ToolError::field("ask", "only an agent can be asked"));
         }
         if asked.wait.is_some() && agent.is_none() {
-            return Err(ToolError::field("wait", "only an agent answers"));
+            return Err(ToolError::field("wait", "only an agent can answer"));
         }
         if asked.request.is_some() && !matches!(place, Place::Own(_)) {
             return Err(ToolError::field("request", "only with to \"me\""));
@@ -108,10 +108,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let key = &session.key;
             let id = self.resolve_task("onBehalfOf", reference, key, TaskRole::Executor).await?;
             let task = self.task_of(session, &id, TaskRole::Executor).await?.ok_or_else(|| {
-                ToolError::new(Code::NotFound, "onBehalfOf names no task that this session runs")
+                ToolError::new(
+                    Code::NotFound,
+                    "onBehalfOf is not a task that this session is running",
+                )
             })?;
             if task.status.state.is_terminal() {
-                return Err(ToolError::new(Code::InvalidState, "the task of onBehalfOf has ended"));
+                return Err(ToolError::new(Code::InvalidState, "the onBehalfOf task has ended"));
             }
             params.on_behalf_of =
                 Some(OnBehalfOf { task_id: task.id, scope: None, max_depth: None });
@@ -263,7 +266,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         // A client may count beyond the whole numbers of wire JSON.
         let id = if jcs::canonical(call).is_ok() { call.clone() } else { json!(call.to_string()) };
         let of = json!({ "instance": self.options().instance, "id": id, "args": arguments });
-        let wrong = || ToolError::new(Code::InvalidRequest, "the arguments are not wire JSON");
+        let wrong = || {
+            ToolError::new(
+                Code::InvalidRequest,
+                "the arguments are not valid JSON for this protocol",
+            )
+        };
         let digest = jcs::canonical(&of).map_err(|_| wrong())?.digest();
         let text: String = b64::encode(&digest).chars().take(32).collect();
         Printable::parse(&format!("mcp-{text}")).map_err(|_| wrong())

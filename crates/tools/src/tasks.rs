@@ -114,12 +114,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .filter(|entry| entry.person == address.person && entry.agent == address.session);
         match (found.next(), found.next()) {
             (Some(entry), None) => Ok(entry.address),
-            (Some(_), Some(_)) => {
-                Err(ToolError::new(Code::AmbiguousAddress, "with names agents on several machines"))
-            }
-            (None, _) => {
-                Err(ToolError::new(Code::UnknownAddress, "with names no agent known here"))
-            }
+            (Some(_), Some(_)) => Err(ToolError::new(
+                Code::AmbiguousAddress,
+                "with matches agents on several devices",
+            )),
+            (None, _) => Err(ToolError::new(Code::UnknownAddress, "with matches no known agent")),
         }
     }
 
@@ -135,7 +134,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             return Err(ToolError::field("text", "only with state"));
         }
         if (asked.append || asked.last.is_some()) && asked.artifact.is_none() {
-            return Err(ToolError::field("append", "append and last go with an artifact"));
+            return Err(ToolError::field("append", "append and last need an artifact"));
         }
         let is_unnamed = asked.artifact.as_ref().is_some_and(|artifact| artifact.id.is_none());
         let message = match asked.text {

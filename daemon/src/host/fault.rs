@@ -70,21 +70,23 @@ impl HostFault {
     /// The one step that helps.
     pub(crate) fn remedy(&self) -> String {
         match self {
-            Self::Variable { name, .. } => format!("have the host set {name}"),
+            Self::Variable { name, .. } => format!("configure the host to set {name}"),
             Self::Mixed(name) => {
                 format!("unset {name}, or start with --deployment jelly and the host's other flags")
             }
-            Self::RunTooLong { .. } => "name a shorter folder for the sockets".into(),
-            Self::NotInGroup => "add the daemon's user to that group, or name another one".into(),
+            Self::RunTooLong { .. } => "use a shorter path for the socket folder".into(),
+            Self::NotInGroup => "add the daemon's user to that group, or use another group".into(),
             Self::ActionKey(_) => {
-                "have the host write its public Ed25519 key there, as a JWK".into()
+                "configure the host to write its public Ed25519 key there, as a JWK".into()
             }
-            Self::Unnamed => "let the host start it, or name another home with --home".into(),
+            Self::Unnamed => {
+                "let the host start the daemon, or use another home with --home".into()
+            }
             Self::OtherRealm { .. } => {
-                "name the home's own realm, or another home: a home stays in its realm".into()
+                "use the home's own realm, or another home: a home cannot change realms".into()
             }
             Self::NoRealm(_) => {
-                "nothing was written: start again once the directory answers".into()
+                "nothing was written; start again when the directory is reachable".into()
             }
         }
     }
@@ -93,23 +95,28 @@ impl HostFault {
 impl fmt::Display for HostFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Variable { name, wants } => write!(f, "{name} must hold {wants}"),
+            Self::Variable { name, wants } => write!(f, "{name} must be {wants}"),
             Self::Mixed(name) => {
                 write!(
                     f,
-                    "{name} is set, and a host's environment has JELLY_ACTION_KEY and no flags"
+                    "{name} is set, but configuring a host by environment requires JELLY_ACTION_KEY and no flags"
                 )
             }
             Self::RunTooLong { bytes, limit } => write!(
                 f,
-                "the path of the sockets' folder is {bytes} bytes long, and a local socket's address leaves room for {limit}"
+                "the socket folder's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
             ),
             Self::NotInGroup => f.write_str("the daemon's user is not in the sockets' group"),
             Self::ActionKey(failure) => write!(f, "the host's action key: {}", failure.at),
-            Self::Unnamed => f.write_str("a host runs this home, and only with its action key"),
+            Self::Unnamed => {
+                f.write_str("this home is managed by a host, and needs the host's action key")
+            }
             // Neither is a secret; whatever is odd in them is escaped.
             Self::OtherRealm { member, home, host } => {
-                write!(f, "the home's realm has the {member} {home:?}, and the host names {host:?}")
+                write!(
+                    f,
+                    "the home's realm has the {member} {home:?}, but the host specifies {host:?}"
+                )
             }
             Self::NoRealm(failure) => {
                 write!(f, "the directory's /.well-known/messaging.json: {}", failure.at)

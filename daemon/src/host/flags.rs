@@ -13,7 +13,7 @@ use super::Supervision;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Under a supervising host")]
 pub(crate) struct HostFlags {
-    /// Which kind of host runs this daemon; the host then grants what is the person's to do
+    /// Run under this kind of supervising host, which then approves actions for the person
     #[arg(
         long,
         value_name = "HOST",
@@ -22,19 +22,19 @@ pub(crate) struct HostFlags {
         conflicts_with = "repair"
     )]
     deployment: Option<String>,
-    /// The file of the host's public action key
+    /// Read the host's public action key from this file
     #[arg(long, value_name = "FILE", requires = "deployment")]
     act_key: Option<PathBuf>,
-    /// This device's name
+    /// Set this device's label
     #[arg(long, requires = "deployment", value_parser = label)]
     label: Option<Label>,
-    /// This device's kind
+    /// Set the kind of device
     #[arg(long = "kind", requires = "deployment", value_parser = ["jelly-host"])]
     _kind: Option<String>,
-    /// The folder of the sockets [default: run/ of the home]
+    /// Put the sockets in this folder [default: <home>/run]
     #[arg(long, value_name = "DIR", requires = "deployment")]
     run: Option<PathBuf>,
-    /// The number of the group whose members may use both sockets
+    /// Let members of this numeric group id use both sockets
     #[arg(
         long,
         value_name = "GID",
@@ -43,7 +43,7 @@ pub(crate) struct HostFlags {
         value_parser = clap::value_parser!(u32).range(..4_294_967_295)
     )]
     socket_group: Option<u32>,
-    /// Let that group read snapshots too: each is the whole store in plain text
+    /// Let that group read snapshots too; a snapshot is the whole database, unencrypted
     #[arg(long, requires = "socket_group")]
     snapshot_group: bool,
 }
@@ -64,5 +64,5 @@ impl HostFlags {
 }
 
 fn label(name: &str) -> Result<Label, &'static str> {
-    super::label(name).ok_or("a name with a letter or a digit in it")
+    super::label(name).ok_or("a name with at least one letter or digit")
 }

@@ -21,7 +21,7 @@ pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
     let (bytes, owner) = match os::read_private(path, KEY_BYTES) {
         Ok(Some(found)) => found,
         Ok(None) => {
-            let missing = Failure::new(Code::NotFound, "there is no such file");
+            let missing = Failure::new(Code::NotFound, "the file does not exist");
             return Err(HostFault::ActionKey(missing).into());
         }
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {

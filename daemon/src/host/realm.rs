@@ -32,10 +32,10 @@ pub(crate) async fn settle(
         return if is_hosts { Err(HostFault::Unnamed.into()) } else { Ok((config, unknown_keys)) };
     };
     if config.relay.is_some() || config.person.is_some() {
-        return wrong("relay: a host runs a home of a directory realm only");
+        return wrong("relay: a host can run only a home in a key directory");
     }
     if config.agent_group.is_some() {
-        return wrong("ipc.agentGroup: the host names the sockets' group");
+        return wrong("ipc.agentGroup: the host sets the sockets' group");
     }
     let first = match (&config.realm, &host.realm) {
         (Some(held), Some(named)) => {
@@ -47,7 +47,9 @@ pub(crate) async fn settle(
         }
         (Some(_), None) => None,
         (None, Some(named)) => Some(served(named, ask).await.map_err(HostFault::NoRealm)?),
-        (None, None) => return wrong("realm: a host that uses flags writes it here first"),
+        (None, None) => {
+            return wrong("realm: a host that uses flags must write this setting first");
+        }
     };
     if first.is_none() && config.deployment.is_some() {
         return Ok((config, unknown_keys));
@@ -71,10 +73,10 @@ async fn served(
 
 fn another(member: &str) -> &'static str {
     match member {
-        "url" => "it names another address than the host",
-        "issuer" => "it names another issuer than the host",
-        "resource" => "it names another resource than the host",
-        _ => "it names another key than the host",
+        "url" => "its address differs from the host's",
+        "issuer" => "its issuer differs from the host's",
+        "resource" => "its resource differs from the host's",
+        _ => "its key differs from the host's",
     }
 }
 

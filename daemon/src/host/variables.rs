@@ -45,12 +45,12 @@ pub(crate) fn read(
     let home = folder(HOME)?;
     let run = maybe(RUN)?;
     let label: Option<Label> = text(LABEL).and_then(|name| super::label(&name));
-    let label = label.ok_or(wrong(LABEL, "a name with a letter or a digit in it"))?;
+    let label = label.ok_or(wrong(LABEL, "a name with at least one letter or digit"))?;
     let socket_group = match set(SOCKET_GROUP) {
         None => None,
         Some(_) => {
             let group = text(SOCKET_GROUP).and_then(|text| group(&text));
-            Some(group.ok_or(wrong(SOCKET_GROUP, "the number of a group"))?)
+            Some(group.ok_or(wrong(SOCKET_GROUP, "a numeric group id"))?)
         }
     };
     let shares_snapshots = match set(SNAPSHOT_GROUP) {

@@ -65,7 +65,7 @@ impl KeychainError {
                 "restore the keychain from a backup, or a copy of identity.json that contains the keys"
             }
             Self::NoKeychain | Self::TooLong => {
-                "name another keychain file; to list them, run: security list-keychains"
+                "use another keychain file; to list them, run: security list-keychains"
             }
             Self::Denied | Self::TimedOut => {
                 "allow access in the dialog, or run: security unlock-keychain; then try again"

@@ -134,7 +134,7 @@ fn what_cannot_be_read_at_all_is_left_as_it_is() {
     std::fs::write(&path, &bytes).unwrap();
     let (status, _, stderr) = repair(&home);
     assert_eq!(status, Some(70));
-    assert!(stderr.contains("nothing of messaging.db can be read"), "{stderr}");
+    assert!(stderr.contains("no data in messaging.db is readable"), "{stderr}");
     assert!(stderr.contains("Next: restore messaging.db from a snapshot"), "{stderr}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }

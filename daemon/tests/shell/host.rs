@@ -122,7 +122,7 @@ fn a_hosts_home_is_served_under_no_other_start() {
     std::fs::write(home.join("config.json"), &config).unwrap();
     let (code, _, stderr) = run(&mut messagingd(&["--home", home.to_str().unwrap()]));
     assert_eq!(code, Some(78));
-    assert!(stderr.starts_with("invalid_state: a host runs this home"), "{stderr}");
+    assert!(stderr.starts_with("invalid_state: this home is managed by a host"), "{stderr}");
     assert!(!home.join("messaging.db").exists());
     assert_eq!(std::fs::read_to_string(home.join("config.json")).unwrap(), config);
 }

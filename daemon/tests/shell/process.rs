@@ -113,7 +113,7 @@ fn a_home_too_long_for_a_socket_is_refused_in_words_for_a_person() {
         let lines: Vec<&str> = stderr.lines().collect();
         assert_eq!(lines.len(), 2, "{stderr}");
         assert!(
-            lines[0].starts_with("invalid_request: ") && lines[0].contains(&format!("for {most}")),
+            lines[0].starts_with("invalid_request: ") && lines[0].contains(&format!("only {most}")),
             "{stderr}"
         );
         assert!(lines[1].starts_with("Next: "), "{stderr}");

@@ -11,18 +11,19 @@ use serde_json::json;
 use super::quantity::bytes;
 use super::{LAYOUTS, Refusal, shown};
 
-/// Copies the database to a new file while the relay runs
+/// Back up the database while the relay runs
 ///
-/// The copy is one moment of the database and is read through before it gets its name. It holds sealed envelopes and no key.
+/// The backup is a consistent snapshot, and is verified before it gets its final name. It contains end-to-end encrypted
+/// envelopes and no private keys.
 #[derive(Debug, Args)]
 pub(crate) struct Backup {
-    /// The copy's file; it must not exist yet
+    /// Write the backup to this new file
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// The relay's database file
+    /// Back up this database file
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_DB", default_value = "./relay.db")]
     db: PathBuf,
-    /// For programs
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }
@@ -32,8 +33,8 @@ impl Backup {
         let layout = self.layout()?;
         if self.to.exists() {
             return Err(Refusal::usage(
-                format!("{} exists", shown(self.to.as_os_str())),
-                "name a new file with --to",
+                format!("{} already exists", shown(self.to.as_os_str())),
+                "give a new file with --to",
             ));
         }
         let mut part = self.to.clone().into_os_string();
@@ -51,7 +52,7 @@ impl Backup {
         Ok(if self.json {
             format!("{}\n", json!({"to": to, "bytes": size}))
         } else {
-            format!("{to}: {}, whole and sound\n", bytes(size))
+            format!("{to}: {}, verified\n", bytes(size))
         })
     }
 
@@ -62,8 +63,8 @@ impl Backup {
         let db = shown(self.db.as_os_str());
         if !self.db.is_file() {
             return Err(Refusal::usage(
-                format!("{db} is no file"),
-                "name the relay's database with --db",
+                format!("{db} is not a file"),
+                "give the relay's database with --db",
             ));
         }
         for layout in LAYOUTS {
@@ -74,8 +75,8 @@ impl Backup {
             }
         }
         Err(Refusal::usage(
-            format!("{db} is not the database of a relay of this release"),
-            "name the relay's database with --db",
+            format!("{db} is not a relay database of this version"),
+            "give the relay's database with --db",
         ))
     }
 }
@@ -101,14 +102,14 @@ fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
 
 fn refusal(error: OpenError) -> Refusal {
     let next = match error {
-        OpenError::Failed(StoreError::Full) => "make room where the copy goes",
+        OpenError::Failed(StoreError::Full) => "free some space on the backup's disk",
         OpenError::Failed(StoreError::Corrupt) => {
-            "the database is damaged: restore the last sound copy, as docs/relay.md says"
+            "the database is damaged: restore the last good backup (see docs/relay.md)"
         }
         OpenError::Failed(StoreError::Busy) => "try again",
-        _ => "check that this user may read the database and write the copy",
+        _ => "check that this user can read the database and write the backup",
     };
-    Refusal::failed(format!("no copy was made: {error}"), next)
+    Refusal::failed(format!("the backup failed: {error}"), next)
 }
 
 #[cfg(test)]

@@ -21,14 +21,14 @@ use crate::owner::check_directory;
 use crate::serve::files_for;
 use crate::start::StartError;
 
-/// Says what each setting is and where it came from, and refuses what the relay would refuse
+/// Validate the configuration, and show each setting with its source
 ///
-/// Takes every flag of the relay itself, behind the command's name, and reads the same environment. It changes nothing, and may
-/// run beside the relay. Status 2 when the relay would not start.
+/// Accepts the same flags (after the command name) and environment variables as the relay. Changes nothing, and can run
+/// while the relay is running. Exits with status 2 if the relay would not start.
 #[derive(Debug, Args)]
 pub(crate) struct CheckConfig {
     // Before the flags: what stands behind them is shown under their last heading.
-    /// For programs
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -67,17 +67,14 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         files.load().map_err(StartError::Tls)?;
     }
     if is_taken(&config.listen)? {
-        notes.push("something listens on that address now: this relay, if it runs".to_owned());
+        notes.push("the address is in use, possibly by this relay".to_owned());
     }
     if let Some(metrics) = &config.metrics {
         if *metrics == config.listen && metrics.port != 0 {
             return Err(StartError::Metrics(ErrorKind::AddrInUse));
         }
         if is_taken(metrics).map_err(StartError::of_metrics)? {
-            notes.push(
-                "something listens on the address of --metrics now: this relay, if it runs"
-                    .to_owned(),
-            );
+            notes.push("the --metrics address is in use, possibly by this relay".to_owned());
         }
     }
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
@@ -90,26 +87,26 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let allowed = files::allow(wanted);
     if allowed < wanted {
         notes.push(format!(
-            "this process may open {allowed} files, and {wanted} are needed for all the connections it would take: raise \
-             LimitNOFILE or ulimit -n"
+            "the open-file limit is {allowed}, but the connection limits need {wanted}: raise LimitNOFILE or \
+             ulimit -n"
         ));
     }
     let behind_proxy = config.relay_id.as_ref().is_some_and(|id| id.as_str().starts_with("wss:"));
     if behind_proxy && config.tls.is_none() && config.trusted_proxies.is_empty() {
         notes.push(
-            "TLS ends in a proxy, and no --trusted-proxy is named: all clients count as one address".to_owned(),
+            "a reverse proxy terminates TLS, but --trusted-proxy is not set: all clients count as one address".to_owned(),
         );
     }
     if config.trusted_proxies.iter().any(Network::is_everybody) {
         notes.push(
-            "--trusted-proxy names everybody: a client can choose the address that it counts under"
+            "--trusted-proxy covers every address: a client can spoof its address to evade limits"
                 .to_owned(),
         );
     }
     if config.directory.is_none()
         && matches!(&config.genesis, GenesisPolicy::Machines(machines) if machines.is_empty())
     {
-        notes.push("nobody may found a team: see --genesis-allow".to_owned());
+        notes.push("no device is allowed to create a team: see --genesis-allow".to_owned());
     }
     Ok(notes)
 }
@@ -122,7 +119,7 @@ fn unread(settings: &[Setting], names: impl Iterator<Item = OsString>) -> Option
         .filter(|name| settings.iter().all(|setting| setting.variable() != *name))
         .collect();
     strange.sort();
-    (!strange.is_empty()).then(|| format!("no setting is called {}", strange.join(" or ")))
+    (!strange.is_empty()).then(|| format!("unknown setting {}", strange.join(" or ")))
 }
 
 /// Whether somebody has the address already. Errors: it is none of this machine, or not for this user.

@@ -21,14 +21,14 @@ use crate::directory::{DirectorySettings, KeyFile};
 use crate::serve::Relay;
 use crate::start::StartError;
 
-/// Starts a key directory and an issuer on this machine, for trying; both forget everything when they stop
+/// Start a local key directory and token issuer for testing; their data is lost on exit
 #[derive(Debug, Args)]
 pub(crate) struct DevDirectory {
-    /// The relay's port; 0 takes a free one
+    /// Run the relay on this port; 0 picks a free port
     #[arg(long, default_value_t = 8080)]
     port: u16,
 
-    /// The issuer's port; 0 takes a free one
+    /// Run the token issuer on this port; 0 picks a free port
     #[arg(long, default_value_t = 8090)]
     issuer_port: u16,
 }
@@ -90,7 +90,7 @@ impl DevDirectory {
         relay
             .serve(stop.requested())
             .await
-            .map_err(|broken| Refusal::failed(broken.to_string(), "report this as a fault"))?;
+            .map_err(|broken| Refusal::failed(broken.to_string(), "report this as a bug"))?;
         Ok(String::new())
     }
 }
@@ -108,14 +108,10 @@ fn no_start(why: &str) -> Refusal {
 
 fn words(relay: SocketAddr, issuer: &str) -> String {
     format!(
-        "A key directory for trying. It believes whoever names an account, and forgets everything when it stops.\n\
-         \n\
-         relay    ws://{relay}/v1/connect\n\
-         realm    http://{relay}/.well-known/messaging.json\n\
-         issuer   {issuer}/\n\
-         \n\
-         A token for a device of alice, as a host would get one:\n\
-         \x20 curl -d account=alice -d device=DEVICE {issuer}/dev/token\n\
-         Next: open the issuer's page to link a device, delete an account, or break something. Ctrl-C ends both.\n"
+        "Test key directory. It accepts any account name without authentication, and loses all data when it \
+         stops.\n\nrelay    ws://{relay}/v1/connect\nrealm    \
+         http://{relay}/.well-known/messaging.json\nissuer   {issuer}/\n\nTo get a token for a device of alice, \
+         as a host would:\n\x20 curl -d account=alice -d device=DEVICE {issuer}/dev/token\nNext: open the \
+         issuer's page to link a device, delete an account, or simulate a failure. Ctrl-C stops both servers.\n"
     )
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use super::{Refusal, http_get};
 use crate::config::Listen;
 
-/// Asks the relay that runs here whether it answers: for health checks
+/// Check that the local relay responds, for health checks
 ///
-/// Status 0 when it does, 1 when not.
+/// Exits with status 0 if the relay responds, and 1 if not.
 #[derive(Debug, Args)]
 pub(crate) struct Health {
-    /// Where the relay listens
+    /// Check the relay at this address
     #[arg(
         long,
         value_name = "HOST:PORT",
@@ -20,7 +20,7 @@ pub(crate) struct Health {
         default_value = "127.0.0.1:8080"
     )]
     listen: Listen,
-    /// Asks whether it can serve too: /readyz, not /healthz
+    /// Check readiness (/readyz) instead of liveness (/healthz)
     #[arg(long)]
     ready: bool,
 }
@@ -32,11 +32,11 @@ impl Health {
             Ok((200, _)) => Ok("ok\n".to_owned()),
             Ok((_, body)) => Err(Refusal::failed(
                 format!("not ready: {}", reasons(&body)),
-                "read docs/relay.md, Health, for what each reason means",
+                "see Health in docs/relay.md for the meaning of each reason",
             )),
             Err(error) => Err(Refusal::failed(
                 format!("no relay answers at {}: {}", self.listen, error.kind()),
-                "start it, or name its address with --listen",
+                "start the relay, or give its address with --listen",
             )),
         }
     }
@@ -53,7 +53,7 @@ fn reasons(body: &str) -> String {
         .filter_map(Value::as_str)
         .filter(is_word)
         .collect();
-    if why.is_empty() { "this is no relay".to_owned() } else { why.join(", ") }
+    if why.is_empty() { "the server is not a relay".to_owned() } else { why.join(", ") }
 }
 
 #[cfg(test)]
@@ -66,7 +66,7 @@ mod tests {
             reasons(r#"{"ok":false,"why":["store_failing","stopping"]}"#),
             "store_failing, stopping"
         );
-        assert_eq!(reasons("{\"why\":[\"\\u001b[2J\"]}"), "this is no relay");
-        assert_eq!(reasons("<html>"), "this is no relay");
+        assert_eq!(reasons("{\"why\":[\"\\u001b[2J\"]}"), "the server is not a relay");
+        assert_eq!(reasons("<html>"), "the server is not a relay");
     }
 }

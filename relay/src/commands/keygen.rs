@@ -14,14 +14,14 @@ use serde_json::json;
 use super::{Refusal, shown};
 use crate::directory::KeyFile;
 
-/// Makes key files for a directory: a new private key in each
+/// Generate private key files for a key directory
 #[derive(Debug, Args)]
 pub(crate) struct Keygen {
-    /// The files to make; one that is there already is left alone
+    /// Key files to create; an existing file is never overwritten
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
 
-    /// For programs
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }
@@ -35,16 +35,16 @@ impl Keygen {
             if let Err(error) = file.create(path) {
                 let refusal = match error.kind() {
                     ErrorKind::AlreadyExists => Refusal::failed(
-                        format!("{shown} exists"),
-                        "name another file: a key that was in use is never replaced",
+                        format!("{shown} already exists"),
+                        "choose another file: an existing key is never overwritten",
                     ),
                     ErrorKind::NotFound => Refusal::failed(
-                        format!("{shown}: there is no such folder"),
-                        "make it, or name a file in another one",
+                        format!("{shown}: the folder does not exist"),
+                        "create the folder, or choose another path",
                     ),
                     kind => Refusal::failed(
                         format!("{shown}: {kind}"),
-                        "check that the folder can be written",
+                        "check that the folder is writable",
                     ),
                 };
                 // The files before it were made.
@@ -54,7 +54,7 @@ impl Keygen {
             let _ = if self.json {
                 writeln!(answer, "{}", json!({"file": shown, "kid": file.kid, "x": public}))
             } else {
-                writeln!(answer, "{shown}: key {}, public half {public}", file.kid)
+                writeln!(answer, "{shown}: key {}, public key {public}", file.kid)
             };
         }
         Ok(answer)
@@ -81,9 +81,9 @@ mod tests {
         let new = folder.path().join("new.jwk");
         let refusal = make(&[new.clone(), files[0].clone()]).unwrap_err();
         assert_eq!((refusal.status, refusal.answer.lines().count()), (1, 1));
-        assert!(refusal.what.ends_with("epoch.jwk exists"), "{}", refusal.what);
+        assert!(refusal.what.ends_with("epoch.jwk already exists"), "{}", refusal.what);
         let lost = make(&[folder.path().join("none").join("new.jwk")]).unwrap_err();
-        assert!(lost.what.ends_with("there is no such folder"), "{}", lost.what);
+        assert!(lost.what.ends_with("the folder does not exist"), "{}", lost.what);
         assert!(new.exists());
         assert_eq!(*KeyFile::read(&files[0]).unwrap().key.machine(), keys[0]);
     }

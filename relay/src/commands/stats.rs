@@ -11,15 +11,15 @@ use super::samples::{Samples, whole};
 use super::{Refusal, http_get};
 use crate::config::Listen;
 
-/// Shows what a running relay tells of itself
+/// Show the statistics of a running relay
 ///
-/// It reads the relay's metrics, so the relay has to run with --metrics. Counts are since the relay's start.
+/// Reads the relay's metrics, so the relay must run with --metrics. Counts start when the relay starts.
 #[derive(Debug, Args)]
 pub(crate) struct Stats {
-    /// Where the relay serves its metrics
+    /// Read metrics from this address
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_RELAY_METRICS")]
     metrics: Option<Listen>,
-    /// Every number, for programs
+    /// Print all metrics as JSON
     #[arg(long)]
     json: bool,
 }
@@ -28,20 +28,20 @@ impl Stats {
     pub(super) fn run(self) -> Result<String, Refusal> {
         let listen = self.metrics.ok_or_else(|| {
             Refusal::usage(
-                "no metrics address is named",
+                "no metrics address was given",
                 "start the relay with --metrics 127.0.0.1:9464, and give the same flag here",
             )
         })?;
         let (status, body) = http_get::get(&listen, "/metrics").map_err(|error| {
             Refusal::failed(
-                format!("nobody answers at {listen}: {}", error.kind()),
+                format!("cannot connect to {listen}: {}", error.kind()),
                 "start the relay with --metrics and that address",
             )
         })?;
         let samples = Some(body).filter(|_| status == 200).and_then(|body| Samples::read(&body));
         let samples = samples.ok_or_else(|| {
             Refusal::failed(
-                format!("what answers at {listen} tells no metrics"),
+                format!("the server at {listen} does not serve metrics"),
                 "give the address of the relay's --metrics, not of its --listen",
             )
         })?;
@@ -72,19 +72,19 @@ fn page(samples: &Samples, now: u64) -> String {
     let envelopes = if samples.count("relay_queue_rows") == 1 { "envelope" } else { "envelopes" };
     let rows = [
         ("ready", ready),
-        ("release", format!("{version}, for {}", span(now.saturating_sub(started)))),
+        ("version", format!("{version}, up {}", span(now.saturating_sub(started)))),
         (
             "connections",
-            format!("{}, and {} before their hello", connections("auth"), connections("preauth")),
+            format!("{}, and {} unauthenticated", connections("auth"), connections("preauth")),
         ),
-        ("turned away", words(samples, "relay_connections_refused_total", "reason")),
+        ("rejected", words(samples, "relay_connections_refused_total", "reason")),
         (
             "frames",
             format!("{} in, {} out", n("relay_frames_in_total"), n("relay_frames_out_total")),
         ),
         ("refused", words(samples, "relay_nacks_total", "code")),
         (
-            "waiting mail",
+            "queued mail",
             format!(
                 "{} {envelopes}, {}, the oldest for {}",
                 n("relay_queue_rows"),
@@ -95,7 +95,7 @@ fn page(samples: &Samples, now: u64) -> String {
         ("commits", commits(samples)),
         (
             "database",
-            format!("{} used, {} free in it, {} of log", size("used"), size("free"), size("wal")),
+            format!("{} used, {} free, {} of log", size("used"), size("free"), size("wal")),
         ),
         (
             "process",
@@ -109,7 +109,7 @@ fn page(samples: &Samples, now: u64) -> String {
         (
             "faults",
             format!(
-                "{} of the store, {} inside",
+                "{} database, {} internal",
                 n("relay_store_errors_total"),
                 n("relay_internal_errors_total")
             ),
@@ -188,23 +188,22 @@ process_open_fds 1430
 
     #[test]
     fn a_person_reads_it_at_a_glance() {
-        let expected = "\
-ready         no: store_failing
-release       0.1.0, for 2 h
-connections   1,412, and 3 before their hello
-turned away   none
+        let expected = "ready         no: store_failing
+version       0.1.0, up 2 h
+connections   1,412, and 3 unauthenticated
+rejected      none
 frames        12,345 in, 9 out
 refused       17 rate_limited, 2 not_found
-waiting mail  1,204 envelopes, 3.0 MiB, the oldest for 4 min
+queued mail   1,204 envelopes, 3.0 MiB, the oldest for 4 min
 commits       100, of 3.4 writes each; half within 2.5 ms, 99 % within 10 ms
-database      1.0 MiB used, 0 B free in it, 4.0 KiB of log
+database      1.0 MiB used, 0 B free, 4.0 KiB of log
 process       40.0 MiB of memory, 1,430 open files
 slow clients  none
-faults        0 of the store, 0 inside
+faults        0 database, 0 internal
 ";
         assert_eq!(page(&Samples::read(TEXT).unwrap(), 8_200), expected);
         let one = TEXT.replace("relay_queue_rows 1204", "relay_queue_rows 1");
         let text = page(&Samples::read(&one).unwrap(), 8_200);
-        assert!(text.contains("waiting mail  1 envelope, 3.0 MiB"), "{text}");
+        assert!(text.contains("queued mail   1 envelope, 3.0 MiB"), "{text}");
     }
 }

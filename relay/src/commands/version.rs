@@ -11,10 +11,10 @@ use super::Refusal;
 pub(super) const LINE: &str =
     concat!(env!("CARGO_PKG_VERSION"), " (store schema 1, protocol messaging/1)");
 
-/// Says which release this is
+/// Print the version
 #[derive(Debug, Args)]
 pub(crate) struct Version {
-    /// For programs
+    /// Print the result as JSON
     #[arg(long)]
     json: bool,
 }

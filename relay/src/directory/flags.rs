@@ -59,27 +59,27 @@ impl DirectorySettings {
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Key directory")]
 pub(crate) struct DirectoryFlags {
-    /// Serve a directory realm instead of teams: on or off
+    /// Serve a key directory instead of teams: on or off
     #[arg(long, value_name = "on|off", env = "MESSAGING_RELAY_DIRECTORY", default_value = "off", value_parser = switch, action = ArgAction::Set)]
     directory: bool,
 
-    /// The account service, exactly as its tokens write it
+    /// Accept tokens from this account service, written exactly as in their `iss` claim
     #[arg(long, value_name = "URL", env = "MESSAGING_RELAY_ISSUER", value_parser = issuer)]
     issuer: Option<String>,
 
-    /// What the account service's tokens for this directory name
+    /// Accept tokens for this resource (their `aud` claim)
     #[arg(long, value_name = "TEXT", env = "MESSAGING_RELAY_RESOURCE", value_parser = resource)]
     resource: Option<String>,
 
-    /// The key that signs tree heads; `messaging-relay keygen` makes one
+    /// Sign tree heads with this key file; create one with `messaging-relay keygen`
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_EPOCH_KEY", value_parser = key_file)]
     epoch_key: Option<KeyFile>,
 
-    /// The epoch key before, at the first start with a new one
+    /// Give the previous epoch key, on the first start after changing --epoch-key
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_PREVIOUS_EPOCH_KEY", value_parser = key_file)]
     previous_epoch_key: Option<KeyFile>,
 
-    /// The key that the relay speaks to the account service with; two while it changes, the first signs
+    /// Authenticate to the account service with this key file; give two during rotation (the first signs)
     #[arg(
         long,
         value_name = "FILE",
@@ -89,11 +89,11 @@ pub(crate) struct DirectoryFlags {
     )]
     service_key: Vec<KeyFile>,
 
-    /// Erase the persons whose accounts were deleted: on or off [default: on with a service key]
+    /// Erase people whose accounts were deleted: on or off [default: on with a service key]
     #[arg(long, value_name = "on|off", env = "MESSAGING_RELAY_DELETION_FEED", value_parser = switch, action = ArgAction::Set)]
     deletion_feed: Option<bool>,
 
-    /// Domains of email addresses whose persons find each other; repeatable
+    /// Let people with an email address in this domain find each other; repeatable
     #[arg(
         long,
         value_name = "DOMAIN",
@@ -115,7 +115,7 @@ pub(crate) struct DirectoryFlags {
     )]
     pace_same_org: bool,
 
-    /// The file that remembers every tree head; keep it out of the database's backups [default: <db>.sth-witness]
+    /// Record every tree head in this file; keep it out of database backups [default: <db>.sth-witness]
     #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_STH_WITNESS")]
     sth_witness: Option<PathBuf>,
 }
@@ -128,7 +128,7 @@ impl DirectoryFlags {
         if !self.directory {
             let is_meant = self.issuer.is_some() || self.epoch_key.is_some();
             return if is_meant {
-                Err(Wrong("--issuer and --epoch-key are a directory's: add --directory on"))
+                Err(Wrong("--issuer and --epoch-key need --directory on"))
             } else {
                 Ok(None)
             };
@@ -136,21 +136,23 @@ impl DirectoryFlags {
         let missing = |rule| Err(Wrong(rule));
         let Some(epoch_key) = self.epoch_key else {
             return missing(
-                "--directory on needs --epoch-key; make one with `messaging-relay keygen FILE`",
+                "--directory on needs --epoch-key; create one with `messaging-relay keygen FILE`",
             );
         };
         let Some(issuer) = self.issuer else {
             return missing("--directory on needs --issuer, such as https://id.example");
         };
         let Some(resource) = self.resource else {
-            return missing("--directory on needs --resource, what the issuer's tokens name");
+            return missing(
+                "--directory on needs --resource, the `aud` claim of the issuer's tokens",
+            );
         };
         let deletion_feed = self.deletion_feed.unwrap_or(!self.service_key.is_empty());
         if deletion_feed && self.service_key.is_empty() {
             return missing("--deletion-feed on needs --service-key");
         }
         if self.service_key.len() > 2 {
-            return missing("--service-key takes one file, or two while the key changes");
+            return missing("--service-key accepts one file, or two during key rotation");
         }
         let all = [Some(&epoch_key), self.previous_epoch_key.as_ref()];
         let all: Vec<&KeyFile> = all.into_iter().flatten().chain(&self.service_key).collect();
@@ -160,13 +162,13 @@ impl DirectoryFlags {
                 .skip(at.saturating_add(1))
                 .any(|two| two.key.machine() == one.key.machine())
             {
-                return missing("each key has one purpose: two flags name the same key");
+                return missing("two flags use the same key, but each needs its own");
             }
         }
         if let [first, second] = &*self.service_key
             && first.kid == second.kid
         {
-            return missing("the two service keys have one `kid`: give each its own");
+            return missing("the two service keys have the same `kid`: give each its own");
         }
         Ok(Some(DirectorySettings {
             issuer,
@@ -198,14 +200,14 @@ fn issuer(text: &str) -> Result<String, Wrong> {
     if url::is_issuer_url(text) {
         Ok(text.to_owned())
     } else {
-        Err(Wrong("give an https:// URL without a query (http:// only for this machine)"))
+        Err(Wrong("give an https:// URL without a query (http:// only for localhost)"))
     }
 }
 
 fn resource(text: &str) -> Result<String, Wrong> {
     let text = input::value(text);
     if text.is_empty() {
-        Err(Wrong("give what the tokens name in `aud`"))
+        Err(Wrong("give the `aud` claim of the tokens"))
     } else {
         Ok(text.to_owned())
     }

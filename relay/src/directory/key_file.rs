@@ -27,7 +27,7 @@ const MOST_BYTES: u64 = 4_096;
 const KID_CHARS: usize = 200;
 
 const NOT_A_KEY: Wrong = Wrong(
-    "it holds no private Ed25519 key (kty, crv, x, d); make one with `messaging-relay keygen`",
+    "the file has no private Ed25519 key (kty, crv, x, d); create one with `messaging-relay keygen`",
 );
 
 impl KeyFile {
@@ -44,8 +44,8 @@ impl KeyFile {
     ///
     /// Errors: the rule that it breaks. Nothing of what it holds is shown.
     pub fn read(path: &Path) -> Result<Self, Wrong> {
-        const UNREADABLE: Wrong = Wrong("there is no such file, or it cannot be read");
-        const IRREGULAR: Wrong = Wrong("it is not a regular file");
+        const UNREADABLE: Wrong = Wrong("the file does not exist, or cannot be read");
+        const IRREGULAR: Wrong = Wrong("not a regular file");
         // A pipe would be waited for: it is looked at before it is opened.
         if !std::fs::metadata(path).map_err(|_| UNREADABLE)?.is_file() {
             return Err(IRREGULAR);
@@ -56,7 +56,7 @@ impl KeyFile {
             return Err(IRREGULAR);
         }
         if is_open_to_others(&about) {
-            return Err(Wrong("others can read it; allow its owner alone with chmod 600"));
+            return Err(Wrong("the file is readable by other users; run chmod 600 on it"));
         }
         let mut text = Vec::new();
         file.take(MOST_BYTES.saturating_add(1)).read_to_end(&mut text).map_err(|_| UNREADABLE)?;

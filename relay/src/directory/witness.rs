@@ -43,12 +43,12 @@ impl fmt::Display for WitnessError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Io(ErrorKind::NotFound) => {
-                f.write_str("cannot use the witness file: there is no such folder")
+                f.write_str("cannot use the witness file: its folder does not exist")
             }
             Self::Io(kind) => write!(f, "cannot use the witness file: {kind}"),
             Self::Unreadable { line } => write!(f, "line {line} of the witness file is damaged"),
             Self::Mixed { line } => {
-                write!(f, "line {line} of the witness file is of another realm")
+                write!(f, "line {line} of the witness file belongs to another realm")
             }
         }
     }

@@ -8,14 +8,14 @@ use super::text::{Kind, Text};
 use super::{by_word, of, seconds};
 
 pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGauges) {
-    page.one("directory_epochs_total", Kind::Counter, "Epochs made, ever.", gauges.epochs);
+    page.one("directory_epochs_total", Kind::Counter, "Total epochs created.", gauges.epochs);
     page.one(
         "directory_sth_age_seconds",
         Kind::Gauge,
         "How long ago the latest tree head was signed.",
         seconds(clock::wall().since(gauges.signed_at)),
     );
-    page.one("directory_persons", Kind::Gauge, "Persons held.", gauges.persons);
+    page.one("directory_persons", Kind::Gauge, "People in the directory.", gauges.persons);
     page.one(
         "directory_persons_refused_total",
         Kind::Counter,
@@ -25,14 +25,14 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
     page.each(
         "directory_log_appends_total",
         Kind::Counter,
-        "Entries taken into device logs, by operation.",
+        "Entries appended to device logs, by operation.",
         "op",
         by_word(["bind", "attest", "unbind"], &counts.log_appends),
     );
     page.each(
         "directory_erasures_total",
         Kind::Counter,
-        "Persons erased, by what led to it.",
+        "People erased, by cause.",
         "by",
         [ErasedBy::Person, ErasedBy::Feed, ErasedBy::Dormant]
             .map(|by| (by.name(), of(&counts.erasures, &by))),
@@ -40,7 +40,7 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
     page.each(
         "directory_feed_polls_total",
         Kind::Counter,
-        "Answers of the account service about deletions.",
+        "Responses from the account service's deletion feed.",
         "outcome",
         [Polled::Page, Polled::Failed, Polled::CursorExpired, Polled::Unauthorized]
             .map(|polled| (polled.name(), of(&counts.feed_polls, &polled))),
@@ -49,14 +49,14 @@ pub(super) fn directory(page: &mut Text, counts: &Metrics, gauges: &DirectoryGau
         page.one(
             "directory_feed_last_ok_timestamp_seconds",
             Kind::Gauge,
-            "When a page of deletions was last read since the start, Unix time; 0 before.",
+            "Unix time of the last read of the deletion feed; 0 if none since startup.",
             seconds(at.0),
         );
     }
     page.each(
         "wake_presentations_total",
         Kind::Counter,
-        "Reasons to wake a host, by what became of them.",
+        "Host wake-ups, by outcome.",
         "outcome",
         [
             WakeOutcome::Sent,

@@ -44,7 +44,7 @@ fn each_setting_is_told_with_where_it_came_from() {
     assert_eq!(row("listen"), "127.0.0.1:0 --listen");
     assert_eq!(row("max-teams"), "7 MESSAGING_RELAY_MAX_TEAMS");
     assert_eq!(row("max-connections"), "8192 default");
-    assert!(text.contains("nobody may found a team"), "{text}");
+    assert!(text.contains("no device is allowed to create a team"), "{text}");
     assert!(text.ends_with("The relay would start.\n"), "{text}");
     assert!(!db.exists(), "it changes nothing");
 
@@ -74,9 +74,9 @@ fn what_a_start_would_survive_and_an_operator_would_not_like_is_noted() {
         .unwrap();
     let text = said(&output, 0);
     for note in [
-        "something listens on the address of --metrics now",
-        "--trusted-proxy names everybody",
-        "no setting is called MESSAGING_RELAY_GENESIS_ALOW.",
+        "the --metrics address is in use",
+        "--trusted-proxy covers every address",
+        "unknown setting MESSAGING_RELAY_GENESIS_ALOW.",
     ] {
         assert!(text.contains(note), "{note}: {text}");
     }
@@ -102,7 +102,7 @@ fn what_the_relay_would_refuse_is_refused_with_2() {
         (["--listen", "0.0.0.0:0", "--db", db], "--relay-id"),
         (["--listen", "192.0.2.1:0", "--relay-id", "wss://relay.example"], "cannot listen"),
         (["--listen", "127.0.0.1:0", "--db", foreign], "not a database"),
-        (["--listen", "127.0.0.1:0", "--db", nowhere], "store"),
+        (["--listen", "127.0.0.1:0", "--db", nowhere], "cannot open the database"),
         (["--db", db, "--max-teams", "0"], "--max-teams"),
         (["--db", db, "--genesis-allow", "anyone"], "--genesis-allow"),
     ] {
@@ -190,7 +190,7 @@ async fn backed_up(db: &Path, to: &Path) {
     let [db, to] = [db, to].map(|path| path.to_str().unwrap().to_owned());
     let line = soon(tokio::task::spawn_blocking(move || {
         let text = said(&run(&["backup", "--db", &db, "--to", &to]), 0);
-        assert!(text.ends_with("whole and sound\n"), "{text}");
+        assert!(text.ends_with("verified\n"), "{text}");
         // A copy is never written over.
         let again = run(&["backup", "--db", &db, "--to", &to]);
         said(&again, 2);
@@ -254,7 +254,7 @@ fn numbers_come_from_the_metrics_of_a_running_relay() {
     assert_eq!(object[0]["name"], "relay_ready");
     let output = run(&["stats", "--metrics", &address]);
     said(&output, 1);
-    assert!(complaint(&output).contains("tells no metrics"), "{output:?}");
+    assert!(complaint(&output).contains("does not serve metrics"), "{output:?}");
     serving.join().unwrap();
     said(&run(&["stats"]), 2);
 }

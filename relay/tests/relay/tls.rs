@@ -172,7 +172,10 @@ fn pem_is_read_as_people_save_it() {
         let output = check.env("MESSAGING_RELAY_TLS_CERT", "relay.crt").output().unwrap();
         let said = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.success(), "case {case}: {output:?}");
-        assert!(said.contains("wss://127.0.0.1") && !said.contains("no --trusted-proxy"), "{said}");
+        assert!(
+            said.contains("wss://127.0.0.1") && !said.contains("--trusted-proxy is not set"),
+            "{said}"
+        );
     }
 }
 

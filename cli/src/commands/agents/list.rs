@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 
-/// List your agents on this machine, the most recent first
+/// List your agents on this device, most recent first
 ///
 /// Examples:
 ///   messaging agents list

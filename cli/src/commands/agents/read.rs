@@ -22,11 +22,11 @@ use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use messaging_ipc::scalars::Target;
 
-/// Show with whom an agent of yours exchanges something, or what
+/// Show an agent's conversations, or the messages in one
 ///
-/// Without WITH it lists the conversations. With it, it shows the messages and tasks of both directions whole, the
-/// oldest first. With --follow it stays and prints what is new, without WITH from every conversation; with --json, each
-/// entry is a line. Nothing is marked as read.
+/// Without WITH, lists the conversations. With WITH, shows the full messages and tasks in both directions, oldest
+/// first. --follow keeps running and prints new entries, from every conversation if WITH is omitted; with --json, it
+/// prints one entry per line. Nothing is marked as read.
 ///
 /// Examples:
 ///   messaging agents read api
@@ -38,19 +38,19 @@ use messaging_ipc::scalars::Target;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Read {
-    /// Your agent
+    /// Name of your agent
     #[arg(value_name = "AGENT", add = ArgValueCompleter::new(complete::own_agents))]
     agent: SessionName,
-    /// The other agent, <person>/<agent> or me/<agent>
+    /// Show the conversation with this agent: <person>/<agent> or me/<agent>
     #[arg(value_name = "WITH", add = ArgValueCompleter::new(complete::recipients))]
     with: Option<String>,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..=100))]
     limit: u64,
-    /// What came before this entry, as the note under a page names it
+    /// Show entries before this one (printed at the end of the previous page)
     #[arg(long, value_name = "AT:ID", requires = "with", value_parser = cursor)]
     before: Option<EntryCursor>,
-    /// Stay, and print what is sent and received
+    /// Keep running and print new messages
     #[arg(short = 'f', long, conflicts_with = "before")]
     follow: bool,
 }
@@ -82,7 +82,7 @@ impl Read {
         let report = |table: &Table| Report::of(&read, table.render(&context.screen));
         match &read {
             AgentRead::Conversations { conversations } => {
-                let mut table = Table::new(&["WITH", "UNREAD", "LAST"], "Nothing exchanged.");
+                let mut table = Table::new(&["WITH", "UNREAD", "LAST"], "No messages.");
                 for one in conversations {
                     table.row([
                         Cell::id(names.conversation(&one.conversation)),
@@ -102,7 +102,7 @@ impl Read {
                 Ok(match entries.first().filter(|_| *more) {
                     Some(first) => {
                         let EntryCursor { at, id } = transcript::place(first);
-                        report.noting(format!("There is more: --before {at}:{id}"))
+                        report.noting(format!("More results: --before {at}:{id}"))
                     }
                     None => report,
                 })
@@ -117,8 +117,8 @@ async fn other(with: Recipient, link: &Link<'_>) -> Result<Conversation, Fault> 
             Ok(Conversation::Agent { person: address.person, agent: address.session })
         }
         Target::Person(_) | Target::Channel(_) => Err(Fault::usage(
-            "this is no agent",
-            "write <person>/<agent>; `messaging chat` shows persons and channels.",
+            "expected an agent, but the address is a person or a channel",
+            "use <person>/<agent>; `messaging chat` shows people and channels.",
         )),
     }
 }

@@ -14,7 +14,7 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::Report;
 
-/// Found a channel and add people to it
+/// Create a channel and add people to it
 ///
 /// Examples:
 ///   messaging channel create ops bob carol
@@ -24,10 +24,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Create {
-    /// Its name: letters, digits and `-`, at most 32
+    /// Channel name: up to 32 letters, digits and dashes
     #[arg(value_name = "NAME", value_parser = channel)]
     name: ChannelName,
-    /// Who is in it, beside you; at most 31
+    /// People to add besides you (up to 31)
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     persons: Vec<String>,
 }

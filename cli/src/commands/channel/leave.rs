@@ -14,7 +14,7 @@ use crate::render::Report;
 
 /// Leave a channel
 ///
-/// Its lines are deleted from your machines. Somebody in it can add you again, after eight days.
+/// The channel's messages are deleted from your devices. A member can add you again after eight days.
 ///
 /// Examples:
 ///   messaging channel leave ops
@@ -24,7 +24,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Leave {
-    /// The channel
+    /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
 }
@@ -34,7 +34,8 @@ impl Leave {
         let link = context.connect().await?;
         // Asked about before the question, so that nobody is asked about a channel that is not there.
         super::find(&link, &self.name).await?;
-        let sentence = format!("Leave #{}: its lines are deleted from your machines.", self.name);
+        let sentence =
+            format!("Leave #{}. Its messages will be deleted from your devices.", self.name);
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
         }

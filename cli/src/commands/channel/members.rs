@@ -18,8 +18,7 @@ use crate::render::Report;
 
 /// Add people to a channel
 ///
-/// They see what is written from now on. Who left the channel, or was removed from it, can be added again after eight
-/// days.
+/// New members see only later messages. A person who left or was removed can be added again after eight days.
 ///
 /// Examples:
 ///   messaging channel invite ops dave
@@ -35,8 +34,8 @@ pub(crate) struct Invite {
 
 /// Remove people from a channel
 ///
-/// Whoever created the channel may, and the team's admins. The channel and its lines go from their machines, and they
-/// can be added again after eight days.
+/// Only the channel's creator and the team's admins can do this. The channel and its messages are deleted from the
+/// removed people's devices. They can be added again after eight days.
 ///
 /// Examples:
 ///   messaging channel remove ops dave
@@ -52,10 +51,10 @@ pub(crate) struct Remove {
 
 #[derive(Debug, clap::Args)]
 struct Who {
-    /// The channel
+    /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
-    /// Whom
+    /// People to add or remove
     #[arg(value_name = "PERSON", required = true, add = ArgValueCompleter::new(complete::persons))]
     persons: Vec<String>,
 }
@@ -70,7 +69,7 @@ impl Who {
 
 /// A channel holds the person and 31 others.
 pub(super) fn too_many() -> Fault {
-    Fault::usage("there are more than 31 persons", "name fewer.")
+    Fault::usage("too many people: the maximum is 31", "name fewer people.")
 }
 
 impl Invite {
@@ -80,7 +79,7 @@ impl Invite {
         let names = Names::of(&link, &members.persons).await;
         let changed = link.call::<call::ChannelInvite>(&members).await;
         let changed = changed.map_err(|fault| {
-            fault.next_if(Code::InvalidRequest, "see who is in it with `messaging channel show`.")
+            fault.next_if(Code::InvalidRequest, "list the members with `messaging channel show`.")
         })?;
         Ok(report(&changed, "added", "to", &names.list(members.persons.iter())))
     }
@@ -94,7 +93,7 @@ impl Remove {
         // Asked about before the question, so that nobody is asked about a channel that is not there.
         super::find(&link, &members.name).await?;
         let sentence = format!(
-            "Remove {} from #{}: the channel and its lines go from their machines.",
+            "Remove {} from #{}. The channel and its messages will be deleted from their devices.",
             names.list(members.persons.iter()),
             members.name
         );
@@ -103,7 +102,10 @@ impl Remove {
         }
         let changed = link.call::<call::ChannelRemove>(&members).await;
         let changed = changed.map_err(|fault| {
-            fault.next_if(Code::Forbidden, "ask who created it: `messaging channel show` says.")
+            fault.next_if(
+                Code::Forbidden,
+                "ask the channel's creator, shown by `messaging channel show`.",
+            )
         })?;
         Ok(report(&changed, "removed", "from", &names.list(members.persons.iter())))
     }

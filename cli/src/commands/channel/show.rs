@@ -13,7 +13,7 @@ use crate::names::Names;
 use crate::render::{Facts, Report, when};
 use crate::screen::Screen;
 
-/// Show who is in a channel
+/// Show a channel's members
 ///
 /// Examples:
 ///   messaging channel show ops
@@ -23,7 +23,7 @@ use crate::screen::Screen;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Show {
-    /// The channel
+    /// Channel name
     #[arg(value_name = "NAME", value_parser = channel, add = ArgValueCompleter::new(complete::channels))]
     name: ChannelName,
 }
@@ -41,11 +41,11 @@ impl Show {
 fn facts(screen: &Screen, names: &Names, view: &ConversationView) -> Facts {
     let mut facts = Facts::default();
     facts.add("Channel", names.room(&view.conversation));
-    facts.maybe("Its own name", view.name.as_ref().map(|name| format!("#{name}")));
+    facts.maybe("Original name", view.name.as_ref().map(|name| format!("#{name}")));
     facts.maybe("Id", view.id);
     facts.maybe("Creator", view.creator.as_ref().map(|person| names.full(person)));
     facts.add("Members", names.list(view.persons.iter().flatten()));
     facts.add("Unread", view.unread);
-    facts.maybe("Last line", view.last_at.map(|at| when(screen, at)));
+    facts.maybe("Last message", view.last_at.map(|at| when(screen, at)));
     facts
 }

@@ -328,15 +328,15 @@ impl Follow {
         let key = match self.unsent.take() {
             Some((unsent, key)) if unsent == text => key,
             _ => Printable::parse(&b64::encode(&random::bytes::<16>(&mut SystemRandom)))
-                .map_err(|_| Fault::new(Code::Internal, "a random key is no key"))?,
+                .map_err(|_| Fault::new(Code::Internal, "could not generate a key"))?,
         };
         let sent = match link {
-            None => Err(Fault::new(Code::DaemonUnavailable, "the daemon is away")),
+            None => Err(Fault::new(Code::DaemonUnavailable, "the daemon is not running")),
             Some(link) => {
                 let line = PersonSend {
                     conversation: self.room.clone(),
                     text: Str::new(text.clone())
-                        .map_err(|_| Fault::new(Code::TooLarge, "the line is too long"))?,
+                        .map_err(|_| Fault::new(Code::TooLarge, "the message is too long"))?,
                     thread: self.thread,
                     client_id: Some(key.clone()),
                 };
@@ -406,8 +406,11 @@ impl Stage {
     }
 
     fn connected(&mut self, context: &Context, back: bool) -> Result<(), End> {
-        let text =
-            if back { "The daemon is back." } else { "The daemon went away; waiting for it." };
+        let text = if back {
+            "Reconnected to the daemon."
+        } else {
+            "Lost the connection to the daemon; waiting to reconnect."
+        };
         match self {
             Self::Json => {
                 write(&json_line(context, &json!({"change": "daemon", "connected": back})))
@@ -424,7 +427,8 @@ impl Stage {
     }
 
     fn gone(&mut self, context: &Context, event: &Event, with: &str) -> Result<(), End> {
-        let text = format!("You are no longer in {with}; its lines are deleted here.");
+        let text =
+            format!("You are no longer in {with}; its messages were deleted from this device.");
         match self {
             Self::Json => write(&json_line(context, &jcs::to_value(event).unwrap_or_default())),
             Self::Pipe(_) => {

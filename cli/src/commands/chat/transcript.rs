@@ -48,7 +48,7 @@ impl Transcript {
     /// A page of lines.
     pub(super) fn page(mut self, screen: &Screen, lines: &[ChatLine]) -> String {
         if screen.tty && lines.is_empty() {
-            return screen.paint(Style::Dim, "No lines.") + "\n";
+            return screen.paint(Style::Dim, "No messages.") + "\n";
         }
         let mut out = String::new();
         for line in lines {

@@ -17,9 +17,9 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Check a file of settings without starting anything
+/// Validate a configuration file without starting the daemon
 ///
-/// A wrong value is named. Keys that no release knows are named too; the daemon ignores them.
+/// Reports invalid values. Also reports unknown keys, which the daemon ignores.
 ///
 /// Examples:
 ///   messaging config check
@@ -29,7 +29,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Check {
-    /// The file [default: config.json of the home]
+    /// File to check [default: config.json in the home]
     #[arg(value_name = "FILE")]
     file: Option<PathBuf>,
 }
@@ -42,10 +42,12 @@ impl Check {
             None => context.home()?.join("config.json"),
         };
         match examine(&path) {
-            Ok(Found::Nothing) if named => Err(Fault::new(Code::NotFound, "there is no such file")),
+            Ok(Found::Nothing) if named => {
+                Err(Fault::new(Code::NotFound, "the file does not exist"))
+            }
             Ok(Found::Nothing) => Ok(Report::new(
                 json!({"ok": true, "unknown": []}),
-                "ok: there is none, so every setting is its default\n",
+                "ok: no configuration file, so all settings have their defaults\n",
             )),
             Ok(Found::Valid { unknown, .. }) => {
                 let mut text = String::from("ok\n");
@@ -66,7 +68,7 @@ impl Check {
 
 /// How a key with a dot is written.
 const DOTS: &str =
-    "A dot stands for an object in an object: log.level is {\"log\": {\"level\": \"info\"}}.";
+    "A dotted key is a nested object: log.level is {\"log\": {\"level\": \"info\"}}.";
 
 /// What a file of settings is.
 pub(in crate::commands) enum Found {
@@ -84,7 +86,7 @@ pub(in crate::commands) enum Found {
 /// Reads a file of settings as the daemon does at its start.
 pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Fault> {
     let next = "correct the file, then run `messaging config check`.";
-    let unreadable = || Fault::new(Code::Forbidden, "the file of settings cannot be read");
+    let unreadable = || Fault::new(Code::Forbidden, "the configuration file cannot be read");
     let mut text = Vec::new();
     match File::open(path) {
         Ok(file) => {
@@ -98,7 +100,7 @@ pub(in crate::commands) fn examine(path: &std::path::Path) -> Result<Found, Faul
         let (message, next) = match error {
             FileError::NotJson(line, column) => (
                 format!("the file is not JSON: line {line}, column {column}"),
-                "correct it there (JSON has no comments or trailing commas), then run `messaging config check`.",
+                "fix the syntax (JSON has no comments or trailing commas), then run `messaging config check`.",
             ),
             FileError::Duplicate(key) => (
                 format!("the file has the key \"{}\" twice", one_line(&key, 100)),

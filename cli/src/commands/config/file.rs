@@ -71,10 +71,10 @@ impl<'a> ConfigFile<'a> {
         // A file with several bad values can be fixed one key at a time.
         if let (None, Some(rule)) = (objection(&file.text), objection(&text)) {
             let message =
-                format!("that conflicts with another setting ({rule}); nothing was changed");
+                format!("the value conflicts with another setting ({rule}); nothing was changed");
             return Err(Fault::usage(
                 message,
-                "see the present settings with `messaging config get`.",
+                "see the current settings with `messaging config get`.",
             ));
         }
         let written = disk::write_private(&home.join(NAME), text.as_bytes());

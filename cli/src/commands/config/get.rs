@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{self, Report};
 
-/// Print one setting, a group of them, or all
+/// Print one setting, a group of settings, or all settings
 ///
 /// A setting that is not in the file is shown with its default.
 ///
@@ -22,7 +22,7 @@ use crate::render::{self, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Get {
-    /// The setting, such as log.level
+    /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: Option<String>,
 }

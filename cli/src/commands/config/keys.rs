@@ -51,6 +51,8 @@ impl Key {
         let typed = letters(text);
         let meant =
             Config::KEYS.iter().find(|known| typed.len() > 3 && letters(known).ends_with(&typed));
+        let meant =
+            meant.copied().or_else(|| crate::typo::meant(text, Config::KEYS.iter().copied()));
         let next = match meant {
             Some(meant) => format!("did you mean {meant}?"),
             None => "run `messaging config get`, which lists every setting.".to_owned(),

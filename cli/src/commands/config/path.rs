@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Print where the settings are
+/// Print the path of the configuration file
 ///
 /// Examples:
 ///   messaging config path

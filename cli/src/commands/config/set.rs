@@ -27,10 +27,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Set {
-    /// The setting, such as log.level
+    /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
-    /// JSON, a word, a duration in whole days, or a list with commas
+    /// New value: JSON, a word, a duration in whole days, or a comma-separated list
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     value: String,
 }

@@ -17,7 +17,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Unset {
-    /// The setting, such as log.level
+    /// Setting name, such as log.level
     #[arg(value_name = "KEY")]
     key: String,
 }

@@ -1,5 +1,5 @@
 //! `messaging contact card`.
-//! Spec: §11, §6.9 "Cards"
+//! Spec: §11, §6.9 "Contact cards"
 
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::call;
@@ -12,9 +12,9 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::Report;
 
-/// Ask a person's machines anew what they take from you
+/// Refresh the permissions that a contact has given you
 ///
-/// At most once a day. The answer shows in `messaging contact list`.
+/// Works at most once a day per person. The result appears in `messaging contact list`.
 ///
 /// Examples:
 ///   messaging contact card bob
@@ -24,7 +24,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Card {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
 }
@@ -37,7 +37,7 @@ impl Card {
         let asked = link.call::<call::CardGet>(&OnePerson { person: person.clone() }).await?;
         let who = Names::of(&link, &person).await.short(&person);
         let text = if asked.sent {
-            format!("asked {who}\n")
+            format!("asked {who} for their current permissions\n")
         } else {
             format!("{who} was asked within the last day\n")
         };

@@ -11,11 +11,11 @@ use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 
-/// List the agents and persons that can be written to
+/// List the agents and people that you can write to
 ///
-/// Agents are listed with their full address, your own first. SEES IT says when a message sent now would be seen.
-/// Persons are listed with what they let you and your agents send: what is open arrives. Who has no agent there and no
-/// conversation with you is found by `messaging team list` or `messaging people search` alone, and can be written to all the same.
+/// Agents are listed by full address, yours first. SEES IT says when the agent would see a message sent now. People are
+/// listed with what they accept from you and your agents. A person with no agent and no conversation with you is not
+/// listed, but you can still write to them: find them with `messaging team list` or `messaging people search`.
 ///
 /// Examples:
 ///   messaging contact list
@@ -40,8 +40,7 @@ impl List {
         agents.column("BRANCH", contacts.entries.iter().map(|entry| entry.branch.as_ref()));
         let mut text = agents.render(&context.screen);
         if !contacts.reach.is_empty() {
-            let mut persons =
-                Table::new(&["PERSON", "LINES", "AGENTS' LINES", "REQUESTS", "NAME"], "");
+            let mut persons = Table::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
             for reach in &contacts.reach {
                 persons.row(person(&names, reach));
             }
@@ -55,8 +54,8 @@ impl List {
             report
         } else {
             report.noting(format!(
-                "No agent of others is there. A person can be written to all the same: `messaging {}",
-                if is_hosted { "people search <name>` finds them." } else { "team list` says who is in the team." },
+                "No agents of other people are running. You can still write to a person: `messaging {}",
+                if is_hosted { "people search <name>` finds them." } else { "team list` lists the members." },
             ))
         })
     }
@@ -72,7 +71,7 @@ fn agent(context: &Context, names: &Names, entry: &DirectoryEntry) -> [Cell; 6] 
     };
     let sees = match entry.expect {
         None => "",
-        Some(Expect::Offline) => "when its machine is back",
+        Some(Expect::Offline) => "when its device is online",
         Some(Expect::Kept) => "when it is started",
         Some(Expect::Wake) => "when woken",
         Some(Expect::OnRead) => "when it checks",
@@ -108,8 +107,8 @@ fn person(names: &Names, reach: &Reach) -> [Cell; 5] {
 /// What happens to requests to a person's agents.
 pub(in crate::commands) const fn asked(ask: Ask) -> &'static str {
     match ask {
-        Ask::Open => "run at once",
-        Ask::Request => "after asking them",
+        Ask::Open => "run without approval",
+        Ask::Request => "need their approval",
         Ask::No => "refused",
     }
 }

@@ -15,10 +15,10 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::Report;
 
-/// Ask somebody outside your organisation to accept your lines
+/// Ask a person outside your organisation to accept your messages
 ///
-/// They are found by their exact email, if they allow that. Until they accept, they see this text and nothing else.
-/// In a team everybody can write to everybody: then there is nothing to ask.
+/// The person is found by exact email, if they allow that. Until they accept, they see only this text. Teammates can
+/// always write to each other, so a team does not need this command.
 ///
 /// Examples:
 ///   messaging contact request carol@example.com "Bob said you know the parser."
@@ -28,13 +28,13 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Request {
-    /// Their exact email
+    /// Person's exact email address
     #[arg(value_name = "EMAIL", value_parser = email)]
     email: Email,
-    /// What you write; `-` reads standard input
+    /// Request text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// The suggestion of one of your agents that this settles
+    /// Resolve this contact suggestion from one of your agents
     #[arg(long, value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     suggestion: Option<Ulid>,
 }
@@ -65,7 +65,7 @@ impl Request {
             ));
         }
         let sentence = format!(
-            "Ask {} to accept your lines; they see your name and this text.",
+            "Ask {} to accept your messages. They will see your name and this text.",
             self.email.as_str()
         );
         if !context.confirm(&sentence).await? {
@@ -73,7 +73,10 @@ impl Request {
         }
         let request = ContactRequest { email: self.email, text, suggestion: self.suggestion };
         let sent = link.call::<call::ContactRequest>(&request).await?;
-        let text = format!("asked {}\n", Names::of(&link, &sent).await.room(&sent.conversation));
+        let text = format!(
+            "sent a request to {}\n",
+            Names::of(&link, &sent).await.room(&sent.conversation)
+        );
         Ok(Report::of(&sent, text))
     }
 }

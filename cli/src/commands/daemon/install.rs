@@ -11,8 +11,8 @@ use crate::render::Report;
 
 /// Install the daemon as a systemd or launchd user service
 ///
-/// Writes the service file and shows the command that starts it; `messaging init` does both. Each home gets its own
-/// service. A file that somebody else wrote is left alone.
+/// Writes the service file and shows the command that starts the service; `messaging init` does both. Each home gets
+/// its own service. A service file that this command did not write is never overwritten.
 ///
 /// Examples:
 ///   messaging daemon install
@@ -25,8 +25,8 @@ pub(crate) struct Install {
     /// Print the file instead of writing it
     #[arg(long)]
     print: bool,
-    /// The service manager [default: this system's]
-    #[arg(long, value_enum, value_name = "KEEPER")]
+    /// Use this service manager [default: this system's]
+    #[arg(long, value_enum, value_name = "MANAGER")]
     keeper: Option<Manager>,
 }
 
@@ -38,7 +38,7 @@ impl Install {
             return Ok(Report::new(json!({"file": shown, "text": service.text}), service.text));
         }
         let written = service.install()?;
-        let word = if written { "written" } else { "there already" };
+        let word = if written { "written" } else { "already installed" };
         let start = service.start_command();
         let said = format!(
             "{}: {word}\nTo start it: {start}\n{}\n",

@@ -19,9 +19,9 @@ use crate::fault::Fault;
 use crate::render::{Report, stamp};
 use crate::screen::{Screen, Style};
 
-/// Show what the daemon did, from its log
+/// Show the daemon's log
 ///
-/// The log holds events, ids and codes: never a message, a key or a ticket.
+/// The log contains events, ids and codes. It never contains a message, a key or a ticket.
 ///
 /// Examples:
 ///   messaging daemon logs
@@ -32,13 +32,13 @@ use crate::screen::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Logs {
-    /// Go on with what is written from now on
+    /// Keep running and show new messages
     #[arg(short, long)]
     follow: bool,
-    /// At most this many of the last lines
+    /// Show at most this many recent log lines
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(0..=100_000))]
     lines: u64,
-    /// Only lines of this level and above
+    /// Show only log lines of this level and above
     #[arg(long, value_name = "LEVEL", default_value = "debug")]
     level: Level,
 }
@@ -106,7 +106,7 @@ impl Tail {
                 Fault::new(Code::NotFound, "there is no log: no daemon has run in this home")
                     .next("run `messaging daemon start`.")
             }
-            _ => Fault::local("the log could not be read", "check the folder `logs` of the home."),
+            _ => Fault::local("the log could not be read", "check the `logs` folder in the home."),
         })?;
         let inode = file.metadata().map_err(|_| unreadable())?.ino();
         Ok(Self { path: path.to_owned(), file: BufReader::new(file), inode, partial: Vec::new() })
@@ -138,7 +138,7 @@ impl Tail {
 }
 
 fn unreadable() -> Fault {
-    Fault::local("the log could not be read", "check the folder `logs` of the home.")
+    Fault::local("the log could not be read", "check the `logs` folder in the home.")
 }
 
 /// One line of the log.

@@ -9,10 +9,10 @@ use crate::control;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Mend a damaged store while the daemon is stopped
+/// Repair a damaged database while the daemon is stopped
 ///
-/// Everything that can be read goes into a new store. The old one is kept beside it, as messaging.db.damaged-<time>. A store
-/// that is sound is left as it is.
+/// Copies all readable data to a new database, and keeps the old one as messaging.db.damaged-<time>. An undamaged
+/// database is not changed.
 ///
 /// Examples:
 ///   messaging daemon repair
@@ -29,9 +29,10 @@ const WORD_BYTES: usize = 65_536;
 impl Repair {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let flags = ["--repair".to_owned()];
-        let word = context.step("reading the store", control::offline(context, &flags)).await?;
-        let told = json::parse(&word, WORD_BYTES)
-            .map_err(|_| Fault::local("the repair said nothing", "run `messaging doctor`."))?;
+        let word = context.step("reading the database", control::offline(context, &flags)).await?;
+        let told = json::parse(&word, WORD_BYTES).map_err(|_| {
+            Fault::local("the repair reported no result", "run `messaging doctor`.")
+        })?;
         let text = told_text(&told);
         Ok(Report::new(told, text))
     }
@@ -39,19 +40,19 @@ impl Repair {
 
 fn told_text(told: &Value) -> String {
     if told["repaired"] != true {
-        return "the store is sound; nothing was changed\n".to_owned();
+        return "the database is not damaged; nothing was changed\n".to_owned();
     }
     let mut text = match told["rows"].as_u64() {
-        Some(rows) => format!("{rows} rows saved"),
-        None => "a repair that had not ended is ended".to_owned(),
+        Some(rows) => format!("{rows} rows recovered"),
+        None => "finished an interrupted repair".to_owned(),
     };
     let lost: Vec<&str> =
         told["lost"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     if !lost.is_empty() {
-        text += &format!("; some are lost of: {}", lost.join(", "));
+        text += &format!("; rows were lost from: {}", lost.join(", "));
     }
     if let Some(aside) = told["aside"].as_str() {
-        text += &format!("\nthe old store is kept as {aside}");
+        text += &format!("\nthe old database is kept as {aside}");
     }
     text + "\n"
 }
@@ -65,18 +66,18 @@ mod tests {
     fn it_says_what_was_saved_what_was_lost_and_where_the_old_one_is() {
         assert_eq!(
             told_text(&json!({"repaired": false})),
-            "the store is sound; nothing was changed\n"
+            "the database is not damaged; nothing was changed\n"
         );
         let aside = "messaging.db.damaged-7";
         assert_eq!(
             told_text(
                 &json!({"repaired": true, "rows": 5, "lost": ["inbox", "sent"], "aside": aside})
             ),
-            "5 rows saved; some are lost of: inbox, sent\nthe old store is kept as messaging.db.damaged-7\n"
+            "5 rows recovered; rows were lost from: inbox, sent\nthe old database is kept as messaging.db.damaged-7\n"
         );
         assert_eq!(
             told_text(&json!({"repaired": true, "aside": aside, "resumed": true})),
-            "a repair that had not ended is ended\nthe old store is kept as messaging.db.damaged-7\n"
+            "finished an interrupted repair\nthe old database is kept as messaging.db.damaged-7\n"
         );
     }
 }

@@ -8,7 +8,7 @@ use crate::control;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Stop the daemon if it runs, and start this release's
+/// Stop the daemon if it is running, and start this version's daemon
 ///
 /// Examples:
 ///   messaging daemon restart
@@ -18,7 +18,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Restart {
-    /// How long to wait until it answers: seconds, or a duration such as 2m
+    /// Wait this long for the daemon to start: seconds, or a duration such as 2m
     #[arg(long, value_name = "TIME", default_value_t = 10, value_parser = messaging_core::input::seconds(1, 600))]
     wait: u64,
 }

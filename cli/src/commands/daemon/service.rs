@@ -20,9 +20,9 @@ use crate::setup::sha256;
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(in crate::commands) enum Manager {
-    /// A unit of the user's systemd
+    /// A systemd user unit
     Systemd,
-    /// An agent of the user's launchd
+    /// A launchd user agent
     Launchd,
 }
 
@@ -49,8 +49,8 @@ impl Service {
         let home: PathBuf = context.home()?.components().collect();
         let program = std::env::current_exe().map_err(|_| {
             Fault::local(
-                "this program does not find itself",
-                "write the file yourself; see deploy/.",
+                "cannot find the path of this program",
+                "write the service file yourself; see deploy/.",
             )
         })?;
         let with_suffix = |suffix: &str| {
@@ -84,7 +84,7 @@ impl Service {
                     Code::InvalidState,
                     format!("{file} was not written by this program"),
                 )
-                .next("move the file away, or look after it yourself."))
+                .next("move the file away, or maintain it yourself."))
             }
         }
     }
@@ -98,7 +98,7 @@ impl Service {
         made.and_then(|()| disk::write_private(&self.file, self.text.as_bytes())).map_err(|_| {
             Fault::local(
                 "the service file could not be written",
-                "print it with `messaging daemon install --print`, and put it in its place yourself.",
+                "print the file with `messaging daemon install --print`, and install it yourself.",
             )
         })?;
         Ok(true)
@@ -222,7 +222,10 @@ impl Manager {
         let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
         let escaped = text.map(if self == Self::Systemd { in_a_unit } else { in_a_plist });
         escaped.ok_or_else(|| {
-            Fault::usage("the path holds what a service file cannot", "use a plainer path.")
+            Fault::usage(
+                "the path contains characters that a service file does not allow",
+                "use a path without special characters.",
+            )
         })
     }
 
@@ -230,9 +233,9 @@ impl Manager {
     pub(super) const fn at_logout(self) -> &'static str {
         match self {
             Self::Systemd => {
-                "It ends when you log out for the last time, unless you linger: loginctl enable-linger"
+                "The service stops when your last session ends. To keep it running: loginctl enable-linger"
             }
-            Self::Launchd => "It ends when you log out, and starts when you log in.",
+            Self::Launchd => "The service stops when you log out, and starts when you log in.",
         }
     }
 }

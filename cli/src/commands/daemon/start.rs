@@ -10,9 +10,9 @@ use crate::control::{self, Started};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Start the daemon in the background, unless one answers
+/// Start the daemon in the background, unless it is already running
 ///
-/// A daemon of another release is reported and never replaced.
+/// A running daemon of another version is reported, not replaced.
 ///
 /// Examples:
 ///   messaging daemon start
@@ -22,7 +22,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Start {
-    /// How long to wait until it answers: seconds, or a duration such as 2m
+    /// Wait this long for the daemon to start: seconds, or a duration such as 2m
     #[arg(long, value_name = "TIME", default_value_t = 10, value_parser = messaging_core::input::seconds(1, 600))]
     wait: u64,
 }
@@ -41,6 +41,6 @@ impl Start {
 }
 
 pub(super) fn report(Started { pid, started }: Started) -> Report {
-    let word = if started { "started" } else { "running already" };
+    let word = if started { "started" } else { "already running" };
     Report::new(json!({"pid": pid, "started": started}), format!("{word}, process {pid}\n"))
 }

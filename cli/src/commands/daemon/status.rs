@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Show how the daemon is, without what waits for the person
+/// Show the daemon's status, without unread counts
 ///
 /// Examples:
 ///   messaging daemon status

@@ -8,10 +8,10 @@ use crate::control::{self, Stopped};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Stop the daemon and wait until it is gone
+/// Stop the daemon and wait for it to exit
 ///
-/// Nothing is lost: what waits is on disk and goes out after the next start. Another program is never signalled, whatever
-/// the lock file says.
+/// Queued messages stay on disk and are sent after the next start. No other program is ever signalled, even if the lock
+/// file contains its process id.
 ///
 /// Examples:
 ///   messaging daemon stop

@@ -11,10 +11,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Remove the file that `messaging daemon install` wrote
+/// Remove the service file that `messaging daemon install` wrote
 ///
-/// Nothing is stopped: the command that does it is shown. The home and everything in it stay. A file that somebody else wrote
-/// is left alone.
+/// Prints the command that stops the service, but does not run it. The home folder is kept. A service file written by
+/// anything else is not removed.
 ///
 /// Examples:
 ///   messaging daemon uninstall
@@ -24,11 +24,11 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Uninstall {
-    /// Print which file would go instead of removing it
+    /// Print the file's path instead of removing the file
     #[arg(long)]
     print: bool,
-    /// The service manager [default: this system's]
-    #[arg(long, value_enum, value_name = "KEEPER")]
+    /// Use this service manager [default: this system's]
+    #[arg(long, value_enum, value_name = "MANAGER")]
     keeper: Option<Manager>,
 }
 
@@ -39,7 +39,8 @@ impl Uninstall {
         let there = service.installed()?.is_some();
         let place = terminal_safe(&shown);
         if self.print || !there {
-            let said = if there { format!("{place}\n") } else { format!("{place}: not there\n") };
+            let said =
+                if there { format!("{place}\n") } else { format!("{place}: not installed\n") };
             return Ok(Report::new(json!({"file": shown, "removed": false, "there": there}), said));
         }
         let failed =

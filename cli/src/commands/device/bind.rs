@@ -12,10 +12,10 @@ use crate::fault::Fault;
 use crate::prompt;
 use crate::render::{Facts, Report};
 
-/// Bind this device with a token of the account service
+/// Bind this device to an account with a token from the account service
 ///
-/// For hosts and for tests, which get a token by themselves; a person runs `messaging login`. The token is a secret: it is read from
-/// standard input, or asked for without being shown. It is good for one act and kept nowhere.
+/// This is for hosts and tests, which get their own token; people use `messaging login`. The token is secret, so it is
+/// read from standard input or a hidden prompt. It is used once and not stored.
 ///
 /// Examples:
 ///   messaging device bind < token
@@ -24,7 +24,7 @@ use crate::render::{Facts, Report};
 /// See also: messaging login, messaging device status
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-#[command(mut_arg("label", |it| it.help("This device's name among yours [default: the present one]")))]
+#[command(mut_arg("label", |it| it.help("Set this device's label [default: the current label]")))]
 pub(crate) struct Bind {
     #[command(flatten)]
     named: Named<Kind>,
@@ -57,7 +57,9 @@ impl Bind {
         let mut facts = Facts::default();
         facts.add("Person", &bound.person).add("Device", bound.device);
         let report = Report::of(&bound, facts.render(&context.screen));
-        Ok(report.noting("Next: `messaging status` says when its keys are in the directory."))
+        Ok(report.noting(
+            "Next: run `messaging status` to see when the keys are published in the directory.",
+        ))
     }
 }
 

@@ -10,7 +10,7 @@ use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 
-/// List the person's devices, current ones first
+/// List your devices, active ones first
 ///
 /// Examples:
 ///   messaging device list

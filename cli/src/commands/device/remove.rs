@@ -17,8 +17,9 @@ use crate::render::{Report, date};
 
 /// Remove a device from your account
 ///
-/// Nobody writes to it from then on, and it can never come back with the same keys. What is on it stays on it. For another
-/// device than this one you sign in, so that whoever finds this one open cannot lock you out.
+/// The device receives no more messages, and can never rejoin with the same keys. Data already on the device is not
+/// erased. Removing another device requires a sign-in, so that a person who finds this one unlocked cannot lock you
+/// out.
 ///
 /// Examples:
 ///   messaging device remove old-laptop
@@ -29,14 +30,14 @@ use crate::render::{Report, date};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Remove {
-    /// Its label or its id, as `messaging device list` shows them
+    /// Device label or id, from `messaging device list`
     #[arg(value_name = "DEVICE", allow_hyphen_values = true, required_unless_present = "own",
         add = ArgValueCompleter::new(complete::devices))]
     device: Option<Named>,
-    /// It is lost or stolen; your other devices and your contacts are told so
+    /// Report the device as lost or stolen to your other devices and your contacts
     #[arg(long, conflicts_with = "own")]
     lost: bool,
-    /// This very device
+    /// Remove this device
     #[arg(long = "self", conflicts_with = "device")]
     own: bool,
 }
@@ -65,16 +66,16 @@ impl Remove {
         let link = context.connect_for(PATIENCE).await?;
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         if status.realm.kind == RealmKind::Roster {
-            return Err(Fault::new(Code::InvalidState, "in a team the admins remove machines")
-                .next("run `messaging team remove`, or `messaging team leave` for this one."));
+            return Err(Fault::new(Code::InvalidState, "in a team, only admins remove devices")
+                .next("run `messaging team remove`, or `messaging team leave` for this device."));
         }
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let current = devices.into_iter().filter(|device| device.current).collect();
         let device = find(current, self.device.as_ref())?;
         match (device.own.is_some(), self.own) {
             (true, false) => Err(Fault::usage(
-                "that is this very device",
-                "run `messaging device remove --self` if you mean it.",
+                "that is this device",
+                "run `messaging device remove --self` to remove this device.",
             )),
             (true, true) => this_one(context, &link, &device).await,
             (false, _) => other(context, &link, &device, self.lost).await,
@@ -96,15 +97,17 @@ fn find(current: Vec<DeviceView>, named: Option<&Named>) -> Result<DeviceView, F
     }
     match (found.pop(), found.len()) {
         (Some(device), 0) => Ok(device),
-        (None, _) => Err(Fault::new(Code::NotFound, "no device of yours is called so now")
-            .next("check `messaging device list`.")),
+        (None, _) => {
+            Err(Fault::new(Code::NotFound, "none of your active devices has that label or id")
+                .next("check `messaging device list`."))
+        }
         // Labels of one person may repeat.
         (Some(last), _) => {
             found.push(last);
             let ids: Vec<String> = found.iter().map(|device| device.device.to_string()).collect();
-            let message = format!("{} devices of yours have that label", ids.len());
+            let message = format!("{} of your devices have that label", ids.len());
             Err(Fault::new(Code::AmbiguousAddress, message)
-                .next(format!("name one by its id: {}.", ids.join(", "))))
+                .next(format!("use a device id: {}.", ids.join(", "))))
         }
     }
 }
@@ -115,7 +118,7 @@ async fn this_one(
     device: &DeviceView,
 ) -> Result<Report, Fault> {
     let sentence = format!(
-        "Remove this device, {}, from your account: it sends and gets nothing any more, and cannot come back.",
+        "Remove this device, {}, from your account. It will no longer send or receive messages, and cannot rejoin.",
         device.label
     );
     if !context.confirm(&sentence).await? {
@@ -124,7 +127,7 @@ async fn this_one(
     let params = Params { device: device.device, reason: None, token: None };
     let removed = link.call::<call::DeviceRemove>(&params).await?;
     Ok(Report::of(&removed, "removed this device\n").noting(
-        "What is on it can still be read here. Next: to be back on this machine, run `messaging login` with another home (--home).",
+        "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another home (--home).",
     ))
 }
 
@@ -137,9 +140,9 @@ async fn other(
     let reason = if lost { RemoveReason::Lost } else { RemoveReason::Removed };
     let params = Params { device: device.device, reason: Some(reason), token: None };
     let known = link.call::<call::DeviceRemovePreview>(&params).await?;
-    let since = known.since.map(|at| format!(", yours since {}", date(at))).unwrap_or_default();
+    let since = known.since.map(|at| format!(", added {}", date(at))).unwrap_or_default();
     let sentence = format!(
-        "Remove {}{since}, from your account{}: nobody writes to it any more, and it cannot come back. You sign in for this.",
+        "Remove {}{since}, from your account{}. It will no longer receive messages, and cannot rejoin. You will be asked to sign in.",
         known.label,
         if lost { " as lost" } else { "" },
     );
@@ -151,7 +154,7 @@ async fn other(
     let start = link.call::<call::DeviceLogin>(&login).await.map_err(|fault| {
         fault.next_if(
             Code::Forbidden,
-            "do it on a device that signed in itself: one that was let in by a link removes only itself.",
+            "run this on a device that signed in through a browser: a linked device can remove only itself.",
         )
     })?;
     let done = signed_in(context, link, &start).await?;

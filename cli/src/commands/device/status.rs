@@ -12,7 +12,7 @@ use crate::names::Names;
 use crate::render::{Facts, Report, when};
 use crate::screen::{Screen, Style};
 
-/// Show this device's place in its team or directory
+/// Show this device's membership in its team or key directory
 ///
 /// Examples:
 ///   messaging device status
@@ -51,7 +51,7 @@ fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
         Binding::None if device.kind == RealmKind::Directory => ("not signed in", Style::Warn),
         Binding::None => ("not set up", Style::Warn),
         Binding::Bound => ("current", Style::Good),
-        Binding::AttestDue => ("current, to be attested again soon", Style::Warn),
+        Binding::AttestDue => ("current, needs a new sign-in soon", Style::Warn),
         Binding::Removed => ("removed", Style::Bad),
         Binding::Replace => ("being replaced", Style::Warn),
     };
@@ -71,7 +71,7 @@ fn facts(screen: &Screen, names: &Names, device: &DeviceStatus) -> Facts {
 const fn came(via: Via) -> &'static str {
     match via {
         Via::Host => "by its host",
-        Via::Browser => "by a sign-in in a browser",
-        Via::Link => "by the word of another device",
+        Via::Browser => "by a browser sign-in",
+        Via::Link => "by another device",
     }
 }

@@ -27,8 +27,8 @@ pub(super) fn home(path: &Path) -> Check {
         Ok(found) => private("home", path, &found),
         Err(_) => Check::warn(
             "home",
-            "there is none yet",
-            "run `messaging daemon start`, which makes it.",
+            "does not exist yet",
+            "run `messaging daemon start`, which creates it.",
         ),
     }
 }
@@ -38,7 +38,7 @@ pub(super) fn folder(id: &'static str, path: &Path) -> Check {
     match symlink_metadata(path) {
         Ok(found) => private(id, path, &found),
         Err(_) => {
-            Check::warn(id, "there is none yet", "run `messaging daemon start`, which makes it.")
+            Check::warn(id, "does not exist yet", "run `messaging daemon start`, which creates it.")
         }
     }
 }
@@ -47,21 +47,21 @@ fn private(id: &'static str, path: &Path, found: &Metadata) -> Check {
     if !found.is_dir() {
         Check::fail(
             id,
-            "it is no real folder",
-            "put a real folder in its place, or name another home with --home.",
+            "not a real folder",
+            "replace it with a real folder, or use another home with --home.",
         )
     } else if found.uid() != own() {
         Check::fail(
             id,
-            "it is another user's",
-            "run as its owner, or name another home with --home.",
+            "owned by another user",
+            "run as its owner, or use another home with --home.",
         )
         .coded("not_private")
     } else if found.mode() & 0o022 != 0 {
         let next = format!("run `chmod go-w '{}'`.", path.display());
-        Check::fail(id, "others can write it", next).coded("not_private")
+        Check::fail(id, "writable by other users", next).coded("not_private")
     } else {
-        Check::ok(id, format!("a folder of yours, mode {:o}", found.mode() & 0o777))
+        Check::ok(id, format!("owned by you, mode {:o}", found.mode() & 0o777))
     }
 }
 
@@ -75,10 +75,10 @@ pub(super) fn sockets(place: &Place) -> Vec<Check> {
                 Ok(mode) if modes.contains(&mode) => Check::ok(id, format!("mode {mode:o}")),
                 Ok(mode) => Check::fail(
                     id,
-                    format!("mode {mode:o} lets others in"),
+                    format!("mode {mode:o} gives other users access"),
                     "run `messaging daemon restart`.",
                 ),
-                Err(_) => Check::fail(id, "it has gone", "run `messaging daemon restart`."),
+                Err(_) => Check::fail(id, "no longer exists", "run `messaging daemon restart`."),
             },
         })
         .collect()
@@ -88,30 +88,30 @@ pub(super) fn sockets(place: &Place) -> Vec<Check> {
 pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
     match (locked_pid(run), daemon) {
         (Some(locked), Some(pid)) if locked == pid => {
-            Check::ok("lock", format!("names process {pid}"))
+            Check::ok("lock", format!("held by process {pid}"))
         }
         (Some(locked), Some(pid)) => Check::fail(
             "lock",
-            format!("names process {locked}, and process {pid} answers"),
+            format!("held by process {locked}, but the daemon is process {pid}"),
             "stop both, then run `messaging daemon start`.",
         )
         .coded("stale_lock"),
         (None, Some(_)) => Check::warn(
             "lock",
-            "names no process, and a daemon answers",
+            "has no process id, but a daemon is running",
             "run `messaging daemon restart`.",
         ),
         // It is suspended, or was not asked since others can write its home.
         (Some(locked), None) if is_alive(locked) => Check::warn(
             "lock",
-            format!("names process {locked}, which runs and was not reached"),
+            format!("held by process {locked}, which is running but not responding"),
             format!(
-                "look at it with `ps -p {locked}`; a suspended one goes on with `kill -CONT {locked}`."
+                "inspect it with `ps -p {locked}`; resume a suspended process with `kill -CONT {locked}`."
             ),
         ),
         (Some(_), None) => Check::warn(
             "lock",
-            "is left from a daemon that did not stop by itself",
+            "left over from a daemon that did not exit cleanly",
             "run `messaging daemon start`; it cleans up.",
         )
         .coded("stale_lock"),
@@ -123,22 +123,21 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
 pub(super) fn disk(home: &Path) -> Check {
     let id = "disk";
     let Ok(disk) = rustix::fs::statvfs(home) else {
-        return Check::ok(id, "not looked at: there is no home yet");
+        return Check::ok(id, "not checked: the home does not exist yet");
     };
     if disk.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY) {
-        let next =
-            "make it writable; the daemon goes on by itself, or run `messaging daemon start`.";
+        let next = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
         return Check::fail(id, "the home's disk is read-only", next).coded("disk_read_only");
     }
     match disk.f_bavail.saturating_mul(disk.f_frsize) {
         0..FULL => {
-            let next = "free some space; the daemon goes on by itself within a minute.";
+            let next = "free some space; the daemon resumes within a minute.";
             Check::fail(id, "the home's disk is full", next).coded("disk_full")
         }
         FULL..LOW => {
             Check::warn(id, "the home's disk is nearly full", "free some space.").coded("disk_low")
         }
-        _ => Check::ok(id, "there is room"),
+        _ => Check::ok(id, "enough free space"),
     }
 }
 
@@ -151,13 +150,13 @@ const LOW: u64 = 64 << 20;
 pub(super) fn config(home: &Path) -> Check {
     let next = "run `messaging config check`.";
     match examine(&home.join("config.json")) {
-        Ok(Found::Nothing) => Check::ok("config", "none, so every setting is its default"),
+        Ok(Found::Nothing) => Check::ok("config", "no file, so all settings have their defaults"),
         Ok(Found::Valid { unknown, .. }) if !unknown.is_empty() => {
-            Check::warn("config", format!("{} keys that no release knows", unknown.len()), next)
+            Check::warn("config", format!("{} unknown keys", unknown.len()), next)
         }
         Ok(Found::Valid { refuse_secrets: false, .. }) => Check::warn(
             "config",
-            "outbound.refuseSecrets is off: credentials in messages are not caught",
+            "outbound.refuseSecrets is off: messages are not checked for credentials",
             "set it to true, unless you are sure.",
         ),
         Ok(Found::Valid { .. }) => Check::ok("config", "valid"),
@@ -172,15 +171,18 @@ pub(super) fn keys(home: &Path) -> Check {
     match symlink_metadata(&path) {
         Err(_) => Check::ok(id, "none yet"),
         Ok(found) if !found.is_file() => {
-            Check::fail(id, "identity.json is no plain file", "put the real file in its place.")
+            Check::fail(id, "identity.json is not a regular file", "replace it with the real file.")
         }
         Ok(found) if found.uid() != own() => {
-            Check::fail(id, "identity.json is another user's", "run as its owner.")
+            Check::fail(id, "identity.json is owned by another user", "run as its owner.")
         }
         Ok(found) if found.mode() & 0o077 != 0 => Check::fail(
             id,
-            "others can read identity.json",
-            format!("run `chmod 600 '{}'`, and think about who has read it.", path.display()),
+            "identity.json is readable by other users",
+            format!(
+                "run `chmod 600 '{}'`, and consider whether the keys were exposed.",
+                path.display()
+            ),
         )
         .coded("not_private"),
         Ok(_) => Check::ok(id, "identity.json is private"),
@@ -192,26 +194,26 @@ pub(super) fn store(home: &Path, in_use: bool) -> Check {
     let id = "store";
     let path = home.join("messaging.db");
     if in_use {
-        return Check::ok(id, "in use by the daemon that answers");
+        return Check::ok(id, "in use by the running daemon");
     }
     if !path.exists() {
         return Check::ok(id, "none yet");
     }
     match Store::is_sound(&path, &LAYOUT) {
-        Ok(true) => Check::ok(id, format!("sound, schema {} or older", LAYOUT.schema)),
+        Ok(true) => Check::ok(id, format!("intact, schema {} or older", LAYOUT.schema)),
         Ok(false) | Err(OpenError::Failed(StoreError::Corrupt)) => {
-            Check::fail(id, "it is damaged", "run `messaging daemon repair`.")
+            Check::fail(id, "the database is damaged", "run `messaging daemon repair`.")
                 .coded("store_damaged")
         }
         Err(OpenError::Refused(refusal)) => Check::fail(
             id,
             refusal.to_string(),
-            "use the release that made it, or move it aside and set this device up again.",
+            "use the version that created the database, or move it aside and set up this device again.",
         )
         .coded("store_refused"),
         Err(OpenError::Failed(error)) => Check::warn(
             id,
-            format!("it cannot be read now ({})", error.name()),
+            format!("the database cannot be read ({})", error.name()),
             "check the disk, then run this again.",
         ),
     }
@@ -224,8 +226,8 @@ pub(super) fn store_log(home: &Path) -> Check {
         mib if mib < LARGE_LOG_MIB => Check::ok(id, format!("{mib} MiB")),
         mib => Check::warn(
             id,
-            format!("{mib} MiB: a program has been reading the store for long"),
-            "end the program that has messaging.db open; the daemon then empties it.",
+            format!("{mib} MiB: a program has kept the database open for a long time"),
+            "stop the program that has messaging.db open; the daemon then truncates the log.",
         ),
     }
 }
@@ -246,10 +248,10 @@ pub(super) fn log(home: &Path, now: Ms) -> Check {
         })
         .count();
     match errors {
-        0 => Check::ok(id, "no errors within a day"),
+        0 => Check::ok(id, "no errors in the last day"),
         n => Check::warn(
             id,
-            format!("{n} errors within a day"),
+            format!("{n} errors in the last day"),
             "run `messaging daemon logs --level error`.",
         ),
     }

@@ -90,12 +90,12 @@ impl Subject<'_> {
             (
                 !installed.has_server,
                 "server_missing",
-                "the hooks are there, but the MCP server is not",
+                "the hooks are configured, but the MCP server is not",
             ),
             (
                 installed.is_outdated,
                 "setup_outdated",
-                "the set-up is from an older version, or incomplete",
+                "the setup is from an older version, or incomplete",
             ),
             (
                 lacks_hooks,
@@ -180,7 +180,7 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
     let next = match harness {
         Harness::ClaudeCode => "restart Claude Code, which reads its hooks when it starts.",
         _ => {
-            "send it a prompt: it can be woken only after its first one. If it is older than the set-up, restart it."
+            "send the agent a prompt: it can be woken only after its first prompt. If it started before the setup, restart it."
         }
     };
     let is_covered = |agent: &AgentView| {

@@ -45,7 +45,7 @@ fn state(overview: &Overview) -> Check {
             Check::warn("state", "still starting", "wait a moment, then run this again.")
         }
         DaemonState::Stopping => {
-            Check::warn("state", "stopping", "run `messaging daemon start` when it is gone.")
+            Check::warn("state", "stopping", "run `messaging daemon start` after it has stopped.")
         }
     }
 }
@@ -53,7 +53,7 @@ fn state(overview: &Overview) -> Check {
 fn store(overview: &Overview) -> Check {
     if overview.status.damaged.is_some() {
         let next = "run `messaging daemon stop`, then `messaging daemon repair`.";
-        return Check::fail("store", "it is damaged", next).coded("store_damaged");
+        return Check::fail("store", "the database is damaged", next).coded("store_damaged");
     }
     let schema = overview.health.store_schema;
     if schema == u64::from(LAYOUT.schema) {
@@ -61,7 +61,7 @@ fn store(overview: &Overview) -> Check {
     } else {
         Check::fail(
             "store",
-            format!("schema {schema} is not this release's"),
+            format!("schema {schema} is from another version"),
             "run `messaging daemon restart`.",
         )
     }
@@ -79,14 +79,14 @@ fn identity(overview: &Overview, binding: Binding) -> Check {
         ),
         (Some(identity), _) => Check::ok("identity", overview.place(identity)),
         (None, _) if keys_are_missing(overview) => {
-            Check::warn("identity", "unknown without its keys", mended_by(overview))
+            Check::warn("identity", "unknown, because the keys are missing", mended_by(overview))
         }
         (None, _) if overview.lacks_database() => {
-            Check::warn("identity", RECOVERING, "see the check of the relay.").coded("recovering")
+            Check::warn("identity", RECOVERING, "see the relay check.").coded("recovering")
         }
         (None, _) => Check::warn(
             "identity",
-            "this device is in no team and no directory yet",
+            "this device has not joined a team or a key directory",
             "run `messaging init`, or `messaging login <directory>`.",
         ),
     }
@@ -104,23 +104,23 @@ fn account(overview: &Overview, binding: Binding) -> Check {
         .coded("removed"),
         (_, Binding::Replace) => Check::warn(
             id,
-            "this device's new keys wait to take the place of its old ones",
-            "run `messaging replace`, which goes on where it was.",
+            "this device's key replacement is unfinished",
+            "run `messaging replace` to resume.",
         )
         .coded("replace"),
         _ if keys_are_missing(overview) => {
-            Check::warn(id, "unknown without its keys", mended_by(overview))
+            Check::warn(id, "unknown, because the keys are missing", mended_by(overview))
         }
         (_, Binding::AttestDue) => Check::warn(
             id,
-            "this device is to be vouched for anew: its last sign-in is 30 days old",
+            "this device must sign in again: its last sign-in is 30 days old",
             "run `messaging login`.",
         )
         .coded("attest_due"),
         (Some(identity), _) => Check::ok(id, overview.place(identity)),
         (None, Binding::Bound) => Check::warn(
             id,
-            "signed in, and the directory does not have this device's keys yet",
+            "signed in, but this device's keys are not in the directory yet",
             "wait a minute, then run this again.",
         ),
         (None, Binding::None) => {
@@ -139,7 +139,7 @@ fn directory(
     let id = "directory";
     let epoch = device.head.as_ref().map(|head| format!(", epoch of {}", when(screen, head.ts)));
     if epoch.is_none() && health == DirectoryHealth::Ok {
-        return Check::ok(id, "nothing was read of it yet");
+        return Check::ok(id, "not fetched yet");
     }
     let epoch = epoch.unwrap_or_default();
     match health {
@@ -147,10 +147,10 @@ fn directory(
         DirectoryHealth::Unavailable => Check::warn(
             id,
             match is_unchecked {
-                true => format!("it was not reached for two hours{epoch}"),
-                false => format!("it cannot be checked now{epoch}"),
+                true => format!("unreachable for two hours{epoch}"),
+                false => format!("cannot be checked now{epoch}"),
             },
-            "look at the relay above; when that is in order, tell whoever runs the directory.",
+            "see the relay check above; if the relay is fine, contact the directory's operator.",
         )
         .coded("directory_unavailable"),
         DirectoryHealth::Alarm => {
@@ -159,9 +159,9 @@ fn directory(
     }
 }
 
-const TWO_HISTORIES: &str = "it showed two different histories";
-const AFTER_TWO_HISTORIES: &str = "tell whoever runs the directory, and ask people another way before you trust a new device of theirs; \
-     the alarm ends when you set up another home.";
+const TWO_HISTORIES: &str = "the directory showed two different histories";
+const AFTER_TWO_HISTORIES: &str = "contact the directory's operator, and confirm new devices with their owners through another channel; the alarm \
+ clears only in a new home.";
 
 fn keys_are_missing(overview: &Overview) -> bool {
     overview.status.alarm == Some(DaemonAlarm::KeysMissing)
@@ -186,21 +186,21 @@ fn mended_by(overview: &Overview) -> &'static str {
 const fn mending(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str {
     match alarm {
         Some(DaemonAlarm::KeysMissing) if in_directory => {
-            "run `messaging replace`; or put a copy of identity.json back, then run `messaging daemon restart`."
+            "run `messaging replace`; or restore identity.json from a backup, then run `messaging daemon restart`."
         }
         Some(DaemonAlarm::Restored) if in_directory => {
             "run `messaging replace`, which gives this device new keys."
         }
         None if in_directory => AFTER_TWO_HISTORIES,
         Some(DaemonAlarm::KeysMissing) => {
-            "put a copy of identity.json back, then run `messaging daemon restart`; without a copy, have an admin run \
-             `messaging team remove` for this machine, move the home aside and join anew."
+            "restore identity.json from a backup, then run `messaging daemon restart`; without a backup, ask an \
+             admin to run `messaging team remove` for this device, move the home aside and join again."
         }
         Some(DaemonAlarm::Restored) => {
-            "run `messaging team leave`, move the home aside and join anew; a later copy of identity.json, put back while the \
-             daemon is stopped, mends it too."
+            "run `messaging team leave`, move the home aside and join again; or stop the daemon and restore a \
+             newer backup of identity.json."
         }
-        None => "compare `messaging team list` with the others before you go on.",
+        None => "compare `messaging team list` with your teammates before you continue.",
     }
 }
 
@@ -211,10 +211,10 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
         return Check::ok("relay", none);
     };
     if overview.is_in_directory() && overview.device.as_ref().is_some_and(is_unsigned) {
-        return Check::ok("relay", format!("{url}, called once this device is signed in"));
+        return Check::ok("relay", format!("{url}, connects once this device is signed in"));
     }
     if keys_are_missing(overview) {
-        let message = format!("{url} is not called without this device's keys");
+        let message = format!("{url}, cannot connect without this device's keys");
         return Check::warn("relay", message, mended_by(overview));
     }
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
@@ -233,10 +233,10 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
     }
     let next = match overview.status.twin_since {
         Some(_) => STOP_THE_OTHER,
-        None => "check the network and the relay; the daemon goes on trying.",
+        None => "check the network and the relay; the daemon keeps retrying.",
     };
     match relay.state {
-        RelayState::Connected => Check::ok("relay", format!("welcomed by {url}{since}")),
+        RelayState::Connected => Check::ok("relay", format!("connected to {url}{since}")),
         RelayState::Connecting => {
             Check::warn("relay", format!("trying to reach {url}{since}{why}"), next)
         }
@@ -266,7 +266,7 @@ fn twin(stands: bool) -> Check {
     if stands {
         Check::fail("twin", TWIN, STOP_THE_OTHER).coded("twin")
     } else {
-        Check::ok("twin", "no other copy of this home was met")
+        Check::ok("twin", "no duplicate instance of this home was detected")
     }
 }
 
@@ -276,7 +276,7 @@ fn team(overview: &Overview) -> Check {
             Check::warn("team", ONLY_ADMIN, ADD_AN_ADMIN).coded("only_admin")
         }
         Some(team) => {
-            Check::ok("team", format!("{}, entry {}", counted(team.members, "machine"), team.seq))
+            Check::ok("team", format!("{}, entry {}", counted(team.members, "device"), team.seq))
         }
         None => Check::ok("team", "none"),
     }
@@ -291,9 +291,8 @@ fn rotation(overview: &Overview) -> Check {
     }
     let most = u64::try_from(RETAINED_KEYS).unwrap_or(u64::MAX);
     if rotation.retained >= most {
-        let message =
-            format!("{} replaced keys are kept, the most there can be", rotation.retained);
-        return Check::fail("key rotation", message, "wait until the oldest is dropped.");
+        let message = format!("{} old keys are kept, which is the maximum", rotation.retained);
+        return Check::fail("key rotation", message, "wait until the oldest key is erased.");
     }
     match rotation.days {
         0 => Check::warn(
@@ -331,7 +330,7 @@ mod tests {
                 last_error_at: Some(Ms(at)),
             })
         };
-        let behind = "the relay's roster is behind this machine's";
+        let behind = "the relay's roster is behind this device's";
         assert!(told(RelayState::Connected, behind, 10));
         assert!(!told(RelayState::Connected, behind, 9), "that was another link");
         assert!(!told(RelayState::Offline, behind, 10), "there are other worries");
@@ -343,7 +342,8 @@ mod tests {
         let alarms = [None, Some(DaemonAlarm::Restored), Some(DaemonAlarm::KeysMissing)];
         let in_team =
             ["`messaging team list`", "`messaging team leave`", "`messaging daemon restart`"];
-        let in_directory = ["tell whoever runs", "`messaging replace`", "`messaging replace`"];
+        let in_directory =
+            ["contact the directory's operator", "`messaging replace`", "`messaging replace`"];
         for (steps, is_directory) in [(in_team, false), (in_directory, true)] {
             for (alarm, step) in alarms.into_iter().zip(steps) {
                 let next = mending(alarm, is_directory);

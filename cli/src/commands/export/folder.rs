@@ -43,8 +43,8 @@ impl Folder {
             Err(error) if error.kind() == ErrorKind::AlreadyExists && path.is_dir() => false,
             Err(_) => {
                 return Err(Fault::usage(
-                    "the folder to export into cannot be made",
-                    "name another folder with --to.",
+                    "the export folder cannot be created",
+                    "choose another folder with --to.",
                 ));
             }
         };
@@ -60,8 +60,8 @@ impl Folder {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 return Err(Fault::usage(
-                    format!("{name} is there already, and nothing is written over"),
-                    "name another folder with --to, or move the file.",
+                    format!("{name} already exists and will not be overwritten"),
+                    "choose another folder with --to, or move the file.",
                 ));
             }
             Err(_) => return Err(unwritable()),
@@ -111,7 +111,7 @@ impl File {
 }
 
 fn unwritable() -> Fault {
-    Fault::local("the export could not be written", "check that the disk has room.")
+    Fault::local("the export could not be written", "check the free disk space.")
 }
 
 #[cfg(test)]

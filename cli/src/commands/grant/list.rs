@@ -14,9 +14,10 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table, date, when};
 
-/// List what you allow, newest first
+/// List the permissions that you have granted, newest first
 ///
-/// What no grant says is `default`: in a team, lines are open, and requests to your agents ask you first.
+/// `default` means that no grant applies. In a team, the default accepts chat messages, and requests to your agents
+/// wait for your approval.
 ///
 /// Examples:
 ///   messaging grant list
@@ -27,7 +28,7 @@ use crate::render::{Cell, Report, Table, date, when};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct List {
-    /// Only about this person or channel
+    /// Show only grants for this person or channel
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: Option<String>,
 }
@@ -42,8 +43,8 @@ impl List {
         };
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
         let mut table = Table::new(
-            &["SUBJECT", "LINES", "AGENTS' LINES", "REQUESTS", "TRUST", "SET"],
-            "No grants. In a team, lines are then open, and requests ask you first.",
+            &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
+            "No grants. By default in a team, chat messages are accepted and requests wait for your approval.",
         );
         let names = Names::of(&link, &grants.grants).await;
         for grant in &grants.grants {
@@ -56,9 +57,9 @@ impl List {
             !is_blocked && (lines || grant.agent_mail.is_none() || grant.ask.is_none())
         };
         Ok(if !grants.review.is_empty() {
-            report.noting("Some of what you allowed has lapsed: look at `messaging grant review`.")
+            report.noting("Some of your grants have lapsed: see `messaging grant review`.")
         } else if grants.grants.iter().any(leaves_open) {
-            report.noting("`default` in a team: lines are open, and requests ask you first.")
+            report.noting("`default` in a team: chat messages are accepted and requests wait for your approval.")
         } else {
             report
         })
@@ -108,8 +109,8 @@ impl Levels {
             }),
             Cell::new(match self.ask {
                 None => "default",
-                Some(Ask::Open) => "run at once",
-                Some(Ask::Request) => "ask you first",
+                Some(Ask::Open) => "run without approval",
+                Some(Ask::Request) => "need your approval",
                 Some(Ask::No) => "refused",
             }),
             Cell::new(match self.trusted_until {
@@ -152,7 +153,7 @@ mod tests {
             trusted_until: Some(Ms(2_000)),
             discoverable: None,
         };
-        let mut table = Table::new(&["LINES", "AGENTS' LINES", "REQUESTS", "TRUST"], "");
+        let mut table = Table::new(&["CHAT", "AGENT CHAT", "REQUESTS", "TRUST"], "");
         table.row(levels.cells(Ms(1_000)));
         let text = table.render(&Screen::terminal());
         let shown: Vec<&str> = text.lines().last().unwrap().split_whitespace().collect();

@@ -12,8 +12,8 @@ use crate::render::{Cell, Report, Table, when};
 
 /// List the permissions that have lapsed
 ///
-/// What you allowed lapses when the device on which you allowed it is removed, and when the other person's last
-/// device leaves the team. Blocks stay. A new grant for the same person or channel settles the entry.
+/// A permission lapses when the device on which you granted it is removed, or when the other person's last device
+/// leaves the team. Blocks never lapse. A new grant for the same person or channel clears the entry.
 ///
 /// Examples:
 ///   messaging grant review
@@ -29,7 +29,7 @@ impl Review {
         let link = context.connect().await?;
         let grants = link.call::<call::GrantList>(&ListGrants { subject: None }).await?;
         let mut table = Table::new(
-            &["SUBJECT", "LINES", "AGENTS' LINES", "REQUESTS", "TRUST", "LAPSED"],
+            &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "LAPSED"],
             "Nothing to review.",
         );
         let names = Names::of(&link, &grants.review).await;

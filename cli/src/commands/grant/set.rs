@@ -12,10 +12,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Allow or refuse what a person, or a channel's members, may send
+/// Allow or refuse messages from a person or a channel's members
 ///
-/// What is not named stays as it is; `default` takes a level back. Trust lets a person's requests run without
-/// care, so it ends when their requests no longer run at once.
+/// Levels that you omit are unchanged; `default` resets a level. Agents act on a trusted person's requests without
+/// asking you. Trust ends if you change --ask from `open`.
 ///
 /// Examples:
 ///   messaging grant set bob --ask open
@@ -28,22 +28,22 @@ use crate::render::Report;
 #[command(verbatim_doc_comment)]
 #[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "trust", "trusted_until"])]
 pub(crate) struct Set {
-    /// The person, or '#<channel>'
+    /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: String,
-    /// Their own lines; persons only
+    /// Set the level for the person's own chat messages (not for channels)
     #[arg(long, value_name = "LEVEL")]
     chat: Option<Chat>,
-    /// Their agents' lines
+    /// Set the level for chat messages from their agents
     #[arg(long, value_name = "LEVEL")]
     agent_mail: Option<Mail>,
-    /// Messages and tasks for your agents
+    /// Set the level for messages and tasks sent to your agents
     #[arg(long, value_name = "LEVEL")]
     ask: Option<Asking>,
-    /// Trust them for 30 days; persons only, with requests open
+    /// Trust the person for 30 days (needs --ask open; not for channels)
     #[arg(long, conflicts_with = "trusted_until")]
     trust: bool,
-    /// Trust them until the end of this local day, or until this time; at most 90 days from now
+    /// Trust the person until this time, or the end of this local date; at most 90 days from now
     #[arg(long, value_name = "DATE", value_parser = crate::input::deadline)]
     trusted_until: Option<Ms>,
 }

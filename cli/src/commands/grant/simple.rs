@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Take back everything that you said about a person or a channel
+/// Revoke all your grants for a person or a channel
 ///
 /// Examples:
 ///   messaging grant clear bob
@@ -25,12 +25,12 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Clear {
-    /// The person, or '#<channel>'
+    /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
     subject: String,
 }
 
-/// Take a person's lines without telling you of each
+/// Receive a person's chat messages without notifications
 ///
 /// Examples:
 ///   messaging grant mute bob
@@ -40,14 +40,14 @@ pub(crate) struct Clear {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Mute {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
 }
 
 /// Refuse everything that a person or their agents send
 ///
-/// They are told `refused`. Blocking outlives the machine that you block from.
+/// The sender gets the error `refused`. The block remains even if this device is removed.
 ///
 /// Examples:
 ///   messaging grant block mallory
@@ -57,14 +57,14 @@ pub(crate) struct Mute {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Block {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
 }
 
-/// No longer block or mute a person
+/// Unblock or unmute a person
 ///
-/// Their lines are by default again; what you said about their agents stays.
+/// Their chat level returns to the default. Your grants for their agents are unchanged.
 ///
 /// Examples:
 ///   messaging grant unblock bob
@@ -74,14 +74,14 @@ pub(crate) struct Block {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Unblock {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
 }
 
-/// Let a person's requests run, and let your agents act on them freely
+/// Let your agents act on a person's requests without asking you
 ///
-/// It ends by itself. A request that somebody else stands behind is not trusted with it.
+/// Trust expires automatically. It does not cover requests that the person's agents make on behalf of someone else.
 ///
 /// Examples:
 ///   messaging grant trust bob
@@ -91,15 +91,15 @@ pub(crate) struct Unblock {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Trust {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
-    /// For how long, such as 12h or 2w; at most 90d
+    /// Trust for this long, such as 12h or 2w; at most 90d
     #[arg(long = "for", value_name = "TIME", default_value = "30d")]
     span: String,
 }
 
-/// No longer trust a person; their requests go on running with care
+/// Stop trusting a person; their requests are still delivered, but guarded
 ///
 /// Examples:
 ///   messaging grant untrust bob
@@ -109,12 +109,12 @@ pub(crate) struct Trust {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Untrust {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     subject: String,
 }
 
-/// Whether people outside your organisation find you by your exact email
+/// Choose whether people outside your organisation can find you by exact email
 ///
 /// Examples:
 ///   messaging grant discoverable off
@@ -124,7 +124,7 @@ pub(crate) struct Untrust {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Discoverable {
-    /// Whether they do
+    /// Whether you can be found by email
     #[arg(value_name = "SETTING")]
     setting: Switch,
 }
@@ -205,7 +205,7 @@ fn empty(subject: Subject) -> SetGrant {
 fn span(text: &str) -> Result<u64, Fault> {
     input::duration_within(text, None, 60_000..=TRUST_MAX_MS).map_err(|expected| {
         let typed = messaging_core::peer_text::one_line(text, 40);
-        Fault::usage(format!("invalid duration \"{typed}\""), format!("write {expected}."))
+        Fault::usage(format!("invalid duration \"{typed}\""), format!("use {expected}."))
     })
 }
 

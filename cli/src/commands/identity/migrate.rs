@@ -28,7 +28,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Migrate {
-    /// Where to keep the keys
+    /// Move the keys to this storage
     #[arg(long, value_name = "STORE")]
     to: Store,
     /// Show a macOS dialog whenever the keys are read, including at each daemon start

@@ -8,10 +8,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report, until};
 
-/// Replace this device's encryption key now
+/// Rotate this device's encryption key now
 ///
-/// The daemon does so by itself on a schedule. The replaced key opens what was already sealed to it until the time that is
-/// shown, and is erased then.
+/// The daemon also rotates the key on a schedule. The old key still decrypts messages that were encrypted to it until
+/// the time shown, and is then erased.
 ///
 /// Examples:
 ///   messaging identity rotate-enc

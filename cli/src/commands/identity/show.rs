@@ -12,9 +12,9 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::{Facts, Report};
 
-/// Show the public half of this device's identity
+/// Show this device's public keys
 ///
-/// The private half never leaves the daemon.
+/// The private keys never leave the daemon.
 ///
 /// Examples:
 ///   messaging identity show
@@ -33,7 +33,7 @@ impl Show {
         let Some(identity) = status.identity else {
             return Err(Fault::new(
                 Code::NoIdentity,
-                "this device is in no team, and not signed in",
+                "this device is not in a team and not signed in",
             ));
         };
         let mut facts = Facts::default();

@@ -82,10 +82,7 @@ impl Harnesses {
     /// Adds a row for each harness.
     pub(super) fn describe(&self, facts: &mut Facts, is_skipped: bool) {
         if self.0.is_empty() {
-            facts.add(
-                "Harnesses",
-                if is_skipped { "left alone (--no-setup)" } else { "none found" },
-            );
+            facts.add("Harnesses", if is_skipped { "skipped (--no-setup)" } else { "none found" });
         }
         for (harness, state) in &self.0 {
             let (text, style) = match (state, harness) {

@@ -128,10 +128,7 @@ impl Membership {
         let person = match (&wish.person, &wish.invite) {
             (Some(person), Some(invite)) if *person != invite.ticket.person => {
                 let message = format!("the ticket is for {}, not {person}", invite.ticket.person);
-                return Err(Fault::usage(
-                    message,
-                    "leave --person out, or ask for another ticket.",
-                ));
+                return Err(Fault::usage(message, "omit --person, or ask for another ticket."));
             }
             (Some(person), _) => person.clone(),
             (None, _) => login_name(context)?,
@@ -170,7 +167,7 @@ impl Membership {
                     "you are already {} here, and a name cannot change",
                     render::line(person)
                 );
-                Err(refusal(message, "leave --person out, or use another home (--home)."))
+                Err(refusal(message, "omit --person, or use another home (--home)."))
             }
             _ => Ok(()),
         }

@@ -8,9 +8,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Give up the sign-in that waits for you
+/// Cancel the pending sign-in
 ///
-/// Its code is worth nothing from then on. Without one that waits this does nothing.
+/// The sign-in code stops working. Does nothing if no sign-in is pending.
 ///
 /// Examples:
 ///   messaging login cancel
@@ -25,6 +25,6 @@ impl Cancel {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let done = link.call::<call::DeviceLoginCancel>(&Nothing {}).await?;
-        Ok(Report::of(&done, "no sign-in waits any more\n"))
+        Ok(Report::of(&done, "no sign-in is pending now\n"))
     }
 }

@@ -32,19 +32,21 @@ pub(in crate::commands) async fn enter(
             if present.as_ref().is_some_and(|id| is_same_relay(url.as_str(), id)) {
                 return Ok(true);
             }
-            Err(Fault::new(Code::InvalidState, "this home is in another directory, for good")
-                .next("name another home with --home, or leave the directory's name out."))
+            Err(Fault::new(
+                Code::InvalidState,
+                "this home belongs to another key directory and cannot switch",
+            )
+            .next("use another home with --home, or omit the directory."))
         }
-        (RealmKind::Roster, _) => {
-            Err(Fault::new(Code::InvalidState, "this home is in a team, which has no accounts")
-                .next(format!(
-                    "name another home with --home, and run `messaging {command}` there."
-                )))
-        }
+        (RealmKind::Roster, _) => Err(Fault::new(
+            Code::InvalidState,
+            "this home belongs to a team, and teams have no accounts",
+        )
+        .next(format!("run `messaging {command}` with another home (--home)."))),
         (RealmKind::None, None) => Err(Fault::usage(
-            "this home is in no directory yet, and none is named",
+            "no key directory was given, and this home has not joined one",
             format!(
-                "name its relay, as in `messaging {command} relay.example`; for a team run `messaging team join`."
+                "give the directory's relay, as in `messaging {command} relay.example`; for a team, run `messaging team join`."
             ),
         )),
         (RealmKind::None, Some(url)) => join(context, link, url).await,
@@ -56,8 +58,8 @@ async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool,
     let found = link.wait::<call::DirectoryFind>("reading the directory", &find).await;
     let found = found.map_err(unheard)?;
     context.present(|_| facts(&found));
-    let sentence = "This home joins that directory, and cannot change to another. Whoever runs it can tell you the \
-                    key's fingerprint: compare it.";
+    let sentence = "This home will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
+     the directory's operator.";
     if !context.confirm(sentence).await? {
         return Ok(false);
     }
@@ -67,7 +69,7 @@ async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool,
 
 /// No realm stands yet, so `messaging status` cannot say more than the address that was typed.
 fn unheard(fault: Fault) -> Fault {
-    const CHECK: &str = "check the directory's name, and that this machine reaches it.";
+    const CHECK: &str = "check the directory's address, and that this device can reach it.";
     fault.next_if(Code::DirectoryUnavailable, CHECK).next_if(Code::RelayUnavailable, CHECK)
 }
 
@@ -91,7 +93,7 @@ mod tests {
     #[test]
     fn a_directory_that_does_not_answer_is_looked_for_at_its_name() {
         for code in [Code::DirectoryUnavailable, Code::RelayUnavailable] {
-            assert!(unheard(Fault::new(code, "x")).remedy.contains("name"), "{code}");
+            assert!(unheard(Fault::new(code, "x")).remedy.contains("address"), "{code}");
         }
     }
 }

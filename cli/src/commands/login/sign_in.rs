@@ -34,10 +34,10 @@ pub(in crate::commands) async fn signed_in(
     let gone = |words| Fault::new(Code::InvalidState, words).next("run the command again.");
     let look = look(PATIENCE);
     loop {
-        match link.wait::<call::DeviceLoginStatus>("waiting for you there", &look).await? {
+        match link.wait::<call::DeviceLoginStatus>("waiting for you to sign in", &look).await? {
             LoginState::Pending(now) if now.user_code == start.user_code => {}
-            LoginState::Pending(_) => return Err(gone("a newer sign-in took this one's place")),
-            LoginState::Idle => return Err(gone("the daemon was started anew, and forgot it")),
+            LoginState::Pending(_) => return Err(gone("the sign-in was replaced by a newer one")),
+            LoginState::Idle => return Err(gone("the daemon restarted during the sign-in")),
             LoginState::Cancelled { .. } => return Err(gone("the sign-in was cancelled")),
             LoginState::Failed { code, message, .. } => {
                 let step = next(code, &message);
@@ -53,11 +53,9 @@ pub(super) fn next(code: Code, message: &str) -> &'static str {
     match code {
         _ if message == RESTORED => "run `messaging replace`, which gives this device new keys.",
         Code::RateLimited => "wait a minute, then run the command again.",
-        Code::Expired => "run the command again: a code is good for ten minutes.",
+        Code::Expired => "run the command again: a code is valid for ten minutes.",
         // This one cannot see the others yet.
-        Code::DeviceLimit => {
-            "run `messaging device remove` on a device that is signed in, then this again."
-        }
+        Code::DeviceLimit => "run `messaging device remove` on a signed-in device, then try again.",
         code => remedy::of(code),
     }
 }
@@ -73,7 +71,7 @@ pub(super) fn facts(screen: &Screen, start: &LoginStart) -> Facts {
     let mut facts = Facts::default();
     facts.add("Sign in", format!("to {}", purpose(start.purpose)));
     facts.add("Open", start.verification_uri.as_untrusted());
-    facts.add("Type there", start.user_code.as_untrusted());
+    facts.add("Enter code", start.user_code.as_untrusted());
     facts.add("Compare", format!("the fingerprint {}, which the page shows", start.fingerprint));
     facts.add("Ends", until(screen, start.expires));
     facts
@@ -83,10 +81,10 @@ pub(super) fn facts(screen: &Screen, start: &LoginStart) -> Facts {
 pub(super) const fn purpose(of: LoginPurpose) -> &'static str {
     match of {
         LoginPurpose::Bind => "add this device to your account",
-        LoginPurpose::Attest => "have this device vouched for anew",
-        LoginPurpose::Remove => "remove another device of yours",
+        LoginPurpose::Attest => "renew this device's sign-in",
+        LoginPurpose::Remove => "remove another of your devices",
         LoginPurpose::Replace => "replace this device's keys",
-        LoginPurpose::Erase => "erase your account here",
+        LoginPurpose::Erase => "erase your account from this directory",
     }
 }
 
@@ -115,7 +113,7 @@ pub(in crate::commands) async fn who_i_am(
             facts.add("Device", format!("{} ({})", identity.label, identity.device));
         }
         None => {
-            facts.add("You", "signed in; `messaging status` says when the directory has the keys");
+            facts.add("You", "signed in; `messaging status` shows when the keys are published");
         }
     }
     Ok(facts.render(&context.screen))

@@ -13,10 +13,10 @@ use crate::fault::Fault;
 use crate::render::{Facts, Report};
 use crate::screen::Style;
 
-/// Show how the last sign-in stands
+/// Show the status of the latest sign-in
 ///
-/// With --wait, exit 8 says that it still waits for you. One that failed ends with the status of its code. The daemon keeps it in
-/// memory alone: a restart forgets it.
+/// With --wait, exit status 8 means that the sign-in is still pending. A failed sign-in exits with the status of its
+/// error code. The daemon forgets the sign-in when it restarts.
 ///
 /// Examples:
 ///   messaging login status
@@ -26,7 +26,7 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(super) struct Status {
-    /// How long to wait for its end: seconds, or a duration such as 10m
+    /// Wait this long for the sign-in to finish: seconds, or a duration such as 10m
     #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: Option<u64>,
 }

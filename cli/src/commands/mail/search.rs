@@ -16,10 +16,10 @@ use crate::input;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 
-/// Find mail that your agents got or sent, newest first
+/// Search the mail that your agents received or sent, newest first
 ///
-/// Every word must stand in it, in any order and whatever its case; nothing in the words is a query language.
-/// Looking marks nothing as read and tells nobody.
+/// A message matches if it contains every word, in any order, ignoring case. There is no query syntax. Searching marks
+/// nothing as read and sends no read receipts.
 ///
 /// Examples:
 ///   messaging mail search "build green"
@@ -30,25 +30,24 @@ use crate::render::{Cell, Report, Table, when};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Search {
-    /// The words
+    /// Words to search for
     #[arg(value_name = "WORDS")]
     query: String,
-    /// Only with this person or this agent
+    /// Search only mail with this person or agent
     #[arg(long, value_name = "WHO", add = ArgValueCompleter::new(complete::recipients))]
     with: Option<String>,
-    /// Only from then on: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31 12:00"
+    /// Include only messages since this time: 12h, 7d, 2w, a date (from local midnight), or a time such as "2026-01-31
+    /// 12:00"
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=1000))]
     limit: u64,
 }
 
 impl Search {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let wrong = || {
-            Fault::usage("the words are too long, or there are none", "write up to 256 characters.")
-        };
+        let wrong = || Fault::usage("the query is empty or too long", "use 1 to 256 characters.");
         let query = Str::new(self.query).map_err(|_| wrong())?;
         let since =
             self.since.as_deref().map(|text| input::since(context.screen.now, text)).transpose()?;
@@ -84,7 +83,7 @@ impl Search {
         }
         let report = Report::of(&found, table.render(&context.screen));
         Ok(match found.cursor {
-            Some(_) => report.noting("There may be more: list it with -n."),
+            Some(_) => report.noting("There may be more results: raise the limit with -n."),
             None => report,
         })
     }

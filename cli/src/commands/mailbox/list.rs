@@ -8,7 +8,7 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Cell, Report, Table};
 
-/// List the mailboxes that this terminal has keys of
+/// List the command line's mailboxes in this home
 ///
 /// Examples:
 ///   messaging mailbox list

@@ -13,9 +13,9 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
 
-/// Remove a mailbox: its session ends, its key is deleted
+/// Remove a mailbox, ending its session and deleting its key
 ///
-/// What came to it can no longer be read from here.
+/// The mailbox's messages can no longer be read from the command line.
 ///
 /// Examples:
 ///   messaging mailbox remove
@@ -25,7 +25,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Remove {
-    /// Which
+    /// Mailbox name
     #[arg(value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     name: SessionName,
 }

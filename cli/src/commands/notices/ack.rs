@@ -12,9 +12,9 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Acknowledge notices, which are then no longer listed
+/// Acknowledge notifications, removing them from the list
 ///
-/// A request is not answered by that: it goes on waiting.
+/// This does not answer a request, which keeps waiting for your approval.
 ///
 /// Examples:
 ///   messaging notices ack m_01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -24,10 +24,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Ack {
-    /// The notices
+    /// Notification ids
     #[arg(value_name = "ID", value_parser = id, required_unless_present = "all", conflicts_with = "all", add = ArgValueCompleter::new(complete::notices))]
     ids: Vec<Id>,
-    /// All that are there now
+    /// Acknowledge all current notifications
     #[arg(long)]
     all: bool,
 }
@@ -52,7 +52,7 @@ impl Ack {
                 let ids = found.iter().map(|notice| id(&notice.id)).collect::<Result<Vec<_>, _>>();
                 let ids = ids.map_err(|_| {
                     Fault::local(
-                        "the daemon names a notice that cannot be",
+                        "the daemon returned an invalid notification id",
                         "run `messaging doctor`.",
                     )
                 })?;
@@ -68,8 +68,8 @@ impl Ack {
             }
         }
         let text = match acked {
-            1 => "acknowledged 1 notice\n".to_owned(),
-            count => format!("acknowledged {count} notices\n"),
+            1 => "acknowledged 1 notification\n".to_owned(),
+            count => format!("acknowledged {count} notifications\n"),
         };
         Ok(Report::of(&NoticesAcked { acked }, text))
     }

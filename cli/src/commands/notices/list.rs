@@ -13,7 +13,7 @@ use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 
-/// List the notices that you have not acknowledged, newest first
+/// List unacknowledged notifications, newest first
 ///
 /// Examples:
 ///   messaging notices list
@@ -23,10 +23,10 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct List {
-    /// The start of each line too
+    /// Include the start of each chat message
     #[arg(long)]
     lines: bool,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=500))]
     limit: u64,
 }
@@ -36,7 +36,8 @@ impl List {
         let link = context.connect().await?;
         let list = ListNotices { lines: self.lines, limit: Count::clamped(self.limit) };
         let found = link.call::<call::NoticeList>(&list).await?;
-        let mut table = Table::new(&["ID", "KIND", "FROM", "WHERE", "AGE", "LINE"], "No notices.");
+        let mut table =
+            Table::new(&["ID", "KIND", "FROM", "WHERE", "AGE", "TEXT"], "No notifications.");
         let names = Names::of(&link, &found.notices).await;
         for notice in &found.notices {
             table.row(row(context, &names, notice));

@@ -15,9 +15,9 @@ use crate::names::Names;
 use crate::render::{Clock, Report, behind, line, stamp};
 use crate::screen::{Screen, Style};
 
-/// Show notices as they come, those not yet acknowledged first
+/// Print notifications as they arrive, starting with unacknowledged ones
 ///
-/// It goes on when the daemon was away for a while, and shows nothing twice.
+/// Reconnects if the daemon restarts, and never prints a notification twice.
 ///
 /// Examples:
 ///   messaging notices watch
@@ -27,7 +27,7 @@ use crate::screen::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Watch {
-    /// The start of each line too
+    /// Include the start of each chat message
     #[arg(long)]
     lines: bool,
 }
@@ -83,10 +83,10 @@ fn text(screen: &Screen, clock: &Clock, names: &Names, notice: &Notice) -> Strin
     }
     let place = super::place(names, notice);
     let what = match notice.category {
-        NoticeCategory::Message if place.starts_with('#') => format!("line in {place}"),
+        NoticeCategory::Message if place.starts_with('#') => format!("chat message in {place}"),
         NoticeCategory::Message if place.contains('/') => format!("message from {place}"),
-        NoticeCategory::Message => format!("line from {place}"),
-        NoticeCategory::Request => format!("request of {place}"),
+        NoticeCategory::Message => format!("chat message from {place}"),
+        NoticeCategory::Request => format!("request from {place}"),
         NoticeCategory::Alert => "alert".to_owned(),
     };
     let from = if from.is_empty() || from == place { String::new() } else { format!(", {from}") };
@@ -111,9 +111,10 @@ mod tests {
 
     #[test]
     fn a_line_comes_from_a_person_or_stands_in_a_channel() {
-        for (conversation, shown) in
-            [("dm:bob", "line from bob: Hi"), ("channel:ops", "line in #ops, bob: Hi")]
-        {
+        for (conversation, shown) in [
+            ("dm:bob", "chat message from bob: Hi"),
+            ("channel:ops", "chat message in #ops, bob: Hi"),
+        ] {
             let notice = json!({
                 "id": "m_1", "category": "message", "conversation": conversation,
                 "from": {"name": "bob"}, "line": "Hi", "at": 0,

@@ -12,9 +12,9 @@ use crate::fault::Fault;
 use crate::names::Names;
 use crate::render::{Cell, Report, Table};
 
-/// Find persons by the start of their name, or by a whole email
+/// Find people by the start of their name, or by full email address
 ///
-/// In a team the names are its members'.
+/// In a team, searches the team's members.
 ///
 /// Examples:
 ///   messaging people search bo
@@ -24,10 +24,10 @@ use crate::render::{Cell, Report, Table};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Search {
-    /// The start of a name, or an email
+    /// Start of a name, or a full email address
     #[arg(value_name = "QUERY", value_parser = query)]
     query: PeopleQuery,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=25))]
     limit: u64,
 }
@@ -52,7 +52,7 @@ impl Search {
         };
         let mut table = Table::new(
             &["PERSON", "NAME", "EMAIL", "ORGANISATION", "RELATION", "ONLINE"],
-            "Nobody of that name.",
+            "No matching people.",
         );
         let names = Names::found(&found.persons);
         for person in &found.persons {
@@ -63,7 +63,7 @@ impl Search {
             report
                 .noting(format!("Only people known on this device are listed: {}.", fault.message))
         } else if found.more {
-            report.noting("There are more: name more of the name.")
+            report.noting("More people match: type more of the name.")
         } else {
             report
         })

@@ -18,9 +18,10 @@ use crate::names::Names;
 use crate::render::{Facts, Report, date, when};
 use crate::screen::{Screen, Style};
 
-/// Show a person: what they take from you, what you allow them, and their machines
+/// Show a person's devices, and the permissions between you and them
 ///
-/// A machine that changed lately is named: ask them another way whether it is theirs before you trust it.
+/// Recently changed devices are pointed out. Confirm them with the person through another channel before you trust
+/// them.
 ///
 /// Examples:
 ///   messaging people show bob
@@ -30,7 +31,7 @@ use crate::screen::{Screen, Style};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Show {
-    /// The person
+    /// Person's name, email or id
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: String,
 }
@@ -70,14 +71,14 @@ fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
         let lines = |yes| if yes { "open" } else { "refused" };
         let trust = reach.can.trusted_until.map(|at| format!("; trusted until {}", date(at)));
         let source = match (reach.source, reach.at) {
-            (ReachSource::Card, Some(at)) => format!(" (as they said {})", when(screen, at)),
+            (ReachSource::Card, Some(at)) => format!(" (as of {})", when(screen, at)),
             (ReachSource::Card, None) => String::new(),
-            (ReachSource::Default, _) => " (by default; they have not said)".to_owned(),
+            (ReachSource::Default, _) => " (default; they have not told you)".to_owned(),
         };
         facts.add(
             "From you",
             format!(
-                "lines {}; agents' lines {}; requests {}{}{source}",
+                "chat {}; agent chat {}; requests {}{}{source}",
                 lines(reach.can.chat),
                 lines(reach.can.agent_mail),
                 asked(reach.can.ask),
@@ -86,7 +87,7 @@ fn facts(screen: &Screen, found: &PersonDetail) -> Facts {
         );
     }
     if found.grant.is_some() {
-        let how = format!("you have said: `messaging grant list {}`", names.short(&person.person));
+        let how = format!("see `messaging grant list {}`", names.short(&person.person));
         facts.add("From them", how);
     }
     facts
@@ -98,5 +99,5 @@ fn changed(screen: &Screen, change: &DeviceChangeView) -> String {
         ChangeKind::Removed => "removed",
         ChangeKind::Replaced => "replaced",
     };
-    format!("machine {} ({}) {what} {}", change.label, change.device, when(screen, change.at))
+    format!("device {} ({}) {what} {}", change.label, change.device, when(screen, change.at))
 }

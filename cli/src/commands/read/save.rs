@@ -25,8 +25,8 @@ pub(in crate::commands) fn save(folder: &Path, message: &A2aObject) -> Result<Ve
         Err(error) if error.kind() == ErrorKind::AlreadyExists && folder.is_dir() => {}
         Err(_) => {
             return Err(Fault::usage(
-                "the folder to save into cannot be made",
-                "name another folder.",
+                "the folder for --save cannot be created",
+                "choose another folder.",
             ));
         }
     }
@@ -52,7 +52,7 @@ fn plan(message: &A2aObject) -> Result<Vec<(String, Vec<u8>)>, Fault> {
             Some(name) if is_safe(name) => name.to_owned(),
             Some(_) => {
                 return Err(Fault::usage(
-                    format!("part {} has a file name that is not safe", at + 1),
+                    format!("part {} has an unsafe file name", at + 1),
                     "read it with --raw instead.",
                 ));
             }
@@ -89,8 +89,8 @@ impl Written {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 let name = messaging_core::peer_text::one_line(name, 80);
                 return Err(Fault::usage(
-                    format!("{name} is there already, and nothing is written over"),
-                    "name another folder, or move the file.",
+                    format!("{name} already exists and will not be overwritten"),
+                    "choose another folder, or move the file.",
                 ));
             }
             Err(_) => return Err(unwritable()),
@@ -114,7 +114,7 @@ impl Drop for Written {
 }
 
 fn unwritable() -> Fault {
-    Fault::local("a part could not be written", "check that the disk has room.")
+    Fault::local("a part could not be written", "check the free disk space.")
 }
 
 #[cfg(test)]
@@ -150,7 +150,7 @@ mod tests {
         fs::write(folder.path().join("b"), "old").unwrap();
         let parts = json!([{"text": "1", "filename": "a"}, {"text": "2", "filename": "b"}]);
         let fault = save(folder.path(), &message(parts)).unwrap_err();
-        assert!(fault.message.starts_with("b is there already"));
+        assert!(fault.message.starts_with("b already exists"));
         assert!(!folder.path().join("a").exists());
         assert_eq!(fs::read(folder.path().join("b")).unwrap(), b"old");
     }

@@ -16,24 +16,23 @@ use crate::item::Asked;
 use crate::render::Report;
 
 /// Follows the sentence that says so. It promises no more than a mark: what an agent makes of one is its harness's affair.
-const GUARDED: &str =
-    " Guarded: marked so that the agent asks you before it does anything for them but answer.";
+const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
 
 /// What is answered.
 #[derive(Debug, clap::Args)]
 struct Which {
-    /// The request: its id, or the last four or more characters of it
+    /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Asked,
-    /// Everything of this kind from the same person
+    /// Also answer all other requests of this kind from the same person
     #[arg(long)]
     all: bool,
 }
 
-/// Allow one message or task for an agent of yours
+/// Approve one message or task for your agent
 ///
-/// The agent gets it guarded: marked so that it asks you before it does anything for them but answer. The next one
-/// waits for you again.
+/// The message is delivered as guarded: the agent may reply, but is told to ask you before doing anything else for the
+/// sender. The sender's next message needs approval again.
 ///
 /// Examples:
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -47,7 +46,7 @@ pub(crate) struct Once {
     which: Which,
 }
 
-/// Allow it, and let this person and their agents ask your agents from now on
+/// Approve a request, and all future requests from this person and their agents
 ///
 /// Examples:
 ///   messaging request always 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -61,7 +60,7 @@ pub(crate) struct Always {
     which: Which,
 }
 
-/// Accept a message request: this person can write to you from now on
+/// Accept a message request, so that the person can write to you
 ///
 /// Examples:
 ///   messaging request accept 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -75,7 +74,7 @@ pub(crate) struct Accept {
     which: Which,
 }
 
-/// Decline it; whoever asked is told so
+/// Decline a request and notify the sender
 ///
 /// Examples:
 ///   messaging request decline 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -89,7 +88,7 @@ pub(crate) struct Decline {
     which: Which,
 }
 
-/// Decline it, and refuse everything that this person or their agents send from now on
+/// Decline a request, and block the person and their agents
 ///
 /// Examples:
 ///   messaging request block 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -111,7 +110,7 @@ impl Once {
 
 impl Always {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Always, "allowed, now and from now on,").await
+        self.which.answer(context, Answer::Always, "allowed, now and in future,").await
     }
 }
 
@@ -140,7 +139,10 @@ impl Which {
         let params = AnswerRequest { id: self.id.id(&link).await?, answer, all: self.all };
         let preview = link.call::<call::RequestAnswerPreview>(&params).await;
         let preview = preview.map_err(|fault| {
-            fault.next_if(Code::InvalidRequest, "see what it is with `messaging request show`.")
+            fault.next_if(
+                Code::InvalidRequest,
+                "check the kind of request with `messaging request show`.",
+            )
         })?;
         let meaning = if answer == Answer::Once { GUARDED } else { "" };
         if !context.confirm(&format!("{}{meaning}", preview.sentence)).await? {
@@ -156,12 +158,13 @@ impl Which {
         // The id that was answered names nothing any more: one that waits does.
         let Some(next) = others.first() else { return Ok(report) };
         let wait = match others.len() {
-            1 => "1 more from the same person waits".to_owned(),
-            count => format!("{count} more from the same person wait"),
+            1 => "1 more request from the same person is waiting".to_owned(),
+            count => format!("{count} more requests from the same person are waiting"),
         };
         let verb = verb(answer);
-        Ok(report
-            .noting(format!("{wait}: answer alike with `messaging request {verb} {next} --all`.")))
+        Ok(report.noting(format!(
+            "{wait}: give the same answer with `messaging request {verb} {next} --all`."
+        )))
     }
 }
 

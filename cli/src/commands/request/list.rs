@@ -11,10 +11,10 @@ use crate::item::request_id;
 use crate::names::{Names, requester};
 use crate::render::{Cell, Report, Table, behind, when};
 
-/// List what waits for your answer
+/// List the requests that are waiting for your approval
 ///
-/// Messages and tasks for your agents come first, the oldest on top; then message requests; then whom your agents
-/// suggest to contact.
+/// Messages and tasks for your agents come first, oldest on top. Message requests follow, then your agents' contact
+/// suggestions.
 ///
 /// Examples:
 ///   messaging request list
@@ -31,7 +31,7 @@ impl List {
         let waiting = link.call::<call::RequestList>(&Nothing {}).await?;
         let mut table = Table::new(
             &["ID", "KIND", "FROM", "FOR", "AGE", "TEXT"],
-            "Nothing waits for your answer.",
+            "No requests are waiting for your approval.",
         );
         let names = Names::of(&link, &waiting).await;
         for request in &waiting.requests {

@@ -14,9 +14,9 @@ use crate::names::Names;
 use crate::render::{Facts, Report, behind, until, when};
 use crate::screen::Screen;
 
-/// Show one thing that waits for your answer
+/// Show a request that is waiting for your approval
 ///
-/// The text may be cut: the whole of it is delivered when you allow it.
+/// The preview may be truncated. The full text is delivered when you approve the request.
 ///
 /// Examples:
 ///   messaging request show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -26,7 +26,7 @@ use crate::screen::Screen;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Show {
-    /// The request: its id, or the last four or more characters of it
+    /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: Asked,
 }

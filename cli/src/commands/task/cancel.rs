@@ -17,10 +17,11 @@ use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
 use crate::render::Report;
 
-/// Cancel a task of yours, or of any agent on this device
+/// Cancel one of your tasks, or a task of any agent on this device
 ///
-/// A task that one of your agents works on ends at once, even a teammate's. A task on another device ends when that
-/// device says so; `messaging task show --follow` waits for that. A task that has ended stays as it is.
+/// A task that one of your agents is working on ends immediately, even if a teammate requested it. A task on another
+/// device ends when that device confirms; `messaging task show --follow` waits for that. A task that has already ended
+/// is unchanged.
 ///
 /// Examples:
 ///   messaging task cancel 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -30,13 +31,13 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Cancel {
-    /// The task: its id, the last four or more characters of it, or `last`
+    /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
     id: Item,
-    /// Why
+    /// Give a reason for cancelling
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -45,7 +46,7 @@ impl Cancel {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let reason =
             self.reason.map(Str::new).transpose().map_err(|_| {
-                Fault::usage("the reason is too long", "say it in 2000 characters.")
+                Fault::usage("the reason is too long", "use at most 2000 characters.")
             })?;
         let link = context.connect().await?;
         let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
@@ -63,9 +64,9 @@ impl Cancel {
         let text = if answer.sent && answer.task.role == TaskRole::Executor {
             format!("{state}\n")
         } else if answer.sent {
-            format!("asked to cancel; it is {state}\n")
+            format!("cancellation requested; the task is {state}\n")
         } else {
-            format!("nothing to cancel; it is {state}\n")
+            format!("nothing to cancel; the task is {state}\n")
         };
         Ok(Report::of(&answer, text))
     }

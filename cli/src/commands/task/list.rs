@@ -22,10 +22,10 @@ use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 
-/// List tasks, the most recently changed first
+/// List tasks, most recently updated first
 ///
-/// With --follow it stays and prints each change of them as it happens, also when the daemon was away for a while; with
-/// --json, the list is a line and so is each change. Ctrl-C ends it.
+/// --follow keeps running and prints each change until you press Ctrl-C, and reconnects if the daemon restarts. With
+/// --json, the list and each change are one line each.
 ///
 /// Examples:
 ///   messaging task list
@@ -38,37 +38,37 @@ use crate::screen::Style;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct List {
-    /// Only those that this mailbox asked for, or was asked to do
+    /// Show only tasks that this mailbox requested (mine) or was asked to do (asked)
     #[arg(long, value_name = "ROLE")]
     role: Option<Role>,
-    /// Only those in this state; may be given again
+    /// Show only tasks in this state; repeatable
     #[arg(long, value_name = "STATE")]
     state: Vec<State>,
-    /// Only those with this agent, as <person>/<agent>@<label>
+    /// Show only tasks with this agent: <person>/<agent>@<label>
     #[arg(long = "with", value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     peer: Option<String>,
-    /// At most this many
+    /// Show at most this many results
     #[arg(short = 'n', long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u64).range(1..=100))]
     limit: u64,
-    /// Where the list before ended
+    /// Continue from the end of the previous page
     #[arg(long, value_name = "CURSOR", conflicts_with = "follow")]
     cursor: Option<String>,
-    /// The tasks of every agent on this device, not only this mailbox's
+    /// Show the tasks of every agent on this device, not only this mailbox
     #[arg(long, conflicts_with_all = ["follow", "mailbox"])]
     all: bool,
-    /// Stay, and print what changes
+    /// Keep running and print changes
     #[arg(short = 'f', long)]
     follow: bool,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Role {
-    /// Asked for from here.
+    /// Tasks that this mailbox requested.
     Mine,
-    /// To be done here.
+    /// Tasks that this mailbox was asked to do.
     Asked,
 }
 
@@ -172,7 +172,7 @@ impl List {
         let table = if self.all { table_of_all } else { table };
         let report = Report::of(&page, table(context, &names, &page));
         Ok(match &page.next_cursor {
-            Some(cursor) => report.noting(format!("There is more: --cursor {cursor}")),
+            Some(cursor) => report.noting(format!("More results: --cursor {cursor}")),
             None => report,
         })
     }
@@ -201,7 +201,12 @@ fn table_of_all(context: &Context, names: &Names, page: &TaskPage) -> String {
 
 /// The agent whose tasks are wished, by its full address.
 async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
-    let wrong = || Fault::usage("--with is no full address", "write <person>/<agent>@<label>.");
+    let wrong = || {
+        Fault::usage(
+            "--with needs a full address: <person>/<agent>@<label>",
+            "write <person>/<agent>@<label>.",
+        )
+    };
     let whom = Recipient::parse(text).map_err(|_| wrong())?;
     if !whom.is_agent() || !text.split('/').next_back().is_some_and(|agent| agent.contains('@')) {
         return Err(wrong());

@@ -23,7 +23,7 @@ use crate::mailbox::Mailbox;
 use crate::names::Names;
 use crate::render::Report;
 
-/// Say more about a task that you asked for: an answer, a correction
+/// Send an answer or a correction for a task that you requested
 ///
 /// Examples:
 ///   messaging task reply 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D "The blue one."
@@ -33,16 +33,16 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Reply {
-    /// The task: its id, the last four or more characters of it, or `last`
+    /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
     id: Item,
-    /// The text; `-` reads standard input
+    /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// A file to send along, up to eight times
+    /// Attach a file (up to 8)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -56,7 +56,7 @@ impl Reply {
         let id = self.id.task(&link, &key).await?;
         let get = Get { key: key.clone(), task_id: id, role: Some(TaskRole::Requester) };
         let peer = link.call::<call::TaskGet>(&get).await?.task.peer;
-        let nobody = || Fault::new(Code::Internal, "the daemon did not say who does the task");
+        let nobody = || Fault::new(Code::Internal, "the daemon did not report the task's agent");
         let address = peer.address.ok_or_else(nobody)?;
         let to = Target::parse(address.as_str()).map_err(|_| nobody())?;
         let send = msg::Send { task_id: Some(id), ..msg::Send::new(key, to, parts) };

@@ -8,10 +8,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Ask an agent to do something
+/// Give an agent a task
 ///
-/// The same as `messaging send --task`. The answer names the task; its agent's questions and results come to
-/// `messaging task show`.
+/// Works like `messaging send --task`, and prints the task id. Use `messaging task show` to see the agent's questions
+/// and results.
 ///
 /// Examples:
 ///   messaging task send bob/api "Find out why the build is red."
@@ -23,7 +23,7 @@ use crate::render::Report;
 pub(crate) struct Send {
     #[command(flatten)]
     letter: Letter,
-    /// The task, executed by this mailbox, that the new one is part of
+    /// Make the new task a subtask of this task, which this mailbox is working on
     #[arg(long, value_name = "TASK")]
     on_behalf: Option<Ulid>,
 }

@@ -30,10 +30,10 @@ use crate::names::Names;
 use crate::render::{Facts, Report, behind, cut, line, when};
 use crate::screen::Screen;
 
-/// Show a task: how it stands, what was said, and what came of it
+/// Show a task's state, messages and results
 ///
-/// With --follow it stays and prints each change until the task ends, also when the daemon was away for a while; with
-/// --json, each is a line.
+/// --follow prints each change until the task ends, and reconnects if the daemon restarts. With --json, each change is
+/// one line.
 ///
 /// Examples:
 ///   messaging task show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -44,16 +44,16 @@ use crate::screen::Screen;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Show {
-    /// The task: its id, the last four or more characters of it, or `last`
+    /// Task id, its last four or more characters, or `last`
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
     id: Item,
-    /// Stay, and print what changes
+    /// Keep running and print changes
     #[arg(long)]
     follow: bool,
-    /// Write the parts of its artifacts into this folder; nothing that is there is written over
+    /// Save the task's artifacts to this folder; existing files are never overwritten
     #[arg(long, value_name = "DIR", conflicts_with = "follow")]
     save: Option<PathBuf>,
-    /// The mailbox
+    /// Use this mailbox
     #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: SessionName,
 }
@@ -177,7 +177,7 @@ fn changed(screen: &Screen, change: &TaskChange) -> String {
 /// Which artifact an update brought, and how much of it.
 pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> String {
     let more = if append { "more of " } else { "" };
-    let whole = if last_chunk { ", whole now" } else { "" };
+    let whole = if last_chunk { ", complete" } else { "" };
     format!("{more}{}{whole}", name(artifact))
 }
 
@@ -194,8 +194,8 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
     let mut facts = Facts::default();
     facts.add("Task", task.id).add("State", word(task.status.state));
     let other = match task.role {
-        TaskRole::Requester => "Asked of",
-        TaskRole::Executor => "Asked by",
+        TaskRole::Requester => "Assigned to",
+        TaskRole::Executor => "Requested by",
     };
     facts.add(other, names.peer(&task.peer));
     facts.add("Since", when(screen, task.created_at));
@@ -273,7 +273,7 @@ fn unread(task: &TaskRecord) -> String {
     if unread.is_empty() {
         return String::new();
     }
-    let mut text = "\nNot read before it ended\n".to_owned();
+    let mut text = "\nNot read before the task ended\n".to_owned();
     for sent in unread {
         text += &format!("  {}  {}\n", sent.envelope_id, sent.stage.as_str());
     }
@@ -326,7 +326,7 @@ mod tests {
             &task("TASK_STATE_INPUT_REQUIRED", json!({})),
         );
         let expected = format!(
-            "Task\t{ID}\nState\tinput-required\nAsked of\tbob/api@desk\nSince\t1970-01-01T00:00:00Z\n\
+            "Task\t{ID}\nState\tinput-required\nAssigned to\tbob/api@desk\nSince\t1970-01-01T00:00:00Z\n\
              Changed\t1970-01-01T00:00:00Z\nRequest\tread\n\nStatus\n  which [U+001B][2Jone?\n\nRequest\n  \
              find it\n\nThen\n  the blue one\n\nArtifact report\n  line 1\n  line 2\n  3  3 bytes  x.bin\n"
         );
@@ -338,7 +338,7 @@ mod tests {
     fn an_ended_task_names_what_was_never_read() {
         let shown =
             report(&Screen::pipe(), &Names::default(), &task("TASK_STATE_COMPLETED", json!({})));
-        let end = "\nNot read before it ended\n  01ARZ3NDEKTSV4RRFFQ69G5FAW  delivered\n";
+        let end = "\nNot read before the task ended\n  01ARZ3NDEKTSV4RRFFQ69G5FAW  delivered\n";
         assert!(shown.text.ends_with(end), "{}", shown.text);
     }
 
@@ -374,7 +374,7 @@ mod tests {
         assert_eq!(changed(&Screen::pipe(), &status), "working: which [U+001B][2Jone?\n");
         let artifact = A2aObject::new(json!({"artifactId": "a"}).as_object().unwrap().clone());
         let piece = TaskChange::Artifact { artifact, append: true, last_chunk: true };
-        assert_eq!(changed(&Screen::pipe(), &piece), "artifact: more of a, whole now\n");
+        assert_eq!(changed(&Screen::pipe(), &piece), "artifact: more of a, complete\n");
     }
 
     #[test]

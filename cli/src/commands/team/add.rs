@@ -9,10 +9,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Add the machine that a card names to the team, as a plain member
+/// Add a device to the team as a member, using its device card
 ///
-/// The card comes from that machine (`messaging team pair`). Compare the machine's id with what its owner reads out:
-/// whoever could change the card on its way could have put other keys in it.
+/// The device's owner gets the card from `messaging team pair`. Confirm the device id with the owner, because an
+/// attacker who alters the card in transit could substitute other keys.
 ///
 /// Examples:
 ///   messaging team add --yes < card
@@ -22,7 +22,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Add {
-    /// The machine's card [default: from standard input]
+    /// Device card from `messaging team pair` [default: read standard input]
     #[arg(value_name = "ADMIT-CARD")]
     card: Vec<String>,
 }
@@ -33,7 +33,7 @@ impl Add {
         let link = context.connect().await?;
         let AdmitCard { machine, enc, person, label, .. } = card;
         let sentence = format!(
-            "Add {person}@{label} to the team: machine {machine}. It can write to every member as {person}."
+            "Add {person}@{label} (device {machine}) to the team. It will be able to write to every member as {person}."
         );
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
@@ -41,6 +41,6 @@ impl Add {
         let added = link.call::<call::TeamAdd>(&Params { machine, enc, person, label }).await?;
         let text = format!("added {}\n", super::place(&added.member));
         let report = Report::of(&added, text);
-        Ok(report.noting("Next: on that machine, run `messaging team claim`."))
+        Ok(report.noting("Next: on that device, run `messaging team claim`."))
     }
 }

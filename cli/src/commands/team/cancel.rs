@@ -8,9 +8,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Drop the keys that wait for a place in a team
+/// Discard the keys that were prepared for joining or creating a team
 ///
-/// A card that was printed of them is worth nothing afterwards: tell the admin who has it.
+/// A device card printed for those keys stops working, so tell the admin who has it.
 ///
 /// Examples:
 ///   messaging team cancel
@@ -25,7 +25,8 @@ impl Cancel {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let done = link.call::<call::TeamPairCancel>(&Nothing {}).await?;
-        let text = if done.cancelled { "dropped the keys\n" } else { "no keys wait here\n" };
+        let text =
+            if done.cancelled { "discarded the pending keys\n" } else { "no pending keys\n" };
         Ok(Report::of(&done, text))
     }
 }

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::{ADD_A_RELAY, Fault};
 use crate::render::Report;
 
-/// Print the team's card, which says where the team is and is no secret
+/// Print the team card, which identifies the team and its relay and is not secret
 ///
 /// Examples:
 ///   messaging team card

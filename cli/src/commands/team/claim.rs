@@ -13,9 +13,9 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::render::{Facts, Report};
 
-/// Take the place that an admin gave to this machine's keys
+/// Finish joining a team after an admin has added this device
 ///
-/// Without --wait the relay is asked once; exit 8 says that nobody has added the machine yet.
+/// Without --wait, checks the relay once. Exit status 8 means that no admin has added the device yet.
 ///
 /// Examples:
 ///   messaging team claim
@@ -25,7 +25,7 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Claim {
-    /// How long to wait for the admin: seconds, or a duration such as 10m
+    /// Wait this long for an admin to add this device: seconds, or a duration such as 10m
     #[arg(long, value_name = "TIME", default_value = "0", value_parser = messaging_core::input::seconds(0, 86_400))]
     wait: u64,
 }
@@ -43,10 +43,10 @@ impl Claim {
             match &claimed {
                 Claimed::Waiting if start.elapsed() < whole => {}
                 Claimed::Waiting => {
-                    let text = "waiting: no admin has added this machine yet\n";
+                    let text = "waiting: no admin has added this device yet\n";
                     let report = Report { exit: Exit::WaitEnded, ..Report::of(&claimed, text) };
                     return Ok(report.noting(
-                        "Next: give an admin the card of `messaging team pair`, then claim again.",
+                        "Next: give an admin the card from `messaging team pair`, then run `messaging team claim` again.",
                     ));
                 }
                 Claimed::Joined { team, person, label, .. } => {

@@ -11,9 +11,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report};
 
-/// Found a team at a relay, with this machine as its first admin
+/// Create a team on a relay, with this device as its first admin
 ///
-/// The relay must allow this machine to found teams (its --genesis-allow).
+/// The relay must allow this device to create teams (see the relay's --genesis-allow).
 ///
 /// Examples:
 ///   messaging team create --relay wss://relay.example/v1/connect --name garden --person alice
@@ -23,16 +23,16 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Create {
-    /// The relay's host name or URL; ws:// and http:// work only for localhost
+    /// Use the relay at this host name or URL; ws:// and http:// work only for localhost
     #[arg(long, value_name = "URL", value_parser = relay_url)]
     relay: RelayUrl,
-    /// The team's name
+    /// Set the team's name
     #[arg(long, value_name = "TEAM")]
     name: TeamName,
-    /// Your name in the team: a letter, then letters, digits and dashes
+    /// Set your name in the team: a letter, then letters, digits and dashes
     #[arg(long, value_name = "PERSON")]
     person: RosterPerson,
-    /// This machine's name among yours [default: the host name]
+    /// Set this device's label [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
 }
@@ -41,7 +41,7 @@ pub(crate) struct Create {
 fn unheard(fault: Fault) -> Fault {
     fault.next_if(
         Code::RelayUnavailable,
-        "check the address after --relay, and that a relay runs there.",
+        "check the --relay address, and that a relay is running there.",
     )
 }
 
@@ -50,15 +50,19 @@ impl Create {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
         let link = context.connect().await?;
+        let relay = self.relay.clone();
         let params = Params { relay: self.relay, team: self.name, person: self.person, label };
-        let created = link.call::<call::TeamCreate>(&params).await.map_err(unheard)?;
+        let created = link
+            .call::<call::TeamCreate>(&params)
+            .await
+            .map_err(|fault| unheard(fault).at_relay(&relay))?;
         let mut facts = Facts::default();
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));
         // The team stands, whether its card can be shown or not.
         facts.maybe("Card", super::list(&link).await.ok().and_then(|team| team.card));
         let report = Report::of(&created, facts.render(&context.screen));
-        Ok(report.noting("Next: invite somebody with `messaging team invite <person>`."))
+        Ok(report.noting("Next: invite a teammate with `messaging team invite <person>`."))
     }
 }
 

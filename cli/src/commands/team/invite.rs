@@ -14,10 +14,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Report, until};
 
-/// Make a ticket with which one machine of a person joins the team
+/// Create an invite ticket that lets one device of a person join the team
 ///
-/// The ticket is printed once and kept nowhere. Whoever has it can join as that person, once, until it ends: hand it
-/// over where nobody else reads it.
+/// The ticket is printed once and not stored. Anyone who has it can join as that person, once, until it expires, so
+/// share it privately.
 ///
 /// Examples:
 ///   messaging team invite bob
@@ -27,10 +27,10 @@ use crate::render::{Report, until};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Invite {
-    /// The person's name in the team
+    /// Name that the person will have in the team
     #[arg(value_name = "PERSON", add = ArgValueCompleter::new(complete::persons))]
     person: RosterPerson,
-    /// How long the invite is valid, such as 30m or 12h; at most 7d
+    /// Set how long the invite is valid, such as 30m or 12h; at most 7d
     #[arg(long, value_name = "TIME", default_value = "1d", value_parser = ttl)]
     expires: Ttl,
 }
@@ -57,9 +57,9 @@ impl Invite {
         let params = Params { person: self.person, ttl_ms: self.expires };
         let invited = link.call::<call::TeamInvite>(&params).await?;
         let mut note = format!(
-            "Hand this ticket to {} where nobody else reads it: whoever has it joins as {}.\n\
-             It works once, ends {}, and is not shown again. `messaging team revoke {}` takes it back.\n\
-             They run `messaging init --join -` and paste it.",
+            "Send this ticket to {} privately: anyone who has it can join as {}.\nIt works once, expires {}, and \
+             is not shown again. To revoke it, run `messaging team revoke {}`.\nThey run `messaging init --join \
+             -` and paste it.",
             invited.person,
             invited.person,
             until(&context.screen, invited.expires),
@@ -67,13 +67,13 @@ impl Invite {
         );
         if is_known {
             note += &format!(
-                "\n{} is in the team already: this is for a further machine of the same person, who gets the same \
-                 lines. Somebody else needs another name.",
+                "\n{} is already in the team: this ticket adds another device for the same person, which \
+                 receives the same chat messages. Use another name for a different person.",
                 invited.person
             );
         }
         if is_local {
-            note += "\nThe team's relay has an address of this machine only: the ticket works on no other machine.";
+            note += "\nThe team's relay has a localhost address, so the ticket works only on this computer.";
         }
         Ok(Report::of(&invited, format!("{}\n", invited.ticket.expose())).noting(note))
     }

@@ -13,10 +13,10 @@ use crate::fault::Fault;
 use crate::input::Pasted;
 use crate::render::{Facts, Report};
 
-/// Join a team with the ticket of an invite
+/// Join a team with an invite ticket
 ///
-/// The ticket is a secret: it is read from standard input, or asked for without being shown, and never from the
-/// command line, which other programs of this machine can see.
+/// The ticket is secret, so it is read from standard input or a hidden prompt. It is never accepted as an argument,
+/// which other programs could see.
 ///
 /// Examples:
 ///   messaging team join < ticket
@@ -26,7 +26,7 @@ use crate::render::{Facts, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Join {
-    /// This machine's name among yours [default: the host name]
+    /// Set this device's label [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
 }
@@ -51,8 +51,7 @@ impl Join {
         facts.add("You", format!("{}@{}", joined.person, joined.label));
         let report = Report::of(&joined, facts.render(&context.screen));
         Ok(report.noting(
-            "Next: see who is in the team with `messaging team list`, and every agent with \
-             `messaging contact list`.",
+            "Next: list the members with `messaging team list`, and their agents with `messaging contact list`.",
         ))
     }
 }

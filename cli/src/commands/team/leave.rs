@@ -11,12 +11,12 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Remove this machine from the team
+/// Remove this device from the team
 ///
-/// The last admin cannot leave: make another machine an admin first.
+/// The last admin cannot leave: make another device an admin first.
 ///
-/// On a device that was removed, that the relay turns away, or that has lost its database, this moves the team's keys
-/// and mail to a folder below archive/ in the home. The device can then join again with a new invite.
+/// If this device was removed, is rejected by the relay, or has lost its database, the command moves the team's keys
+/// and mail to a folder under archive/ in the home. The device can then rejoin with a new invite.
 ///
 /// Examples:
 ///   messaging team leave
@@ -37,9 +37,9 @@ impl Leave {
         }
         let team = super::list(&link).await?;
         let own = team.members.iter().find(|member| member.own.is_some());
-        let own = own.ok_or_else(|| Fault::new(Code::NotMember, "this machine is in no team"))?;
+        let own = own.ok_or_else(|| Fault::new(Code::NotMember, "this device is not in a team"))?;
         let sentence = format!(
-            "Leave the team {}; this machine cannot come back with its present keys.",
+            "Leave the team {}. This device cannot rejoin with its current keys.",
             messaging_core::peer_text::one_line(team.name.as_str(), 80)
         );
         if !context.confirm(&sentence).await? {
@@ -53,7 +53,7 @@ impl Leave {
 
 async fn archive(context: &Context) -> Result<Report, Fault> {
     context.speaker().require_person(context)?;
-    let sentence = "This device can no longer work in its team. Archive the team's keys and mail, and start afresh.";
+    let sentence = "This device can no longer work in its team. Archive the team's keys and mail, and start over.";
     if !context.confirm(sentence).await? {
         return Ok(Report::declined());
     }

@@ -10,7 +10,7 @@ use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, until, when};
 use crate::screen::Style;
 
-/// List the machines of the team and the open invites
+/// List the team's devices and open invites
 ///
 /// Examples:
 ///   messaging team list
@@ -27,7 +27,7 @@ impl List {
         let team = super::list(&link).await?;
         let screen = &context.screen;
         let mut members =
-            Table::new(&["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "MACHINE"], "No machines.");
+            Table::new(&["PERSON", "LABEL", "ROLE", "STATE", "JOINED", "DEVICE"], "No devices.");
         // The roster has them by the letters of their ids, in which nobody finds a person.
         let mut listed: Vec<&Member> = team.members.iter().collect();
         listed.sort_by_cached_key(|member| (member.person.to_string(), member.label.to_string()));
@@ -65,7 +65,7 @@ impl List {
 
 fn row(context: &Context, member: &Member) -> [Cell; 6] {
     let state = match (member.own.is_some(), member.online) {
-        (true, _) => "this machine",
+        (true, _) => "this device",
         (false, true) => "online",
         (false, false) => "offline",
     };

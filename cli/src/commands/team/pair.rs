@@ -10,10 +10,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Ask for a place in a team without a ticket: make keys, and a card that an admin adds
+/// Ask to join a team without a ticket, by printing a device card for an admin
 ///
-/// The team's card comes from an admin (`messaging team card`). Neither card is a secret. The keys wait on this machine
-/// until they are claimed or cancelled; asked again for the same place, the same card is printed.
+/// Get the team card from an admin (`messaging team card`). Neither card is secret. The new keys stay on this device
+/// until you run `messaging team claim` or `messaging team cancel`. Repeating the command prints the same card.
 ///
 /// Examples:
 ///   messaging team pair --person bob < team-card
@@ -23,13 +23,13 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Pair {
-    /// The team's card [default: from standard input]
+    /// Team card from `messaging team card` [default: read standard input]
     #[arg(value_name = "TEAM-CARD")]
     team: Vec<String>,
-    /// Your name in the team
+    /// Set your name in the team
     #[arg(long, value_name = "PERSON")]
     person: RosterPerson,
-    /// This machine's name among yours [default: the host name]
+    /// Set this device's label [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
 }
@@ -43,8 +43,8 @@ impl Pair {
         let params = Params { relay, team, person: self.person, label };
         let paired = link.call::<call::TeamPair>(&params).await?;
         let note = format!(
-            "Give this card to an admin, who sees the machine {} when adding it.\n\
-             Next: once it is added, run `messaging team claim`.",
+            "Give this card to an admin, who should see the device id {} when adding it.\nNext: once the device \
+             is added, run `messaging team claim`.",
             paired.machine
         );
         Ok(Report::of(&paired, format!("{}\n", paired.card)).noting(note))

@@ -8,9 +8,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Facts, Report};
 
-/// Make the keys of a team's founder before the team, so that a relay can be told whom to expect
+/// Generate this device's keys before creating a team, so that a relay can allow the device
 ///
-/// The keys wait on this machine until `messaging team create` uses them; asked again, the same ones are shown.
+/// The keys stay on this device until `messaging team create` uses them. Repeating the command shows the same keys.
 ///
 /// Examples:
 ///   messaging team prepare
@@ -26,11 +26,11 @@ impl Prepare {
         let link = context.connect().await?;
         let prepared = link.call::<call::TeamPrepare>(&Nothing {}).await?;
         let mut facts = Facts::default();
-        facts.add("Machine", prepared.machine);
+        facts.add("Device", prepared.machine);
         facts.add("Encryption key", prepared.enc);
         let report = Report::of(&prepared, facts.render(&context.screen));
         let next = format!(
-            "Next: have the relay allow it (--genesis-allow {}), then run `messaging team create`.",
+            "Next: allow this device on the relay (--genesis-allow {}), then run `messaging team create`.",
             prepared.machine
         );
         Ok(report.noting(next))

@@ -11,10 +11,10 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Cut off another machine's encryption key, when you think that somebody else has it
+/// Revoke another device's encryption key, if you suspect that it was stolen
 ///
-/// The key is replaced by one that nobody holds. What is sent to that machine from now on can be opened by nobody, until
-/// the machine publishes a key of its own (`messaging identity rotate-enc` there). Removing it is the stronger tool.
+/// The key is replaced by one that nobody holds. Nobody can decrypt new messages to that device until it publishes a
+/// new key with `messaging identity rotate-enc`. Removing the device is the safer option.
 ///
 /// Examples:
 ///   messaging team rekey bob@laptop
@@ -24,8 +24,8 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Rekey {
-    /// A machine id, or <person>@<label>
-    #[arg(value_name = "MACHINE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
+    /// Device id, or <person>@<label>
+    #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
     machine: Named,
 }
 
@@ -35,14 +35,14 @@ impl Rekey {
         let member = self.machine.find(&link).await?;
         let who = super::place(&member);
         let sentence = format!(
-            "Cut off the encryption key of {who}: what is sent to it cannot be opened until it publishes a new one."
+            "Revoke the encryption key of {who}. Messages to that device cannot be decrypted until it publishes a new key."
         );
         if !context.confirm(&sentence).await? {
             return Ok(Report::declined());
         }
         let machine = OneMachine { machine: member.machine };
         let cut = link.call::<call::TeamRekey>(&machine).await?;
-        let report = Report::of(&cut, format!("cut off the key of {who}\n"));
-        Ok(report.noting("Next: on that machine, run `messaging identity rotate-enc`."))
+        let report = Report::of(&cut, format!("revoked the encryption key of {who}\n"));
+        Ok(report.noting("Next: on that device, run `messaging identity rotate-enc`."))
     }
 }

@@ -26,7 +26,7 @@ use crate::render::{self, Report};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Relay {
-    /// The relay's address: wss://…, or ws://… on this machine
+    /// Relay URL: wss://…, or ws://… for localhost
     #[arg(value_name = "URL", value_parser = messaging_core::input::relay_url)]
     url: RelayUrl,
 }
@@ -35,7 +35,7 @@ impl Relay {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let set = set(&context.connect().await?, self.url).await?;
         let next = match &set.previous {
-            None => "Next: invite somebody with `messaging team invite <person>`.",
+            None => "Next: invite a teammate with `messaging team invite <person>`.",
             Some(_) => "Next: run the same command on the team's other devices.",
         };
         let text = format!("The team's relay is {}\n", render::line(set.relay.as_str()));
@@ -49,7 +49,7 @@ pub(in crate::commands) async fn set(link: &Link<'_>, relay: RelayUrl) -> Result
     let params = SetRelay { relay };
     let set = match link.wait::<call::TeamSetRelay>("connecting to the relay", &params).await {
         Ok(set) => set,
-        Err(fault) => return Err(explain(link, fault).await),
+        Err(fault) => return Err(explain(link, fault).await.at_relay(&params.relay)),
     };
     await_connection(link).await;
     Ok(set)
@@ -83,7 +83,7 @@ async fn explain(link: &Link<'_>, fault: Fault) -> Fault {
         ),
         Code::RosterConflict => fault.next("check the address, and tell the relay's operator."),
         Code::RelayUnavailable if fault.remedy == crate::remedy::of(fault.code) => {
-            fault.next("check the address, and that a relay runs there.")
+            fault.next("check the address, and that a relay is running there.")
         }
         _ => fault,
     }

@@ -16,10 +16,10 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Remove a machine from the team, or a person with everything
+/// Remove a device from the team, or a person with all their devices
 ///
-/// Of a person, the open invites are taken back first, then every machine is removed. A machine can never come back with
-/// the same keys. What is on it stays on it.
+/// For a person, revokes their open invites first, then removes each device. A removed device can never rejoin with the
+/// same keys. Data already on the device is not erased.
 ///
 /// Examples:
 ///   messaging team remove bob
@@ -30,7 +30,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Remove {
-    /// A person, a machine id, or <person>@<label>
+    /// Person, device id, or <person>@<label>
     #[arg(value_name = "WHO", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
     who: Who,
 }
@@ -47,7 +47,7 @@ impl std::str::FromStr for Who {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const DUE: &str =
-            "a person, a machine's id or <person>@<label>, as `messaging team list` shows them";
+            "a person, a device id or <person>@<label>, as shown by `messaging team list`";
         match crate::input::name(text) {
             Ok(person) => Ok(Self::Person(person)),
             Err(_) => text.parse().map(Self::Machine).map_err(|_| DUE),
@@ -95,7 +95,7 @@ fn still_there(team: &Team, removed: &Member) -> Option<String> {
     left.extend(invites(team, person).iter().map(|invite| format!("the open invite {invite}")));
     (!left.is_empty()).then(|| {
         format!(
-            "{person} still has {}. `messaging team remove {person}` ends that too.",
+            "{person} still has {}. To remove everything, run `messaging team remove {person}`.",
             left.join(", ")
         )
     })
@@ -105,15 +105,15 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
     let team = super::list(link).await?;
     if machines(&team, person).any(|member| member.own.is_some()) {
         return Err(Fault::usage(
-            "that is you, and this machine is one of yours",
-            "name one machine as <person>@<label>, or run `messaging team leave`.",
+            "you cannot remove yourself, because that includes this device",
+            "name one device as <person>@<label>, or run `messaging team leave`.",
         ));
     }
     let open = invites(&team, person);
     let mut goes: Vec<String> = machines(&team, person).map(place).collect();
     goes.extend(open.iter().map(|invite| format!("the open invite {invite}")));
     if goes.is_empty() {
-        return Err(Fault::new(Code::NotFound, "nobody of that name is in the team")
+        return Err(Fault::new(Code::NotFound, "no team member has that name")
             .next("check `messaging team list`."));
     }
     let sentence = format!(

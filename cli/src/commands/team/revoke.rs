@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Take an invite back, so that nobody can join with its ticket
+/// Revoke an invite, so that its ticket no longer works
 ///
 /// Examples:
 ///   messaging team revoke 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -22,7 +22,7 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Revoke {
-    /// The invite, as `messaging team list` shows it
+    /// Invite id, from `messaging team list`
     #[arg(value_name = "INVITE", add = ArgValueCompleter::new(complete::invites))]
     invite: Ulid,
 }

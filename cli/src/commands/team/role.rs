@@ -13,9 +13,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Make a machine an admin of the team, or a plain member again
+/// Change a device's role to admin or member
 ///
-/// Admins invite, remove and change roles. When an admin becomes a member, the open invites of that machine are revoked.
+/// Admins can invite, remove and change roles. When an admin becomes a member, that device's open invites are revoked.
 ///
 /// Examples:
 ///   messaging team role bob@laptop admin
@@ -25,10 +25,10 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct SetRole {
-    /// A machine id, or <person>@<label>
-    #[arg(value_name = "MACHINE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
+    /// Device id, or <person>@<label>
+    #[arg(value_name = "DEVICE", allow_hyphen_values = true, add = ArgValueCompleter::new(complete::machines))]
     machine: Named,
-    /// The new role
+    /// New role
     #[arg(value_name = "ROLE")]
     role: Wanted,
 }
@@ -49,7 +49,7 @@ impl SetRole {
         };
         let changed = link.call::<call::TeamRole>(&Params { machine, role }).await?;
         let role = crate::commands::status::role(changed.member.role);
-        let text = format!("{} is {role} now\n", super::place(&changed.member));
+        let text = format!("{} is now {role}\n", super::place(&changed.member));
         Ok(Report::of(&changed, text))
     }
 }

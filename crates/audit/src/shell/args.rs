@@ -6,19 +6,19 @@ use clap::{Parser, Subcommand};
 use messaging_core::ids::{HostedPerson, MachineId, RelayUrl};
 use messaging_core::input;
 
-/// Follows a key directory and keeps what shows that it lied.
+/// Audit a key directory and save evidence of misbehavior
 ///
-/// A directory signs a tree head for every epoch, and each head commits to all that it ever said. This program keeps every
-/// head, checks that each continues the last, and compares what two people were shown. Whoever finds a lie has a file that
-/// anybody can check offline.
+/// A directory signs a tree head for every epoch, and each head commits to the directory's whole history. This program
+/// stores every head, checks that each extends the previous one, and compares what two auditors were shown. Misbehavior
+/// is saved as an evidence file that anyone can verify offline.
 ///
-/// Exit status: 0 nothing speaks against the directory (of `verify`: the evidence proves a lie); 1 it could not be done,
-/// the two files have no time in common, or the evidence shows nothing; 2 bad arguments; 3 the directory lied, and the
-/// evidence proves it; 4 something was served that does not fit, on the word of who made the evidence.
+/// Exit status: 0 no misbehavior found (for `verify`: the evidence proves misbehavior); 1 the command failed, the two
+/// files cover no common period, or the evidence is invalid; 2 usage error; 3 the directory misbehaved, and the
+/// evidence proves it; 4 the directory served inconsistent data, but only according to the author of the evidence.
 #[derive(Debug, Parser)]
 #[command(name = "messaging-audit", version, max_term_width = 100)]
 pub(super) struct Args {
-    /// One JSON object a line, for scripts
+    /// Print one JSON object per line
     #[arg(long, global = true)]
     pub(super) json: bool,
     #[command(subcommand)]
@@ -27,46 +27,46 @@ pub(super) struct Args {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
-    /// Looks at a directory again and again, until it lies or you stop it
+    /// Check a directory repeatedly, until it misbehaves or you stop the program
     Follow(Follow),
-    /// Holds what two auditors saw against each other
+    /// Compare the records of two auditors
     Compare {
-        /// Your file
+        /// Your audit file
         ours: PathBuf,
         /// The other auditor's file
         theirs: PathBuf,
-        /// Where evidence is written
+        /// Write evidence to this file
         #[arg(long, value_name = "FILE", default_value = "evidence.json")]
         evidence: PathBuf,
     },
-    /// Checks a piece of evidence, offline
+    /// Verify an evidence file offline
     Verify {
-        /// The file
+        /// Evidence file
         evidence: PathBuf,
     },
 }
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Follow {
-    /// The relay's URL, as your client has it: wss://relay.example/v1/connect
+    /// Relay URL, as your client uses it: wss://relay.example/v1/connect
     #[arg(value_parser = relay)]
     pub(super) url: RelayUrl,
-    /// Where everything that was seen is kept; made when it is missing
+    /// Record everything in this audit file, creating it if needed
     #[arg(long, value_name = "FILE", default_value = "audit.jsonl")]
     pub(super) file: PathBuf,
-    /// The key that your client pins; without it, the first look takes the directory's word
+    /// Expect the directory key that your client pins [default: trust the key on first use]
     #[arg(long, value_parser = key, allow_hyphen_values = true)]
     pub(super) key: Option<MachineId>,
-    /// A person whose entry is read whenever the map changes (`p_…`); repeatable
+    /// Read this person's entry (`p_…`) whenever the map changes; repeatable
     #[arg(long = "person", value_name = "PERSON", value_parser = person)]
     pub(super) persons: Vec<HostedPerson>,
-    /// Time between two checks: seconds, or a duration such as 5m
+    /// Wait this long between checks: seconds, or a duration such as 5m
     #[arg(long, value_name = "TIME", default_value_t = 60, value_parser = messaging_core::input::seconds(5, 86_400))]
     pub(super) every: u64,
-    /// Looks once and ends
+    /// Check once and exit
     #[arg(long)]
     pub(super) once: bool,
-    /// Where evidence is written
+    /// Write evidence to this file
     #[arg(long, value_name = "FILE", default_value = "evidence.json")]
     pub(super) evidence: PathBuf,
 }

@@ -21,7 +21,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
     let secure = url.scheme() == "wss";
     let port = url.port().unwrap_or(if secure { 443 } else { 80 });
-    let host = url.host().ok_or(Trouble::Unreachable("the URL names no host"))?;
+    let host = url.host().ok_or(Trouble::Unreachable("the URL has no host"))?;
     let name = match &host {
         Host::Domain(name) => (*name).to_owned(),
         Host::Ipv4(address) => address.to_string(),
@@ -32,17 +32,17 @@ pub(super) async fn open(url: &Url) -> Result<Box<dyn Stream>, Trouble> {
         found.map_err(|_| Trouble::Unreachable("no such host"))?.collect();
     // `localhost` is only a name: plain text must not leave this machine whatever it resolves to.
     if !secure && !addresses.iter().all(|address| address.ip().is_loopback()) {
-        return Err(Trouble::Unreachable("ws:// is for this machine only"));
+        return Err(Trouble::Unreachable("ws:// works only for localhost"));
     }
     let stream = TcpStream::connect(addresses.as_slice()).await;
-    let stream = stream.map_err(|_| Trouble::Unreachable("nobody answers there"))?;
+    let stream = stream.map_err(|_| Trouble::Unreachable("the connection failed"))?;
     if !secure {
         return Ok(Box::new(stream));
     }
-    let name = ServerName::try_from(name).map_err(|_| Trouble::Unreachable("the host's name"))?;
+    let name = ServerName::try_from(name).map_err(|_| Trouble::Unreachable("invalid host name"))?;
     match TlsConnector::from(config()?).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
-        Err(_) => Err(Trouble::Unreachable("its certificate is not one that this machine trusts")),
+        Err(_) => Err(Trouble::Unreachable("the server's certificate is not trusted")),
     }
 }
 

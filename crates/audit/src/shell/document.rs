@@ -31,7 +31,7 @@ pub(super) async fn pin_of(url: &RelayUrl) -> Result<Pin, Trouble> {
     let parsed = Url::parse(url.as_str()).map_err(|_| Trouble::Unreachable("the URL"))?;
     let text = timeout(PATIENCE, fetch(&parsed))
         .await
-        .map_err(|_| Trouble::Unreachable("it does not answer in time"))??;
+        .map_err(|_| Trouble::Unreachable("the request timed out"))??;
     read(&text, url).map_err(|_| Trouble::NoDirectory)
 }
 
@@ -48,7 +48,7 @@ fn read(text: &[u8], url: &RelayUrl) -> Result<Pin, Failure> {
 }
 
 async fn fetch(url: &Url) -> Result<Bytes, Trouble> {
-    const SILENT: Trouble = Trouble::Unreachable("it does not speak HTTP");
+    const SILENT: Trouble = Trouble::Unreachable("the server does not speak HTTP");
     let host = url.host_str().unwrap_or_default();
     let host = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
     let request = Request::get(PATH).header(HOST, host).header(CONNECTION, "close");

@@ -18,9 +18,10 @@ use crate::history::History;
 /// Runs it on a runtime of its own.
 pub(super) fn run(follow: &Follow, voice: Voice) -> Result<u8, Trouble> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|_| Trouble::Unreachable("no thread for it"))?;
+    let runtime = runtime.map_err(|_| Trouble::Unreachable("cannot start a thread"))?;
     runtime.block_on(async {
-        let mut stop = StopSignal::listen().map_err(|_| Trouble::Unreachable("no signals"))?;
+        let mut stop = StopSignal::listen()
+            .map_err(|_| Trouble::Unreachable("cannot install signal handlers"))?;
         tokio::select! {
             done = go(follow, voice) => done,
             () = stop.requested() => Ok(GOOD),

@@ -65,11 +65,11 @@ impl Link {
                 Err(_) => return Err(LATE),
             }
         }
-        Err(Trouble::Unreachable("it closes every connection"))
+        Err(Trouble::Unreachable("the server closes every connection"))
     }
 }
 
-const LATE: Trouble = Trouble::Unreachable("it does not answer in time");
+const LATE: Trouble = Trouble::Unreachable("the request timed out");
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Longest wait that a relay can ask for, ms.
 const LONGEST_MS: u64 = 60_000;

@@ -52,14 +52,16 @@ impl Trouble {
     /// The next step.
     pub(super) fn next(&self) -> &'static str {
         match self {
-            Self::File(..) => "look at the path and its rights",
-            Self::Torn(..) => "take a copy of the file, or begin a new one with --file",
-            Self::NoEvidence(..) => "give the file that an auditor wrote as evidence",
-            Self::OtherDirectory => "give a file of this directory, or begin a new one with --file",
+            Self::File(..) => "check the path and its permissions",
+            Self::Torn(..) => "restore the file from a backup, or start a new one with --file",
+            Self::NoEvidence(..) => "give an evidence file written by messaging-audit",
+            Self::OtherDirectory => {
+                "give an audit file for this directory, or start a new one with --file"
+            }
             Self::OtherKey => {
                 "compare the key with the one your client pins; do not trust this directory"
             }
-            Self::Unreachable(_) => "look at the URL and the network, and try again",
+            Self::Unreachable(_) => "check the URL and the network, and try again",
             Self::NoDirectory => "ask the operator whether this relay runs with --directory on",
             Self::Refused(_) => "wait a minute and try again",
         }
@@ -74,15 +76,15 @@ impl fmt::Display for Trouble {
             }
             Self::File(path, kind) => write!(f, "{}: {kind}", path.display()),
             Self::Torn(path, Torn { line, failure }) => {
-                write!(f, "{}: line {line} is not what it should be ({failure})", path.display())
+                write!(f, "{}: line {line} is invalid ({failure})", path.display())
             }
             Self::NoEvidence(path, failure) => {
-                write!(f, "{}: this is no evidence ({failure})", path.display())
+                write!(f, "{}: not an evidence file ({failure})", path.display())
             }
-            Self::OtherDirectory => f.write_str("the files are of two directories"),
-            Self::OtherKey => f.write_str("the directory names another key than the one you gave"),
+            Self::OtherDirectory => f.write_str("the files belong to different directories"),
+            Self::OtherKey => f.write_str("the directory's key differs from the one you gave"),
             Self::Unreachable(why) => write!(f, "the relay cannot be reached: {why}"),
-            Self::NoDirectory => f.write_str("this relay shows no key directory"),
+            Self::NoDirectory => f.write_str("this relay does not serve a key directory"),
             Self::Refused(code) => write!(f, "the relay refused: {code}"),
         }
     }

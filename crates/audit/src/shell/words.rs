@@ -29,11 +29,11 @@ impl Voice {
     /// Whose word was taken for the key.
     pub(super) fn began(self, key: &MachineId, trusted: bool) {
         let words = if trusted {
-            format!("Following the directory of key {}.", key.as_str())
+            format!("Following the directory with key {}.", key.as_str())
         } else {
             format!(
-                "Following the directory of key {}.\n\
-                 This key is the directory's own word. Next: compare it with the one your client pins, or give it with --key.",
+                "Following the directory with key {}.\nThis key is unverified. Next: compare it with the one \
+                 your client pins, or give it with --key.",
                 key.as_str()
             )
         };
@@ -45,7 +45,7 @@ impl Voice {
         let (history, tally) = (auditor.history(), auditor.tally());
         let latest = history.latest().map_or(0, |(sth, _)| sth.size.get());
         let mut words = format!(
-            "Nothing wrong up to epoch {}. Kept so far: {}, {}.",
+            "No problems up to epoch {}. Recorded so far: {}, {}.",
             latest.saturating_sub(1),
             counted(history.heads().len(), "tree head"),
             counted(history.epochs(), "epoch"),
@@ -53,12 +53,15 @@ impl Voice {
         if tally.derived > 0 || tally.others > 0 {
             let all = tally.derived.saturating_add(tally.others);
             words.push_str(&format!(
-                " Changes of the map: {all}, of the persons you follow alone: {}.",
+                " Map changes: {all}, of which only for the people you follow: {}.",
                 tally.derived
             ));
         }
         if tally.missed > 0 {
-            words.push_str(&format!(" {} came and went between two looks.", tally.missed));
+            words.push_str(&format!(
+                " {} appeared and disappeared between two checks.",
+                tally.missed
+            ));
         }
         let value = json!({
             "event": "looked", "size": latest, "heads": history.heads().len(), "epochs": history.epochs(),
@@ -71,15 +74,15 @@ impl Voice {
     pub(super) fn compared(self, comparison: &Comparison) {
         let Comparison { compared, apart, evidence } = comparison;
         let mut words = match evidence {
-            Some(_) => "The two files are of two histories.".to_owned(),
+            Some(_) => "The two files record different histories.".to_owned(),
             None if *compared == 0 => {
-                "The files have no time in common, so this says nothing. Next: compare again when both went on.".to_owned()
+                "The files cover no common period, so nothing was compared. Next: compare again when both have more data.".to_owned()
             }
             None => format!("The files agree in {}.", counted(*compared, "tree head")),
         };
         if *apart > 0 && *compared > 0 {
             words.push_str(&format!(
-                " {} could not be compared: the other file has nothing of that time.",
+                " {} could not be compared: the other file does not cover that period.",
                 counted(*apart, "tree head")
             ));
         }
@@ -91,8 +94,8 @@ impl Voice {
     pub(super) fn found(self, evidence: &Evidence, path: &Path) {
         let weight = evidence.lie.weight();
         let words = format!(
-            "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, show it to others who use this directory, and to its operator. \
-             Anybody can check it: messaging-audit verify {}",
+            "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, and show it to the directory's users and \
+             operator. Anyone can check it: messaging-audit verify {}",
             evidence.lie.says(),
             worth(weight),
             path.display(),
@@ -107,7 +110,7 @@ impl Voice {
     /// Evidence holds.
     pub(super) fn verified(self, evidence: &Evidence, weight: Weight) {
         let words = format!(
-            "{}\n{}\nIt is about {}, whose first key is {}.",
+            "{}\n{}\nThe evidence is about {}, whose first key is {}.",
             evidence.lie.says(),
             worth(weight),
             evidence.realm.url.as_str(),
@@ -122,8 +125,10 @@ impl Voice {
 
     /// Evidence shows nothing.
     pub(super) fn refuted(self, evidence: &Evidence, failure: Failure) {
-        let words =
-            format!("This shows nothing against the directory: {} does not hold.", failure.at);
+        let words = format!(
+            "The evidence proves nothing against the directory: {} is invalid.",
+            failure.at
+        );
         let value = json!({"event": "verified", "kind": evidence.lie.kind(), "holds": false, "at": failure.at});
         self.say(&words, &value);
     }
@@ -145,7 +150,7 @@ fn worth(weight: Weight) -> &'static str {
     match weight {
         Weight::Proven => "This is proven: the directory's own signatures contradict each other.",
         Weight::Reported => {
-            "Every part is genuine. That the directory served it is the word of whoever made the evidence."
+            "Every part is authentic, but only the author of the evidence claims that the directory served it."
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Every agent session this machine knows, which one an address names, and when it will see a message.
+//! Resolves addresses to agent sessions, and predicts when a session will see a message.
 //! Spec: §3 "Resolution", §8.2 "expect", §6.5
 //!
-//! Own sessions come from the store, those of other machines from their latest presence, whether they are connected or
-//! not. Both are seen through what presence would tell.
+//! Own sessions come from the store, and others from their device's latest presence, online or not.
+//! Both are described as presence describes them.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
@@ -18,7 +18,7 @@ use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// A session of a current member, as its machine tells it.
+/// A session of a current member, as its device's presence describes it.
 #[derive(Clone, Debug)]
 pub(crate) struct Known<'e> {
     pub(crate) device: &'e Device,
@@ -187,7 +187,7 @@ pub(crate) fn resolve<'e>(
     matches.dedup_by_key(|known| known.device.machine);
     if matches.len() > 1 {
         let words = match &address.label {
-            None => "the address fits sessions on several machines; add @label",
+            None => "the address matches agents on several devices; add @label",
             Some(_) => ONE_LABEL,
         };
         return Err(Halt::refused(Code::AmbiguousAddress, words));
@@ -197,7 +197,7 @@ pub(crate) fn resolve<'e>(
         return Ok(Found { target, known: Some(known) });
     }
     let unknown =
-        Halt::refused(Code::UnknownSession, "no machine of that person has such an agent");
+        Halt::refused(Code::UnknownSession, "that person has no running agent with that name");
     match &address.label {
         Some(label) => {
             let devices = engine.realm.devices_of(&address.person);
@@ -231,11 +231,11 @@ pub(crate) fn listed_at<'e>(
     Ok(known.pop())
 }
 
-/// What is said when a label does not tell a person's devices apart.
+/// The error for a label that matches several of a person's devices.
 const ONE_LABEL: &str =
-    "several devices of that person have this label, and each may have such an agent";
+    "that person has several devices with this label, and the agent could be on any of them";
 
 fn nobody(engine: &DaemonEngine, person: &PersonId) -> Halt {
     let words = realm::misnamed(&engine.realm, person);
-    Halt::refused(Code::NoRecipients, words.unwrap_or("the address names no current machine"))
+    Halt::refused(Code::NoRecipients, words.unwrap_or("the address matches no active device"))
 }

@@ -1,11 +1,10 @@
-//! The causal budget: how many messages agents of this machine may send on one beginning, with no person's act between.
+//! Loop protection: limits the agent messages in one chain without human input.
 //! Spec: §8.3 "Loop guard"
 //!
-//! The loop guard counts pairs, and a ring or a room of agents has many pairs. Here each message among agents goes back to a
-//! root: the message with which it began, as far as this machine can see by `replyTo`, task, delegation and context. What an
-//! agent sends to others than whoever it answers counts as its own doing since a person last acted, under one root however
-//! often it is made to: that a ring passes through machines that this one cannot see does not help it. Nothing of this is on
-//! the wire. See `docs/decisions/0012-a-causal-budget.md`.
+//! The loop guard counts pairs, and a ring of agents has many pairs. Here each message is traced to
+//! a root by `replyTo`, task, delegation and context. An agent's messages to anyone but the sender
+//! it answers share one root until a person acts, so a ring through other devices is limited too.
+//! Nothing of this is on the wire. See `docs/decisions/0012-a-causal-budget.md`.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, SessionName, Ulid};
@@ -24,7 +23,7 @@ use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 use crate::turn::ctx::{CallResult, Ctx};
 
-/// What a message that is about to be sent has to do with earlier ones.
+/// The links from an outgoing message to earlier ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CausalLinks<'a> {
     /// The task that it goes on with, or on whose behalf it asks for another.
@@ -86,7 +85,7 @@ pub(crate) fn place(
     {
         cx.log(LogEvent::LoopRefused { session: session.name.clone(), root: *root });
         let words = format!(
-            "agents of this machine sent {limit} messages that go back to {root}, and no person acted since"
+            "loop protection: agents on this device sent {limit} messages in a chain started by {root}, without human input"
         );
         return Err(Refusal::new(Code::LoopGuard, words).into());
     }
@@ -112,7 +111,8 @@ impl CausalPosition {
     }
 }
 
-/// Remembers an item that was filed. One that a person wrote at a terminal is a beginning, and its session's act.
+/// Records a delivered item. One that a person wrote at a terminal starts a new chain for its
+/// session.
 pub(crate) fn arrived(
     cx: &mut Ctx<'_, '_>,
     item: &InboxRow,
@@ -121,7 +121,7 @@ pub(crate) fn arrived(
 ) -> Result<(), StoreError> {
     let since = causal_budget::run(cx.tx, item.session)?.since;
     let known = if is_person { None } else { behind(cx.tx, item, grants)? };
-    // What was before a person's act ended with it.
+    // A person's action ends the earlier chain.
     let known = known.filter(|trace| trace.at > since);
     let root = known.map_or(item.id, |trace| trace.root);
     causal_budget::insert(
@@ -140,13 +140,14 @@ pub(crate) fn arrived(
     Ok(())
 }
 
-/// A person acted on a session: what it does from now on is on a new beginning.
+/// Starts a new causal budget for a session, because a person acted on it.
 pub(crate) fn acted(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
     let run = Run { since: cx.wall(), root: None };
     causal_budget::set_run(cx.tx, session, &run)
 }
 
-/// The person wrote where their own agents write to them: every agent of this machine begins anew.
+/// Starts a new causal budget for every local agent, because the person wrote in their own
+/// conversation.
 pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_cli()) {
         acted(cx, row.id)?;
@@ -172,7 +173,7 @@ fn named(view: &View<'_>, ties: &CausalLinks<'_>) -> Result<Option<Trace>, Store
     }
 }
 
-/// Whether a message to `to` hands on what somebody else began at this machine.
+/// Whether a message to `to` forwards a chain that another sender started here.
 fn forwards(view: &View<'_>, root: &Ulid, to: &Recipient) -> Result<bool, StoreError> {
     let same = |(device, agent): (MachineId, Option<SessionName>)| {
         device == to.device && agent == to.agent
@@ -180,7 +181,8 @@ fn forwards(view: &View<'_>, root: &Ulid, to: &Recipient) -> Result<bool, StoreE
     Ok(causal_budget::author(view, root)?.is_some_and(|author| !same(author)))
 }
 
-/// What an item goes back to, by what it names: only what this machine sent to its sender counts, and contexts.
+/// Finds the chain of an item by its references. Only contexts, and mail sent from here to its
+/// sender, count.
 fn behind(
     view: &View<'_>,
     item: &InboxRow,
@@ -214,7 +216,7 @@ fn behind(
     }
 }
 
-/// A context that a daemon made up; a name like `main` stands for many conversations.
+/// Whether a daemon generated this context id. A name like `main` covers many conversations.
 fn daemon_named(context: &str) -> Option<&str> {
     Ulid::parse(context).ok().map(|_| context)
 }

@@ -1,8 +1,8 @@
-//! Sessions: who registers as which agent, and what becomes of a session that nobody holds.
+//! Registers agent sessions, names them, and keeps or ends those without a connection.
 //! Spec: §8.2 "Sessions"
 //!
-//! A session is a row; which connection holds its key is memory only ([`ipc`](crate::clients::ipc)). The row remembers the hash of
-//! the key, never the key.
+//! A session is a row with the hash of its key, never the key. [`ipc`](crate::clients::ipc) knows
+//! which connection holds it.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
@@ -22,7 +22,7 @@ use crate::store::sessions::{self, SessionId, SessionRow, Tenure};
 use crate::store::{inbox, news};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// What a client asks a session to be.
+/// The properties that a client requests for a session.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
     pub(crate) key_hash: String,
@@ -35,7 +35,8 @@ pub(crate) struct Wish {
     pub(crate) doing: Option<String>,
     pub(crate) features: Vec<String>,
     pub(crate) host: Option<Value>,
-    /// Whose it is, under a supervising host: then the name is its ticket's, and never suffixed.
+    /// The session's owner under a supervising host. The name then comes from the ticket and gets
+    /// no suffix.
     pub(crate) tenure: Option<Tenure>,
     /// Without one, a known key keeps its folder.
     pub(crate) folder: Option<String>,
@@ -60,9 +61,10 @@ pub(crate) fn key_hash(key: &SessionKey) -> CallResult<String> {
     Ok(jcs::canonical(&Value::from(key.as_str()))?.hash().as_str().to_owned())
 }
 
-/// Registers a session: a known key takes up its own again, a new one gets a name.
+/// Registers a session. A known key resumes its session; a new key gets a name.
 ///
-/// Errors: `rate_limited` past 200 sessions, and when every suffix is taken; under a host what its tickets do not allow.
+/// Errors: `rate_limited` past 200 sessions or when every suffix is in use; under a host, the
+/// ticket's errors.
 pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Registered> {
     let now = cx.wall();
     let known = sessions::by_key(cx.tx, &wish.key_hash)?;
@@ -83,14 +85,14 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         let wished = open.wished.clone();
         let mut row = SessionRow { id, since, wished, ..row_of(wish, name, now) };
         if let (Some(tenure), Some(held)) = (&mut row.tenure, &open.tenure) {
-            // An older ticket, presented later, takes nothing away.
+            // An older ticket does not shorten the session's lifetime.
             tenure.until = tenure.until.max(held.until);
         }
         if row != *open {
             sessions::update(cx.tx, &row)?;
             cx.stir(id);
         }
-        // Nobody else sees how long it is registered.
+        // The lifetime is not part of presence.
         let changed = SessionRow { tenure: open.tenure.clone(), ..row.clone() } != *open;
         return Ok(Registered { row, taken_over: false, changed });
     }
@@ -99,7 +101,10 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         None => name_for(cx.tx, &wish)?,
     };
     if predecessor.is_none() && sessions::count_open(cx.tx)? >= MAX_SESSIONS {
-        return Err(Halt::refused(Code::RateLimited, "this machine holds 200 sessions"));
+        return Err(Halt::refused(
+            Code::RateLimited,
+            "this device has the maximum of 200 sessions",
+        ));
     }
     if let Some(old) = &predecessor {
         forget_conversation(cx, old)?;
@@ -115,7 +120,7 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         }
         None => row.id = sessions::insert(cx.tx, &row)?,
     }
-    // Somebody started a client.
+    // Starting a client is a person's action.
     causal_budget::acted(cx, row.id)?;
     let (name, agent) = (row.name.clone(), row.agent.clone());
     match &predecessor {
@@ -154,9 +159,9 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
     }
 }
 
-/// The name a new session gets, and the kept session whose place it takes.
+/// Returns a new session's name, and the kept session that it replaces.
 ///
-/// A kept session that named a folder is taken over only from that folder, under its exact name.
+/// A kept session with a folder is replaced only from that folder, under its exact name.
 fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<SessionRow>)> {
     let Wish { name: wished, agent, folder, .. } = wish;
     if let Some(folder) = folder
@@ -179,7 +184,7 @@ fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<Ses
             return Ok((name, None));
         }
     }
-    Err(Halt::refused(Code::RateLimited, "every form of this name is taken"))
+    Err(Halt::refused(Code::RateLimited, "this name and all its numbered variants are in use"))
 }
 
 /// The name with `-number`, cut in front so that it stays a name.
@@ -191,8 +196,8 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
 }
 
-/// The last connection of a session is gone, or it said goodbye: it is kept for a day. A terminal's session goes on
-/// without a connection. Returns whether it is kept from now on.
+/// Keeps a session for a day after its last connection closes. A terminal's session needs no
+/// connection and stays live. Returns whether the session became kept.
 pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
     if row.is_cli() || row.kept_at.is_some() || row.closed_at.is_some() {
         return Ok(false);
@@ -218,7 +223,7 @@ fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), Sto
     inbox::forget_pointers(cx.tx, row.id)
 }
 
-/// A session says goodbye: it is kept, and a terminal's ends.
+/// Unregisters a session: an agent's is kept, a terminal's ends.
 pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     if !row.is_cli() {
         return keep(cx, row).map(drop);
@@ -228,13 +233,13 @@ pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), S
     sessions::forget_bare(cx.tx, row.id)
 }
 
-/// Ends a session: its name is free, its host forgotten, and what it did not read belongs to nobody.
+/// Ends a session. Its name becomes free, its host is forgotten, and its unread mail has no owner.
 fn close(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     let ended = SessionRow { closed_at: Some(cx.wall()), host: None, ..row.clone() };
     sessions::update(cx.tx, &ended)
 }
 
-/// Keeps every live session at a start: nobody holds a key yet, and the day begins now.
+/// Marks every live session as kept at a start, because no connection holds a key yet.
 pub(crate) fn keep_all(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     sessions::keep_live(cx.tx, cx.now.wall)?;
     Ok(())

@@ -154,9 +154,13 @@ fn what_is_wrong_with_a_realm_is_named_by_its_key() {
 #[test]
 fn settings_that_exclude_each_other_are_refused_together() {
     for (beside, value, at) in [
-        ("relay", json!("wss://relay.example/v1/connect"), "realm excludes relay and person"),
-        ("person", json!("alice"), "realm excludes relay and person"),
-        ("ipc", json!({"agentGroup": 5}), "ipc.agentGroup: the host names the sockets' group"),
+        (
+            "relay",
+            json!("wss://relay.example/v1/connect"),
+            "realm cannot be combined with relay or person",
+        ),
+        ("person", json!("alice"), "realm cannot be combined with relay or person"),
+        ("ipc", json!({"agentGroup": 5}), "ipc.agentGroup: the host sets the sockets' group"),
     ] {
         let mut file = json!({"realm": realm(), "deployment": "jelly"});
         file[beside] = value;

@@ -16,13 +16,13 @@ pub(super) fn read(
     let mut commands = BTreeMap::new();
     let Some(hosts) = hosts else { return Ok(commands) };
     if hosts.len() > HOSTS {
-        return Err(Failure::invalid("wake.hosts: more than 64"));
+        return Err(Failure::invalid("wake.hosts: the maximum is 64 entries"));
     }
     for (name, host) in hosts {
-        let name =
-            SessionName::parse(name).map_err(|_| Failure::invalid("wake.hosts: a session name"))?;
+        let name = SessionName::parse(name)
+            .map_err(|_| Failure::invalid("wake.hosts: each key must be a session name"))?;
         let raw: RawHost = json::decode(host)
-            .map_err(|_| Failure::invalid("wake.hosts: kind, argv and folder only"))?;
+            .map_err(|_| Failure::invalid("wake.hosts: only kind, argv and folder are allowed"))?;
         if raw.kind != "command" {
             return Err(Failure::invalid("wake.hosts: kind must be command"));
         }
@@ -32,7 +32,7 @@ pub(super) fn read(
             || raw.argv.len() > WORDS
             || !raw.argv.iter().all(fits)
         {
-            let words = "wake.hosts: argv begins with an absolute path";
+            let words = "wake.hosts: argv must start with an absolute path";
             return Err(Failure::invalid(words));
         }
         if raw.folder.as_ref().is_some_and(|folder| !absolute(folder) || !fits(folder)) {

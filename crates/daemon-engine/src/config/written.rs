@@ -130,15 +130,15 @@ impl Written {
     pub(super) fn settle(self) -> Result<Config, Failure> {
         let defaults = Config::default();
         if self.realm.is_some() && (self.relay.is_some() || self.person.is_some()) {
-            return Err(Failure::invalid("realm excludes relay and person"));
+            return Err(Failure::invalid("realm cannot be combined with relay or person"));
         }
         if self.deployment.is_some() && self.realm.is_none() {
             return Err(Failure::invalid(
-                "deployment: a host runs a home of a directory realm only",
+                "deployment: a host can run only a home in a key directory",
             ));
         }
         if self.deployment.is_some() && self.ipc.agent_group.is_some() {
-            return Err(Failure::invalid("ipc.agentGroup: the host names the sockets' group"));
+            return Err(Failure::invalid("ipc.agentGroup: the host sets the sockets' group"));
         }
         let keychain = self.identity.keychain(cfg!(target_os = "macos"))?;
         let kept = |days: Option<u64>, default, min, key| within(days, default, min, 365, key);

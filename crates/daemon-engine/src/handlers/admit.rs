@@ -85,9 +85,9 @@ pub(super) fn add(
 fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     let is_taken = |held: &RosterMember| held.person == new.person && held.label == new.label;
     let words = if roster.was_removed(&new.machine) {
-        "that machine was removed from the team, which is for good"
+        "that device was permanently removed from the team"
     } else if roster.member(&new.machine).is_some() {
-        "that machine is in the team already"
+        "that device is already in the team"
     } else if roster.members().any(is_taken) {
         LABEL_TAKEN
     } else {
@@ -105,7 +105,7 @@ pub(super) fn rekey(
 ) -> Handled<Prepared> {
     let machine = params.machine;
     if engine.is_me(&machine) {
-        return Err(field("machine", "it is this machine; rotate its key instead"));
+        return Err(field("machine", "that is this device; rotate its key instead"));
     }
     admin(engine)?;
     member(engine, &machine)?;

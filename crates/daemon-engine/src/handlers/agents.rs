@@ -63,11 +63,11 @@ pub(super) fn read(
     _: &Call,
     params: ReadAgent,
 ) -> Handled<AgentRead> {
-    let unknown = || Halt::refused(Code::NotFound, "this machine has no such agent");
+    let unknown = || Halt::refused(Code::NotFound, "this device has no such agent");
     let session = sessions::by_name(cx.tx, &params.agent)?.ok_or_else(unknown)?.id;
     let Some(conversation) = params.conversation else {
         if params.before.is_some() {
-            return Err(field("before", "it goes with a conversation"));
+            return Err(field("before", "applies only to a conversation"));
         }
         let conversations = rows::peers(cx.tx, session, params.limit.as_usize())?
             .into_iter()

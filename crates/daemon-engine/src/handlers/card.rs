@@ -18,9 +18,9 @@ pub(super) fn get(
     _: &Call,
     params: OnePerson,
 ) -> Handled<CardAsked> {
-    let (_, own) = engine.own().ok_or_else(|| super::not_found("this machine has no person"))?;
+    let (_, own) = engine.own().ok_or_else(|| super::not_found("this device is not set up"))?;
     if own == params.person {
-        return Err(field("person", "nobody has a card for themselves"));
+        return Err(field("person", "you cannot request your own card"));
     }
     key_directory::meet(engine, &params.person)?;
     if !engine.realm.has(&params.person) {

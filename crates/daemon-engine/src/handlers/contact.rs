@@ -26,14 +26,17 @@ pub(super) fn request(
     if let Some(id) = &params.suggestion
         && suggestions::get(cx.tx, id)?.is_none()
     {
-        return Err(not_found("no such suggestion waits for you"));
+        return Err(not_found("no pending suggestion has that id"));
     }
     // Before the directory hears of whom the person means.
     call.refuse_secrets(cx)?;
     let mut found = reachable(engine, &params.email)?;
     let Some(person) = found.pop() else { return Err(not_found(NOBODY)) };
     if !found.is_empty() {
-        return Err(Halt::refused(Code::AmbiguousAddress, "several persons have that address"));
+        return Err(Halt::refused(
+            Code::AmbiguousAddress,
+            "several people have that email address",
+        ));
     }
     key_directory::check(engine, cx, [&person])?;
     let id = requests::send(engine, cx, &person, params.text.as_str())?;
@@ -60,7 +63,7 @@ pub(super) fn request_preview(
 fn check(engine: &DaemonEngine, email: &Email) -> CallResult<()> {
     let own = &engine.ready()?.me.person;
     if engine.realm.directory().is_none() {
-        let words = "everybody in a team may write to each other already";
+        let words = "team members can already write to each other";
         return Err(Halt::refused(Code::InvalidRequest, words));
     }
     let address = engine.realm.profile(own).email;

@@ -111,7 +111,7 @@ pub(super) fn fitting(
 }
 
 fn no_thread() -> Halt {
-    super::not_found("no line of this conversation is in that thread")
+    super::not_found("this conversation has no such thread")
 }
 
 /// The conversations, newest first.

@@ -94,7 +94,7 @@ pub(super) fn view(engine: &DaemonEngine, stay: &DeviceSpan) -> DeviceView {
 /// Refuses what a person does at a device of their own.
 fn refuse_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
-        return Err(Halt::refused(Code::InvalidState, "this device's host binds it"));
+        return Err(Halt::refused(Code::InvalidState, "only this device's host can bind it"));
     }
     Ok(())
 }

@@ -82,7 +82,7 @@ fn admit(
     method: Option<Method>,
 ) -> Result<Method, Refusal> {
     if tier == Tier::Agent && !method.is_some_and(Method::is_agent) {
-        return Err(Refusal::new(Code::Forbidden, "this socket serves the methods of agents only"));
+        return Err(Refusal::new(Code::Forbidden, "this socket serves only agent methods"));
     }
     let method = method.ok_or(Refusal::UnknownMethod)?;
     // Under a host it is the host's grant that says whether the person wants it.
@@ -181,7 +181,7 @@ fn prepare<C: Typed>(
     let in_directory = engine.realm.directory().is_some();
     match row.realm {
         RealmRule::Directory if !in_directory => {
-            return Err(Halt::refused(Code::InvalidState, "this home is in no key directory"));
+            return Err(Halt::refused(Code::InvalidState, "this home is not in a key directory"));
         }
         RealmRule::Roster if in_directory => {
             let words = "this home is in a key directory, which has no team";

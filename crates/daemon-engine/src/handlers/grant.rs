@@ -87,21 +87,22 @@ fn said(
 /// Whether what is said can be said about a subject, in words for who said it. The grant's own rules say the same.
 fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult<()> {
     match subject {
-        Subject::Channel(_) if levels.chat.is_some() => {
-            Err(field("chat", "lines are muted or refused by person, not by channel"))
-        }
+        Subject::Channel(_) if levels.chat.is_some() => Err(field(
+            "chat",
+            "chat messages can be muted or blocked for a person, not for a channel",
+        )),
         Subject::Channel(_) if levels.trusted_until.is_some() => {
-            Err(field("trustedUntil", "a person is trusted, not a channel"))
+            Err(field("trustedUntil", "only a person can be trusted, not a channel"))
         }
         Subject::Person(person) if engine.own().is_some_and(|(_, own)| own == *person) => {
             if (Levels { discoverable: None, ..*levels }).is_empty() {
                 Ok(())
             } else {
-                Err(field("subject", "you and your own agents need no leave"))
+                Err(field("subject", "you and your own agents need no grant"))
             }
         }
         Subject::Channel(_) | Subject::Person(_) if levels.discoverable.is_some() => {
-            Err(field("discoverable", "only you yourself can be found"))
+            Err(field("discoverable", "discoverability can be set only for yourself"))
         }
         Subject::Channel(_) | Subject::Person(_) => Ok(()),
     }
@@ -109,7 +110,7 @@ fn fits(engine: &DaemonEngine, subject: &Subject, levels: &Levels) -> CallResult
 
 fn until(params: &SetGrant, now: Ms) -> CallResult<Option<Ms>> {
     if params.trust == Some(false) && params.trusted_until.is_some() {
-        return Err(field("trust", "no trust has no end"));
+        return Err(field("trust", "an end time needs trust to be on"));
     }
     let until = match (params.trust, params.trusted_until) {
         (_, Some(until)) => Some(until),
@@ -117,7 +118,7 @@ fn until(params: &SetGrant, now: Ms) -> CallResult<Option<Ms>> {
         (Some(false) | None, None) => None,
     };
     if until.is_some() && params.ask != Some(AskLevel::Open) {
-        return Err(field("ask", "trust needs requests that run at once"));
+        return Err(field("ask", "trust needs the ask level to be open"));
     }
     Ok(until)
 }
@@ -127,7 +128,7 @@ fn subject(view: &View<'_>, named: Named) -> CallResult<Subject> {
     match (named.person, named.channel) {
         (Some(person), _) => Ok(Subject::Person(person)),
         (None, Some(name)) => {
-            let unknown = || Halt::refused(Code::NotFound, "no such channel on this machine");
+            let unknown = || Halt::refused(Code::NotFound, "unknown channel");
             channels::by_local(view, &name)?
                 .map(|row| Subject::Channel(row.record.id))
                 .ok_or_else(unknown)

@@ -19,7 +19,7 @@ pub(super) fn search(
 ) -> Handled<MailHits> {
     let from = from(params.cursor.as_ref().map(|cursor| cursor.as_str()))?;
     if params.query.as_str().trim().is_empty() {
-        return Err(field("query", "at least one word"));
+        return Err(field("query", "expected at least one word"));
     }
     // A channel holds lines, which `search` finds.
     let filter = archive::filter(cx.tx, params.with.as_ref(), params.since)?;
@@ -47,6 +47,6 @@ pub(super) fn export(
 }
 
 fn from(cursor: Option<&str>) -> CallResult<Option<Cursor>> {
-    let wrong = || field("cursor", "it names no place in the mail");
+    let wrong = || field("cursor", "invalid cursor for a mail search");
     cursor.map(|cursor| archive::place(cursor).ok_or_else(wrong)).transpose()
 }

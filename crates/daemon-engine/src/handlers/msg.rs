@@ -56,7 +56,7 @@ pub(super) fn send(
         }
     };
     if params.request.is_some() {
-        return Err(field("request", "it goes with a line to one's own person"));
+        return Err(field("request", "applies only to a chat message to your own person"));
     }
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let about = about(cx, session, &params, kind)?;
@@ -136,9 +136,7 @@ impl About {
         let (task, words) = match self {
             Self::Nothing | Self::NewTask { parent: None } => return Ok(()),
             Self::Task(task) => (task, "the task has ended"),
-            Self::NewTask { parent: Some(parent) } => {
-                (parent, "the task that onBehalfOf names has ended")
-            }
+            Self::NewTask { parent: Some(parent) } => (parent, "the onBehalfOf task has ended"),
         };
         if task.state.is_terminal() {
             return Err(Halt::refused(Code::InvalidState, words));
@@ -155,9 +153,11 @@ fn about(
     kind: TaskOrMessage,
 ) -> CallResult<About> {
     match (kind, &params.on_behalf_of, &params.task_id) {
-        (TaskOrMessage::Message, Some(_), _) => Err(field("onBehalfOf", "it goes with kind task")),
+        (TaskOrMessage::Message, Some(_), _) => {
+            Err(field("onBehalfOf", "applies only to kind task"))
+        }
         (TaskOrMessage::Task, _, Some(_)) => {
-            Err(field("taskId", "a new task gets its id from the daemon"))
+            Err(field("taskId", "the daemon assigns the id of a new task"))
         }
         (TaskOrMessage::Message, None, None) => Ok(About::Nothing),
         (TaskOrMessage::Message, None, Some(task)) => {
@@ -167,7 +167,10 @@ fn about(
         (TaskOrMessage::Task, Some(parent), None) => {
             let executed = executor::of(cx, &parent.task_id)?;
             let parent = executed.filter(|row| row.session == session.id).ok_or_else(|| {
-                Halt::refused(Code::NotFound, "onBehalfOf names no task that this session executes")
+                Halt::refused(
+                    Code::NotFound,
+                    "onBehalfOf is not a task that this session is running",
+                )
             })?;
             Ok(About::NewTask { parent: Some(parent) })
         }
@@ -220,7 +223,7 @@ fn resolve_recipient(
         && address.session == task.peer_agent
         && address.label.as_ref().is_none_or(|label| *label == task.peer_label);
     if !is_executor {
-        return Err(field("to", "the task is executed by another agent"));
+        return Err(field("to", "another agent is running the task"));
     }
     let to = Recipient {
         person: task.peer_person.clone(),

@@ -33,7 +33,7 @@ pub(super) fn register(
     let ticket = match &engine.supervisor {
         Some(host) => Some(host.ticket(cx, &params)?),
         None if params.ticket.is_some() => {
-            return Err(field("ticket", "tickets exist under a Jelly host only"));
+            return Err(field("ticket", "tickets are supported only under a Jelly host"));
         }
         None => None,
     };

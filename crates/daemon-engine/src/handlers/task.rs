@@ -180,7 +180,7 @@ fn executed(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> CallResult<T
         Some(row) if row.session == session.id => Ok(row),
         None if requester::of(cx, task)?.is_none() => Err(unknown()),
         _ => {
-            let words = "only the session that executes the task may do that";
+            let words = "only the session that is running the task can do that";
             Err(Halt::refused(Code::InvalidState, words))
         }
     }
@@ -220,9 +220,9 @@ fn place(cursor: &str) -> CallResult<Cursor> {
     let bytes = b64::decode(cursor).ok();
     bytes
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())
-        .ok_or_else(|| field("cursor", "it names no place in a list of tasks"))
+        .ok_or_else(|| field("cursor", "invalid cursor for a task list"))
 }
 
 fn unknown() -> Halt {
-    Halt::refused(Code::NotFound, "no such task of this session")
+    Halt::refused(Code::NotFound, "this session has no such task")
 }

@@ -68,7 +68,7 @@ pub(super) fn join(
     params: Join,
 ) -> Handled<Joined> {
     let ticket = InviteTicket::decode(params.ticket.expose())
-        .map_err(|_| field("ticket", "it is no invite ticket"))?;
+        .map_err(|_| field("ticket", "the invite ticket is incomplete or damaged"))?;
     flows::join(engine, cx, call.reply.clone(), ticket, &params.label)?;
     Ok(Answer::Later)
 }
@@ -109,7 +109,7 @@ pub(super) fn revoke(
 ) -> Handled<Done> {
     admin(engine)?;
     if !roster(engine)?.invite(&params.invite_id).is_some_and(|invite| invite.open) {
-        return Err(Halt::refused(Code::InviteInvalid, "no such invite is open"));
+        return Err(Halt::refused(Code::InviteInvalid, "no open invite has that id"));
     }
     let op = Op::InviteRevoke { invite_id: params.invite_id };
     flows::append(engine, cx, op, AppendPurpose::Revoke { reply: call.reply.clone() });
@@ -223,7 +223,7 @@ fn view(engine: &DaemonEngine, member: &RosterMember, added_at: Ms) -> Member {
 
 pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> CallResult<RosterMember> {
     let found = engine.realm.team().and_then(|roster| roster.member(machine)).cloned();
-    found.ok_or_else(|| Halt::refused(Code::NotFound, "no such machine is in the team"))
+    found.ok_or_else(|| Halt::refused(Code::NotFound, "no such device is in the team"))
 }
 
 /// Checks that this device can change the roster: it is an admin, and a relay orders the entries.
@@ -248,7 +248,7 @@ fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> CallResult<
 /// A home that runs from an older copy must not admit anyone as itself; it may still remove.
 pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_restored() {
-        let words = "this device runs from an older copy; replace it first";
+        let words = "this device was restored from an older backup; replace its keys first";
         return Err(Halt::refused(Code::InvalidState, words));
     }
     Ok(())
@@ -264,5 +264,5 @@ fn relay(engine: &DaemonEngine) -> CallResult<messaging_core::ids::RelayUrl> {
 }
 
 fn no_team() -> Halt {
-    Halt::refused(Code::NoIdentity, "this machine is in no team")
+    Halt::refused(Code::NoIdentity, "this device is not in a team")
 }

@@ -33,7 +33,7 @@ pub(super) fn arm(
     if issuer.and_then(|issuer| woken_host(&params.url, issuer)).is_none() {
         return Err(field(
             "url",
-            "a host is woken at its own route of the realm's account service",
+            "the wake URL must be the host's own route at the realm's account service",
         ));
     }
     let ArmWake { url, ticket, agents } = params;
@@ -64,7 +64,7 @@ fn under_a_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Ok(());
     }
-    Err(Halt::refused(Code::InvalidState, "no host runs this daemon that could be woken"))
+    Err(Halt::refused(Code::InvalidState, "this daemon has no host to wake"))
 }
 
 /// Most requests whose answers wake a host.

@@ -1,7 +1,8 @@
-//! Entries that this machine adds to the roster: signed on the head, sent, and tried again when the head has moved.
+//! Appends this device's roster entries: signs one on the head, sends it, and retries if the head
+//! has moved.
 //! Spec: §4 "Sequencing and forks", §7 "`roster.append` after auth", §8.2
 //!
-//! One entry at a time. Its end is told to [`flows`](crate::membership::flows), whoever asked for it.
+//! One entry is in flight at a time. Its outcome goes to [`flows`].
 
 use std::collections::VecDeque;
 
@@ -19,7 +20,7 @@ use crate::realm::{self, Entered};
 use crate::transport::link;
 use crate::turn::ctx::Ctx;
 
-/// Names one entry until its end is told.
+/// Identifies an entry until its outcome is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AppendTicket(u64);
 
@@ -34,7 +35,7 @@ pub(crate) struct Appends {
 struct Append {
     ticket: AppendTicket,
     op: Op,
-    /// When the caller is told that no relay answered.
+    /// The deadline for the relay's answer.
     by: Mono,
     conflicts: u32,
     state: State,
@@ -73,7 +74,7 @@ impl Appends {
         self.queue.iter().any(|append| append.ticket == ticket)
     }
 
-    /// Drops the entries that nobody wants any more, but for one that may be at the relay.
+    /// Drops unwanted entries, except one that may have reached the relay.
     pub(crate) fn keep(&mut self, wanted: impl Fn(AppendTicket) -> bool) {
         self.queue
             .retain(|append| !matches!(append.state, State::Waiting) || wanted(append.ticket));
@@ -84,9 +85,9 @@ impl Appends {
     }
 }
 
-/// Adds an entry that does `op` when its turn comes. Its end comes to [`flows::appended`]:
-/// `forbidden`, `invite_invalid` and the like as the roster judges, `roster_conflict` after three tries,
-/// `relay_unavailable` when the relay does not answer within 15 s (the entry may have been taken all the same).
+/// Queues a roster entry for `op`. [`flows::appended`] gets the outcome: the roster's refusal,
+/// `roster_conflict` after three tries, or `relay_unavailable` after 15 s (the relay may still have
+/// stored the entry).
 pub(crate) fn submit(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, op: Op) -> AppendTicket {
     let appends = &mut engine.appends;
     appends.last += 1;
@@ -139,9 +140,10 @@ fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value
     let applied = trial.apply(&entry, Some(Live::append(cx.wall())));
     let applied = applied.map_err(|failure| match failure {
         // It was signed a moment ago: either this machine's clock is behind or an earlier author's was ahead.
-        Failure { code: Code::InvalidRequest, at: "ts" } => {
-            Failure::new(Code::Expired, "this machine's clock is behind the team's newest entry")
-        }
+        Failure { code: Code::InvalidRequest, at: "ts" } => Failure::new(
+            Code::Expired,
+            "this device's clock is behind the team's newest roster entry",
+        ),
         failure => failure,
     })?;
     Ok((*applied.entry.hash(), entry))
@@ -160,7 +162,7 @@ pub(crate) fn accepted(
         _ => None,
     };
     let Some((hash, entry)) = sent else {
-        // Nobody waits for it any more, and its author hears of it in no other way: relays tell the others only.
+        // No caller waits, and the relay broadcasts an entry only to the other members.
         link::sync_to(engine, cx, ok.head.seq);
         return Ok(());
     };
@@ -171,7 +173,9 @@ pub(crate) fn accepted(
             return Ok(());
         }
     } else {
-        engine.link.report(cx, "the relay confirmed another roster entry than this machine sent");
+        engine
+            .link
+            .report(cx, "the relay confirmed a different roster entry than this device sent");
     }
     if let Some(append) = engine.appends.queue.front_mut() {
         append.state = State::Unsettled;
@@ -187,7 +191,7 @@ pub(crate) fn refused(
     nack: &Nack,
 ) -> Result<(), StoreError> {
     let Some(append) = engine.appends.queue.front_mut() else { return Ok(()) };
-    // A write that the relay says failed may stand all the same: the roster tells.
+    // A write that the relay reports as failed may have succeeded. The roster decides.
     let may_stand = nack.code == Code::Internal;
     if (nack.code == Code::RosterConflict || may_stand) && append.conflicts < RETRIES {
         append.conflicts += 1;

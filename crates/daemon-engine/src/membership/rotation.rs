@@ -42,9 +42,9 @@ use crate::turn::input::{Out, SaveToken};
 pub(crate) struct Rotation {
     /// The write under way.
     writing: Option<Writing>,
-    /// Who asked and is told how it ended, by then at the latest.
+    /// The waiting callers, each with a deadline.
     waiting: Vec<(Reply, Mono)>,
-    /// The file may say something else than memory does: it is written again before anything else.
+    /// The file may differ from memory, so it is rewritten first.
     doubt: bool,
     /// The pending key may have been published without an answer.
     unsure: bool,
@@ -61,7 +61,7 @@ struct Writing {
     act: Act,
 }
 
-/// What a write does.
+/// The purpose of a file write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Act {
     /// Keeps a new key before it is published.
@@ -72,11 +72,11 @@ enum Act {
     Undo,
     /// Drops keys whose time is over.
     Erase,
-    /// Says again what memory holds.
+    /// Rewrites the keys that memory holds.
     Repeat,
 }
 
-/// What is to be done next.
+/// The next step of a rotation.
 enum Next {
     Write(Box<IdentityFile>, Act),
     Append(EncKey),
@@ -116,7 +116,8 @@ impl Rotation {
         self.waiting.iter().any(|(reply, _)| reply.is_for(call))
     }
 
-    /// Writes of the store failed: a write of the file may have been lost with them, or its end may never be told.
+    /// Marks the key file as uncertain after a store failure, which may have lost a write or its
+    /// result.
     pub(crate) fn store_failed(&mut self) {
         self.doubt |= self.writing.take().is_some();
         self.unsure = true;
@@ -126,20 +127,20 @@ impl Rotation {
 
 /// This home has other keys from now on: nothing of a rotation of the old ones is left to do.
 pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    let words = "this device's keys were replaced meanwhile";
+    let words = "this device's keys were replaced concurrently";
     tell(engine, cx, &Refusal::new(Code::InvalidState, words));
     engine.rotation = Rotation::default();
 }
 
-/// Replaces the key now; the caller is told when the new one is the current one.
+/// Rotates the key now, and answers once the new key is current.
 ///
-/// Errors: `invalid_state` with an alarm or when no more replaced keys can be kept, `no_identity`, `not_member`,
-/// `relay_unavailable` while offline.
+/// Errors: `invalid_state` with an alarm or when no more old keys can be kept, `no_identity`,
+/// `not_member`, `relay_unavailable` while offline.
 pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallResult<()> {
     refuse_alarmed(engine)?;
     let keys = engine.ready()?.keys;
     if keys.pending.is_none() && keys.retained.len() >= RETAINED_KEYS {
-        let words = "no more replaced keys can be kept; wait until one is erased";
+        let words = "the maximum number of old keys is reached; wait until one is erased";
         return Err(Halt::refused(Code::InvalidState, words));
     }
     if engine.is_personal() {
@@ -158,13 +159,13 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallRes
 pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> CallResult<()> {
     let words = match home::alarm(engine) {
         Some(DaemonAlarm::Restored) => RESTORED,
-        Some(DaemonAlarm::KeysMissing) => "this machine's keys are missing; restore identity.json",
+        Some(DaemonAlarm::KeysMissing) => "this device's keys are missing; restore identity.json",
         None => return Ok(()),
     };
     Err(Halt::refused(Code::InvalidState, words))
 }
 
-/// How the rotation stands, for `daemon.status`.
+/// Returns the rotation's state for `daemon.status`.
 pub(crate) fn view(engine: &DaemonEngine) -> Option<RotationView> {
     let keys = engine.home.keys.as_ref()?;
     let days = engine.config.rotate_enc_days.unwrap_or(0);
@@ -209,13 +210,17 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// Tells the realm of the new key.
+/// Publishes the new key to the realm.
 fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Result<(), StoreError> {
     if engine.realm.directory().is_some() {
         let act = key_directory::Act::Publish { enc };
         if let Err(refusal) = key_directory::begin(engine, cx, act, key_directory::Purpose::Rotate)?
         {
-            refused(engine, cx, Failure::new(refusal.as_code(), "the directory takes no key now"));
+            refused(
+                engine,
+                cx,
+                Failure::new(refusal.as_code(), "the directory is not accepting keys now"),
+            );
         }
     } else if let Some(machine) = engine.home.machine {
         flows::append(engine, cx, Op::MemberRekey { machine, enc }, AppendPurpose::Rotate);
@@ -223,12 +228,13 @@ fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Resu
     Ok(())
 }
 
-/// Whoever asked and saw the link go is not left waiting for the next one.
+/// Fails waiting callers after the link is lost.
 fn refuse_late(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let now = cx.mono();
     for (reply, by) in std::mem::take(&mut engine.rotation.waiting) {
         if by <= now {
-            let words = "the relay did not answer; what was begun is settled when it is back";
+            let words =
+                "the relay did not answer; the rotation will be resolved when it reconnects";
             reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
         } else {
             engine.rotation.waiting.push((reply, by));
@@ -236,7 +242,7 @@ fn refuse_late(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// What follows from the keys and the roster.
+/// Derives the next step from the keys and the roster.
 fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     if key_directory::keys::are_due(engine) {
         return None;
@@ -249,7 +255,7 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     }
     let connected = engine.link.takes_mail();
     if named != keys.identity.enc.public() {
-        // Of a retired key only an up-to-date roster says that it is the one after all.
+        // Only an up-to-date roster can show that a retired key is current after all.
         let is_pending = keys.pending.as_ref().is_some_and(|key| key.secret.public() == named);
         if (is_pending || connected)
             && !rests
@@ -313,7 +319,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
     };
     engine.rotation.changed();
     if !ok {
-        // Whether the file changed is not known: nothing is built on it before it says what memory holds.
+        // The file's content is unknown, so it is rewritten before anything depends on it.
         engine.rotation.doubt = true;
         engine.rotation.rest_until = cx.mono().plus(SHORT_REST_MS);
         cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
@@ -339,7 +345,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         }
         Act::Undo => {
             engine.rotation.unsure = false;
-            let words = "an admin replaced this machine's key meanwhile; rotate again";
+            let words = "an admin replaced this device's key during the rotation; rotate again";
             tell(engine, cx, &Refusal::new(Code::InvalidState, words));
         }
         Act::Erase | Act::Repeat => {}
@@ -381,7 +387,7 @@ fn tell(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
 pub(crate) const RESTORED: &str = messaging_ipc::error::RESTORED;
 /// How long a caller waits for the relay.
 const ANSWER_MS: u64 = 25_000;
-/// How often the clock is looked at.
+/// The interval between checks of the schedule.
 const LOOK_MS: u64 = 60_000;
 /// After something that may work soon.
 const SHORT_REST_MS: u64 = 60_000;

@@ -1,8 +1,8 @@
-//! What the person is told about: lines, requests and alerts, each filed once with its source.
+//! Records the person's notifications: chat messages, requests and alerts.
 //! Spec: §8.2 "Notices"
 //!
-//! A notice's id derives from its source, so that whatever happens twice is told once. No text of a message is copied: who
-//! asks for lines reads them from the transcript, cleaned and cut.
+//! A notification's id derives from its source, so a repeated event notifies once. Message text is
+//! not copied; it is read from the conversation, cleaned and cut.
 
 mod alarms;
 mod devices;
@@ -90,7 +90,7 @@ pub(crate) fn question(
         person: Some(task.peer_person.clone()),
         line: None,
         device: None,
-        text: Some(format!("A task waits for your input: `messaging task show {}`.", task.id)),
+        text: Some(format!("A task is waiting for your input: `messaging task show {}`.", task.id)),
         at: cx.wall(),
     };
     file(engine, cx, row)
@@ -122,17 +122,17 @@ pub(crate) fn request(
     file(engine, cx, row)
 }
 
-/// The person answered what waited for them: they have seen the notice of it.
+/// Marks a request's notification as seen, because the person answered it.
 ///
-/// What ended without them, as an ask that expired, stays told.
+/// The notification of an expired request stays.
 pub(crate) fn answered(cx: &mut Ctx<'_, '_>, id: &Ulid) -> Result<(), StoreError> {
     notices::ack(cx.tx, &format!("r_{id}"), cx.now.wall).map(drop)
 }
 
-/// What the person is warned of. `source` makes the id: `a_<source>`.
+/// A warning for the person. Its id is `a_<source>`.
 pub(crate) struct Alert {
     pub(crate) source: String,
-    /// Whom it is about.
+    /// The person it concerns.
     pub(crate) person: Option<PersonId>,
     /// Which of the person's devices it is about.
     pub(crate) device: Option<NoticeDevice>,
@@ -203,15 +203,15 @@ pub(crate) fn view(
     })
 }
 
-/// The first line of a text that says something.
+/// Returns the first line that is not blank.
 fn first_line(text: &str) -> &str {
     text.lines().find(|line| !line.trim().is_empty()).unwrap_or_default()
 }
 
-/// Who a person is as the realm verified them; who has no name there is called by their id.
+/// Returns a person's verified name, or else their id.
 pub(crate) fn from(engine: &DaemonEngine, person: &PersonId) -> NoticeFrom {
     let Profile { name, email, org, .. } = engine.realm.profile(person);
-    // A name of nothing but spaces names nobody.
+    // A blank name counts as none.
     let name = name.filter(|name| !name.as_untrusted().trim().is_empty());
     NoticeFrom { name: name.unwrap_or_else(|| PeerText::new(person.as_str())), email, org }
 }

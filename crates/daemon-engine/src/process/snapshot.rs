@@ -1,8 +1,8 @@
-//! A copy of the home that is taken while the daemon works, held for whoever asked, and let go.
+//! Manages a snapshot of the home, taken for a backup while the daemon runs.
 //! Spec: §8.2 "Backups"
 //!
-//! The shell copies on a thread of its own, so no turn waits for it; here stands only whether there is one. A copy that a
-//! process left behind is deleted by the next one's start, before this begins.
+//! The shell copies on its own thread, so no turn waits. It also deletes a leftover snapshot at the
+//! next start.
 
 use messaging_core::code::Code;
 use messaging_core::time::{Mono, Ms};
@@ -21,7 +21,7 @@ use crate::turn::input::{Copied, Out, SaveToken};
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
     held: Option<Held>,
-    /// Who waits until it is gone.
+    /// The caller that waits for its deletion.
     leaving: Option<(SaveToken, Reply)>,
 }
 
@@ -30,12 +30,12 @@ struct Held {
     token: SaveToken,
     at: Ms,
     until: Mono,
-    /// Who waits for it, until it is whole.
+    /// The caller that waits for its completion.
     asked: Option<Reply>,
 }
 
 impl Snapshot {
-    /// When it is let go by itself.
+    /// Returns the time at which the snapshot is released.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.held.as_ref().map(|held| held.until)
     }
@@ -47,7 +47,7 @@ impl Snapshot {
             || self.leaving.as_ref().is_some_and(|(_, reply)| waits(reply))
     }
 
-    /// A call's own input failed: what it wished for never left.
+    /// Forgets a call whose input failed, and whose effects were therefore dropped.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         let waits = |reply: &Reply| reply.is_for(call);
         self.held.take_if(|held| held.asked.as_ref().is_some_and(waits));
@@ -55,16 +55,16 @@ impl Snapshot {
     }
 }
 
-/// Begins a copy; the caller is told when it is whole.
+/// Starts a snapshot, and answers once it is complete.
 ///
-/// Errors: `invalid_state` while there is one.
+/// Errors: `invalid_state` while one exists.
 pub(crate) fn take(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     reply: Reply,
 ) -> CallResult<()> {
     if engine.snapshot.held.is_some() || engine.snapshot.leaving.is_some() {
-        let words = "a snapshot is held already; let it go first";
+        let words = "a snapshot is already held; release it first";
         return Err(Halt::refused(Code::InvalidState, words));
     }
     let token = engine.save_tokens.next();
@@ -75,9 +75,9 @@ pub(crate) fn take(
     Ok(())
 }
 
-/// Lets the copy go; the caller is told when it is gone. `false`: there is none.
+/// Releases the snapshot, and answers once it is deleted. Returns `false` if there is none.
 ///
-/// Errors: `invalid_state` while it is not whole yet, or goes already.
+/// Errors: `invalid_state` while it is being made or deleted.
 pub(crate) fn done(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -85,7 +85,7 @@ pub(crate) fn done(
 ) -> CallResult<bool> {
     let is_under_way = engine.snapshot.held.as_ref().is_some_and(|held| held.asked.is_some());
     if is_under_way || engine.snapshot.leaving.is_some() {
-        let words = "the snapshot is being taken or let go; wait until it is";
+        let words = "a snapshot is being created or released; wait for that to finish";
         return Err(Halt::refused(Code::InvalidState, words));
     }
     if engine.snapshot.held.take().is_none() {
@@ -110,7 +110,7 @@ pub(crate) fn taken(
     let Some(Copied { folder, files }) = copied else {
         engine.snapshot.held = None;
         if let Some(reply) = asked {
-            let words = "the snapshot could not be written; nothing of it is left";
+            let words = "the snapshot could not be written; its partial files were deleted";
             reply.refuse(cx, Refusal::new(Code::Internal, words));
         }
         return;
@@ -135,23 +135,23 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
     if ok {
         reply.result(cx, &Snapshotted::Released { released: true });
     } else {
-        let words = "the snapshot could not be deleted; the next start does it";
+        let words = "the snapshot could not be deleted; the daemon deletes it at its next start";
         reply.refuse(cx, Refusal::new(Code::Internal, words));
     }
 }
 
-/// Lets it go when its hour is over.
+/// Releases the held snapshot once its deadline has passed.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.snapshot.deadline().is_some_and(|until| until <= cx.mono()) {
         release(engine, cx);
     }
 }
 
-/// Lets it go, whether it is whole or not. Whoever waits for it is told that it will not come.
+/// Releases the snapshot, complete or not, and fails a call that waits for it.
 pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if let Some(held) = engine.snapshot.held.take() {
         if let Some(reply) = held.asked {
-            let words = "the snapshot was let go before it was whole";
+            let words = "the snapshot was released before it was complete";
             reply.refuse(cx, Refusal::new(Code::DaemonUnavailable, words));
         }
         drop_it(engine, cx);

@@ -1,4 +1,4 @@
-//! Which machine this home is: its keys, the machine its store belongs to, and what that adds up to.
+//! Holds this home's keys and device id, and derives its membership status.
 //! Spec: §4, §8.9, §3
 
 use messaging_core::code::{Code, Failure};
@@ -24,7 +24,7 @@ pub(crate) struct Home {
     pub(crate) pairing: Option<PairingFile>,
 }
 
-/// What this home is to its realm.
+/// This home's membership in its realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MemberStatus {
     /// In no realm yet.
@@ -45,9 +45,9 @@ pub(crate) struct Ready<'e> {
     pub(crate) realm: &'e Realm,
 }
 
-/// What the home and the realm say together.
+/// Questions that need both the home and the realm.
 impl DaemonEngine {
-    /// What this home is to its realm.
+    /// Returns this home's membership status.
     pub(crate) fn standing(&self) -> MemberStatus {
         let Some(machine) = &self.home.machine else { return MemberStatus::Outside };
         if !self.realm.names(machine) {
@@ -66,7 +66,7 @@ impl DaemonEngine {
     /// Errors: `no_identity` before a realm and without keys, `not_member` or `unknown_device` after a removal.
     pub(crate) fn ready(&self) -> Result<Ready<'_>, Failure> {
         let in_directory = self.realm.directory().is_some();
-        let words = if in_directory { NOT_BOUND } else { "this machine is in no team" };
+        let words = if in_directory { NOT_BOUND } else { "this device is not in a team" };
         let missing = Failure::new(Code::NoIdentity, words);
         match self.standing() {
             MemberStatus::Outside => Err(missing),
@@ -99,7 +99,8 @@ impl DaemonEngine {
         self.realm.stays().remove(device).filter(|stay| stay.person == own)
     }
 
-    /// The relay of this home's realm: a directory names its own for good, a team's stands in the settings. None before a realm.
+    /// Returns the realm's relay: pinned for a directory, from the settings for a team. `None`
+    /// without a realm.
     pub(crate) fn relay(&self) -> Option<&RelayUrl> {
         match self.realm.directory() {
             Some(directory) => Some(&directory.client.pins().url),
@@ -112,12 +113,14 @@ impl DaemonEngine {
         self.realm.team().is_some() && self.config.relay.is_none()
     }
 
-    /// Whether a host runs this home in its person's place: it binds the device, and nobody signs in here. Spec: §8.11
+    /// Whether a supervising host runs this home. The host binds the device, and no person signs
+    /// in. Spec: §8.11
     pub(crate) fn has_host(&self) -> bool {
         self.config.deployment.is_some()
     }
 
-    /// What this device is called and is from its binding on: its host's word, else the caller's. Spec: §8.11 `--label`
+    /// Returns the label and kind for a binding: the host's if there is one, else the caller's.
+    /// Spec: §8.11 `--label`
     pub(crate) fn named(
         &self,
         label: Option<Label>,
@@ -175,7 +178,7 @@ pub(crate) fn alarm(engine: &DaemonEngine) -> Option<DaemonAlarm> {
 
 /// Spec: §8.2
 pub(crate) const RESTORED: &str =
-    "This device runs from an older copy. Replace it before you use it.";
+    "This device was restored from an older backup. Replace its keys before you use it.";
 
 /// Spec: §8.2
-pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Check with people another way before you trust a new device.";
+pub(crate) const TWO_HISTORIES: &str = "The directory showed two different histories. Confirm new devices with their owners through another channel before you trust them.";

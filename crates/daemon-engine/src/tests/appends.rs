@@ -177,7 +177,7 @@ fn a_confirmation_of_another_entry_is_no_confirmation() {
     assert_eq!(heads(&bench)[0], 1);
     assert_eq!(
         bench.last_error(0),
-        Some("the relay confirmed another roster entry than this machine sent")
+        Some("the relay confirmed a different roster entry than this device sent")
     );
 }
 

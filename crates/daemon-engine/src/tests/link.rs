@@ -27,7 +27,12 @@ fn a_relay_that_names_another_origin_gets_no_hello() {
     bench.relay.origin = Some("ws://127.0.0.1:8081".to_owned());
     bench.advance(60_000);
     assert_eq!(bench.relay.heard_from(0, "hello"), 0);
-    assert_eq!(bench.last_error(0), Some("the relay names another origin than its own"));
+    assert_eq!(
+        bench.last_error(0),
+        Some(
+            "the relay calls itself by a different address (its --relay-id) than the one you connected to"
+        )
+    );
     assert!(dials(&bench, 0) <= 5, "it waits at least 15 s before it asks again");
     bench.relay.origin = None;
     bench.advance(30_000);
@@ -97,7 +102,7 @@ fn a_refused_hello_is_told_in_our_own_words() {
     bench.advance(2_000);
     bench.frame(0, &text::error(Code::NotMember, "SECRET WORDS OF THE RELAY", None));
     bench.close(0, Some(4001));
-    assert_eq!(bench.last_error(0), Some("the relay does not count this machine as a member"));
+    assert_eq!(bench.last_error(0), Some("the relay does not recognize this device as a member"));
     assert!(bench.engine(0).ready().is_ok(), "only the verified roster removes a machine");
 }
 
@@ -164,7 +169,7 @@ fn a_relay_that_answers_nothing_is_given_up() {
     bench.advance(59_000);
     assert!(bench.engine(0).link.is_ready());
     bench.advance(2_000);
-    assert_eq!(bench.last_error(0), Some("the relay did not answer what was sent"));
+    assert_eq!(bench.last_error(0), Some("the relay did not acknowledge the message"));
     bench.relay.silent = false;
     bench.advance(30_000);
     assert_eq!(bench.count(0, "SELECT count(*) FROM outbox"), 0);

@@ -160,7 +160,7 @@ fn a_new_home_is_told_what_happened_after_it_was_admitted() {
         lines(&notices(&mut bench, at)),
         [
             "New device on your account: 'c', admitted by the team's admin.",
-            "'b' is an admin of the team now."
+            "'b' is now a team admin."
         ]
     );
 }
@@ -177,7 +177,7 @@ fn another_role_is_told_on_all_devices_of_the_person_but_the_one_that_gave_it() 
         let told = notices(&mut bench, at);
         assert_eq!(
             lines(&told),
-            ["'desk' is no admin of the team any more.", "'desk' is an admin of the team now."]
+            ["'desk' is no longer a team admin.", "'desk' is now a team admin."]
         );
         assert_eq!((&told[0]["category"], told[0].get("device")), (&json!("alert"), None));
     }

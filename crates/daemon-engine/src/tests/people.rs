@@ -105,18 +105,19 @@ fn sentences_name_a_person_as_the_directory_verified_them() {
         (
             &bob,
             json!({}),
-            "For Bob: back to the defaults: lines open; their agents' lines open; requests to your agents ask you first; trust off.",
+            "For Bob: reset to the defaults: chat open; agent chat open; requests to your agents need your approval; trust off.",
         ),
         (
             &carol,
             json!({}),
-            "For Carol: back to the defaults: lines refused until you accept them; their agents' lines blocked; requests to your agents refused; trust off.",
+            "For Carol: reset to the defaults: chat refused until you accept them; agent chat blocked; requests \
+             to your agents refused; trust off.",
         ),
         // Whoever was granted anything is a contact.
         (
             &carol,
             json!({"ask": "request"}),
-            "For Carol: lines open; their agents' lines blocked; requests to your agents ask you first; trust off.",
+            "For Carol: chat open; agent chat blocked; requests to your agents need your approval; trust off.",
         ),
         (
             &alice,

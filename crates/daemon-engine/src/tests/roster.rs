@@ -121,7 +121,7 @@ fn a_live_entry_is_applied_within_twice_the_skew_and_not_past_it() {
     bench.relay.append(&stale);
     bench.settle();
     assert_eq!(seq(&bench, 1), 3, "not applied");
-    assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that does not verify"));
+    assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that failed verification"));
     // Fetched, the chain alone bounds it.
     bench.cut(1);
     bench.advance(2_000);
@@ -175,7 +175,7 @@ fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
     bench.relay.shows = Some(1);
     bench.advance(3_000);
     assert!(bench.engine(1).link.is_ready());
-    assert_eq!(bench.last_error(1), Some("the relay's roster is behind this machine's"));
+    assert_eq!(bench.last_error(1), Some("the relay's roster is behind this device's"));
 
     let mut bench = Bench::connected(&THREE);
     let other = other_history(&bench);
@@ -187,7 +187,7 @@ fn a_relay_behind_or_beside_this_machines_roster_is_told_of() {
     assert!(bench.engine(1).link.is_ready());
 }
 
-const BEHIND: &str = "the relay's roster is behind this machine's";
+const BEHIND: &str = "the relay's roster is behind this device's";
 
 /// A team whose relay has come back from a copy without its last three entries, and a message that waits for it.
 fn restored() -> (Bench, Session, Session, String) {
@@ -261,7 +261,7 @@ fn a_relay_that_went_on_without_its_lost_entries_is_told_of() {
     let (mut bench, ..) = restored();
     bench.relay.entry_nacks.extend([Code::RosterConflict; 3]);
     bench.advance(10_000);
-    assert_eq!(bench.last_error(0), Some("the relay's roster contradicts this machine's"));
+    assert_eq!(bench.last_error(0), Some("the relay's roster contradicts this device's"));
     assert_eq!(bench.relay.heard_from(0, "roster.return"), 1);
     assert!(bench.engine(0).link.takes_mail(), "as with any other history");
 }
@@ -332,7 +332,7 @@ fn an_admins_rekey_is_told_and_no_alarm_and_ones_own_lost_key_is_one() {
     let rekey = entry(&bench, &Op::MemberRekey { machine: bench.machine(1), enc }, bench.now.wall);
     bench.relay.append(&rekey);
     bench.settle();
-    assert_eq!(bench.last_error(1), Some("an admin replaced this machine's encryption key"));
+    assert_eq!(bench.last_error(1), Some("an admin replaced this device's encryption key"));
     assert_eq!(crate::realm::home::alarm(bench.engine(1)), None);
 
     let op = Op::MemberRekey { machine: bench.machine(2), enc };
@@ -431,7 +431,7 @@ fn an_entry_that_follows_and_does_not_verify_ends_the_link_for_a_while() {
     let junk = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
     let asked = bench.ask_for_more(1);
     bench.frame(1, &text::roster(Some(&asked), [junk.to_string().as_str()], false));
-    assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that does not verify"));
+    assert_eq!(bench.last_error(1), Some("the relay sent a roster entry that failed verification"));
     assert!(!bench.engine(1).link.is_ready());
     bench.advance(14_000);
     assert!(!bench.engine(1).link.is_ready());

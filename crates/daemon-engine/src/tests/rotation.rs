@@ -325,12 +325,12 @@ fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
     let old = current(&bench);
     pass(&mut bench, 20 * DAY);
     assert_eq!((rekeys(&bench), home::alarm(bench.engine(1))), (1, None));
-    assert_eq!(bench.last_error(1), Some("an admin replaced this machine's encryption key"));
+    assert_eq!(bench.last_error(1), Some("an admin replaced this device's encryption key"));
     bench.configure(1, |_| {});
     bench.admin(1);
     assert_eq!(
         bench.last_error(1),
-        Some("an admin replaced this machine's encryption key"),
+        Some("an admin replaced this device's encryption key"),
         "told at every start"
     );
     let rotated = rotate(&mut bench).unwrap();

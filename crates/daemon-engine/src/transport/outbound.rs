@@ -1,8 +1,8 @@
-//! What this machine says: sealed, recorded and queued in one transaction.
+//! Seals, records and queues an outgoing message in one transaction.
 //! Spec: §5 "Sealing", §8.2 `msg.send`, §6.1
 //!
-//! The record names the envelope, and the queued text is sealed. What an agent wrote is kept beside the record, for its
-//! person, unless `retention.sentText` says otherwise.
+//! Queuing only marks the outbox as due; `DaemonEngine::run_due` flushes it after the input. An
+//! agent's text is stored beside the record for its person, unless `retention.sentText` is off.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::{Class, End, SealedType};
@@ -51,7 +51,7 @@ pub(crate) struct Mail<'a> {
     pub(crate) context_id: &'a str,
     pub(crate) task_id: Option<Ulid>,
     pub(crate) reply_to: Option<Ulid>,
-    /// What it goes back to.
+    /// Its position in a message chain.
     pub(crate) place: &'a CausalPosition,
     /// The whole payload, of the message's shape.
     pub(crate) payload: &'a Value,
@@ -72,7 +72,7 @@ pub(crate) struct Prepared {
     /// Its record, in `accepted`.
     pub(crate) row: SentRow,
     place: CausalPosition,
-    /// What it says, when that is kept.
+    /// The text, if sent text is stored.
     copy: Option<String>,
     sealed: Sealed,
 }
@@ -130,8 +130,8 @@ pub(crate) fn refused(
     Ok(row)
 }
 
-/// Sends what was prepared: its record, its sealed envelope in the outbox; or, to this very machine, delivered at once, and
-/// then the record says how far it came.
+/// Stores a prepared message and queues its envelope. Mail to this device is delivered at once, and
+/// its record has the resulting stage.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -248,7 +248,7 @@ pub(crate) fn seal_letter(
     seal_as(engine, cx, letter, None)
 }
 
-/// The same, under the id of an envelope that it replaces, if one is given.
+/// Seals an envelope, under the id of the one it replaces if that is given.
 pub(crate) fn seal_as(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -258,7 +258,7 @@ pub(crate) fn seal_as(
     let ready = engine.ready()?;
     let in_directory = ready.realm.directory().is_some();
     let code = if in_directory { Code::UnknownDevice } else { Code::NoRecipients };
-    let gone = Failure::new(code, "that machine was removed");
+    let gone = Failure::new(code, "that device was removed");
     let recipient = ready.realm.device(&letter.to.device).ok_or(gone)?;
     let (realm, anchor) = ready.realm.id().zip(ready.realm.anchor()).ok_or(gone)?;
     let from = End {
@@ -325,7 +325,7 @@ pub(crate) fn queue(
             keys: &sealed.keys,
         },
     )?;
-    // A device answers by itself, to whoever writes.
+    // Automatic answers go to any sender.
     if kind != SealedType::Receipt {
         realm::note_contact(engine, cx, person);
     }

@@ -1,7 +1,7 @@
-//! The outbox: sealed envelopes go to the relay oldest first, and stay until it has them.
+//! Sends queued envelopes to the relay, oldest first, until it acknowledges them.
 //! Spec: §7 "send", §8.4, §15.10
 //!
-//! The rows are the truth; in memory stands only what this link has in flight.
+//! The rows are the source of truth. Memory holds only what is in flight on this link.
 
 mod reseal;
 
@@ -27,10 +27,10 @@ use crate::store::outbox::{self, OutboxRow};
 use crate::transport::link;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// What is known of the rows without reading them.
+/// A summary of the outbox rows, in memory.
 #[derive(Debug)]
 pub(crate) struct Outbox {
-    /// What the relay has not answered on this link, by id, with when it was sent.
+    /// The envelopes that the relay has not answered on this link, with their send times.
     in_flight: BTreeMap<Ulid, Mono>,
     /// Something may be sendable now.
     changed: bool,
@@ -80,7 +80,7 @@ pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     Ok(())
 }
 
-/// Somebody was read: what waited for that goes, or ends. What the relay put off keeps its time.
+/// Releases mail that waited for a lookup. Mail that the relay deferred keeps its retry time.
 pub(crate) fn looked_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     release(engine, cx, Code::DirectoryUnavailable)
 }
@@ -105,7 +105,7 @@ pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, St
     Ok(limit.map(|(code, retry_at)| Waiting { code, retry_at }))
 }
 
-/// Whether the relay is about to take or refuse a message, or a copy of a line.
+/// Whether the relay's answer to a message or a chat copy is imminent.
 pub(crate) fn is_pending(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -114,7 +114,7 @@ pub(crate) fn is_pending(
     Ok(engine.link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
 }
 
-/// Lets go what was put off with `code`.
+/// Releases the mail that was deferred with `code`.
 fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
     if outbox::has_put_off(cx.tx, code, cx.wall())? {
         outbox::release(cx.tx, code, cx.wall())?;
@@ -130,7 +130,7 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
         return Ok(());
     }
     if engine.outbox.in_flight.values().any(|at| now.since(*at) >= ANSWER_MS) {
-        return link::give_up(engine, cx, "the relay did not answer what was sent");
+        return link::give_up(engine, cx, "the relay did not acknowledge the message");
     }
     if !engine.outbox.changed && engine.outbox.wake.is_none_or(|at| at > now) {
         return Ok(());
@@ -145,7 +145,7 @@ pub(crate) fn flush(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
         }
         let bound = if row.fresh_needed { Freshness::First } else { Freshness::Usual };
         if !key_directory::may_go_out(engine, cx, &row.to_person, bound)? {
-            // What is known of them is looked at first; then it goes, or ends here.
+            // The recipient is looked up first; then the mail is sent or fails.
             outbox::put_off(cx.tx, row.seq, Code::DirectoryUnavailable, cx.wall().plus(60_000))?;
             continue;
         }
@@ -189,7 +189,7 @@ pub(crate) fn acked(
     engine.outbox.in_flight.remove(id);
     engine.outbox.changed = true;
     if std::mem::take(&mut engine.outbox.failing) {
-        // It can store again: nothing waits for its own next try.
+        // The relay can store again, so retry everything now.
         release(engine, cx, Code::Internal)?;
     }
     relayed(engine, cx, id)
@@ -236,20 +236,20 @@ pub(crate) fn nacked(
         Code::RateLimited if row.asks => end(engine, cx, &row, Stage::Rejected, Some(nack.code)),
         Code::RateLimited => {
             let wait = nack.retry_after_ms.unwrap_or_else(|| doubling(&row, 5_000, 300_000));
-            // Whatever the relay says: later mail to the same machine waits behind this.
+            // Later mail to the same device waits behind this, whatever the code.
             let wait = wait.min(LONGEST_WAIT_MS);
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
             if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(engine, cx, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
-            // What it refuses again, though it stores other mail, keeps to its own growing wait: else all of that would go once
-            // more with each message that gets through.
+            // Mail that is refused again keeps its own back-off. Otherwise all of it would be
+            // resent after each success.
             engine.outbox.failing |= row.code != Some(nack.code);
             let wait = doubling(&row, 1_000, 60_000);
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))
         }
         Code::RosterConflict if row.code != Some(Code::RosterConflict) => {
-            // It waits for the entries; should they never come, it is tried once more all the same.
+            // It waits for the entries, and is retried once more if they never come.
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(60_000))?;
             link::sync_for_outbox(engine, cx);
             Ok(())
@@ -263,7 +263,7 @@ pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     release(engine, cx, Code::RosterConflict)
 }
 
-/// Lets go what waits for a time that no refusal sets: the clock was ahead when it was put off, and is right again.
+/// Releases mail whose retry time was set while the clock was ahead.
 pub(crate) fn unstick(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let latest = cx.wall().plus(LONGEST_WAIT_MS);
     if outbox::waits_past(cx.tx, latest)? {
@@ -284,7 +284,7 @@ pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     Ok(())
 }
 
-/// Ends every row: this machine was removed, and nobody takes anything from it.
+/// Fails every queued envelope, because this device was removed.
 pub(crate) fn abandon(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let code = engine.realm.stranger();
     for row in outbox::all(cx.tx)? {
@@ -308,7 +308,7 @@ fn end(
     stages::advance(engine, cx, &row.id, stage, code)
 }
 
-/// Withdraws an envelope that the relay has not acknowledged. Nobody is told.
+/// Silently withdraws an envelope that the relay has not acknowledged.
 pub(crate) fn withdraw(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -347,7 +347,7 @@ fn doubling(row: &OutboxRow, first_ms: u64, most_ms: u64) -> u64 {
     (first_ms << doublings).min(most_ms)
 }
 
-/// What a new link may have mended.
+/// The refusals that a new connection may resolve.
 const RELEASED: [Code; 6] = [
     Code::Expired,
     Code::Internal,

@@ -1,4 +1,4 @@
-//! Everything that can happen to the engine, and everything it can wish for.
+//! Lists the engine's inputs and effects.
 //! Spec: §7, §8.2, §8.1
 
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
@@ -26,7 +26,7 @@ pub enum Tier {
 }
 
 impl Tier {
-    /// The tier's word in a log line.
+    /// Returns the tier's name for the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -45,7 +45,8 @@ pub struct ProcessId {
     pub start: u64,
 }
 
-/// Whom a client's process descends from, as the kernel says it and the client does not. Empty where the kernel does not tell.
+/// The ancestors of a client's process, from the kernel and not from the client. Empty where the
+/// kernel does not tell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
     /// The program that runs the agent, if the client is an agent's server or hook: the nearest ancestor that is no shell, or
@@ -55,7 +56,7 @@ pub struct Lineage {
     pub ancestors: Vec<ProcessId>,
 }
 
-/// One try at a connection to a relay. A late word about an old one cannot touch its successor.
+/// Identifies one connection attempt to a relay, so that a late event cannot affect its successor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkId(pub u64);
 
@@ -84,7 +85,7 @@ pub enum LinkFault {
     NoRoots,
     /// The relay's certificate is not one.
     BadCertificate,
-    /// The relay's certificate is by nobody whom this machine knows.
+    /// The relay's certificate has an unknown issuer.
     UnknownIssuer,
     /// The relay's certificate is for another name.
     OtherName,
@@ -108,7 +109,7 @@ pub enum LinkFault {
     Silent,
     /// A frame was larger than allowed.
     FrameTooLarge,
-    /// What was sent is not the WebSocket protocol, or not text.
+    /// The data is not WebSocket, or not text.
     Protocol,
     /// The operating system refused.
     Io,
@@ -121,26 +122,28 @@ impl LinkFault {
         match self {
             Self::Closed => "the connection closed",
             Self::Unresolved => "the relay's host name was not found",
-            Self::Refused => "the relay does not answer",
+            Self::Refused => "the relay is not responding",
             Self::TimedOut => "the relay did not answer in time",
-            Self::NotLoopback => "an unencrypted relay must be on this machine",
+            Self::NotLoopback => "an unencrypted relay must be on localhost",
             Self::Full => "the relay is full",
-            Self::Tls => "no secure connection with the relay",
-            Self::NoRoots => "this machine has no certificates to know a relay by",
+            Self::Tls => "the TLS handshake with the relay failed",
+            Self::NoRoots => "this device has no trusted root certificates",
             Self::BadCertificate => "the relay's certificate was not accepted",
             Self::UnknownIssuer => "the relay's certificate has an unknown issuer",
             Self::OtherName => "the relay's certificate is for another host name",
-            Self::NotAtThisTime => "the relay's certificate is not valid at this machine's time",
+            Self::NotAtThisTime => {
+                "the relay's certificate is not valid at this device's current time"
+            }
             Self::Expired => "the relay's certificate has expired",
             Self::CaAsServer => "the relay uses a CA certificate as its server certificate",
-            Self::ProxyUnknown => "the proxy's address is not understood",
-            Self::ProxySilent => "the proxy does not answer",
-            Self::ProxyPassword => "the proxy wants another user or password",
-            Self::ProxyRefused => "the proxy did not let the connection through",
+            Self::ProxyUnknown => "the proxy's address is invalid",
+            Self::ProxySilent => "the proxy is not responding",
+            Self::ProxyPassword => "the proxy requires a valid user name and password",
+            Self::ProxyRefused => "the proxy refused the connection",
             Self::Upgrade => "the relay refused the connection",
-            Self::Silent => "the relay fell silent",
-            Self::FrameTooLarge => "the relay sent too large a frame",
-            Self::Protocol => "the relay broke the protocol",
+            Self::Silent => "the relay stopped responding",
+            Self::FrameTooLarge => "the relay sent an oversized frame",
+            Self::Protocol => "the relay violated the protocol",
             Self::Io => "the connection failed",
         }
     }
@@ -157,12 +160,12 @@ pub enum In {
         conn: ConnId,
         /// Its socket.
         tier: Tier,
-        /// Who started it.
+        /// The client's ancestors.
         lineage: Lineage,
     },
     /// A client's request, its shape checked.
     IpcRequest {
-        /// Whose it is.
+        /// The connection.
         conn: ConnId,
         /// The request.
         request: Request,
@@ -190,33 +193,33 @@ pub enum In {
         link: LinkId,
         /// The close code, when one was received.
         close: Option<u16>,
-        /// What happened.
+        /// The reason.
         why: LinkFault,
     },
-    /// A file write that was wished for has ended.
+    /// A requested file write has ended.
     Saved {
         /// Which.
         token: SaveToken,
-        /// Whether the file now says what it should, durably.
+        /// Whether the write is durable.
         ok: bool,
     },
     /// An attempt to wake a client has ended.
     Woken {
         /// Which.
         call: WakeId,
-        /// How.
+        /// The outcome.
         end: WakeEnd,
     },
     /// A request to the account service has ended.
     Answered {
         /// Which.
         id: WebId,
-        /// What came back, if anything did.
+        /// The response, if any.
         answer: Option<WebAnswer>,
     },
     /// The machine slept, or its clock was set.
     Woke,
-    /// A copy of the home that was wished for is whole, or could not be made and is gone.
+    /// A requested snapshot is complete, or has failed and is deleted.
     Snapshotted {
         /// Which.
         token: SaveToken,
@@ -229,12 +232,12 @@ pub enum In {
     Stop,
 }
 
-/// Everything the engine can wish for. The shell carries it out in order.
+/// The effects that the engine can emit. The shell carries them out in order.
 #[derive(Debug)]
 pub enum Out {
     /// Sends a line to a client.
     IpcSend {
-        /// To whom.
+        /// The connection.
         conn: ConnId,
         /// The line, with its line feed.
         line: Vec<u8>,
@@ -243,7 +246,7 @@ pub enum Out {
     },
     /// Closes a client's connection.
     IpcClose {
-        /// Whose.
+        /// The connection.
         conn: ConnId,
     },
     /// Opens a link. One that is still open is given up.
@@ -323,7 +326,7 @@ pub enum Out {
     Wake {
         /// Names the attempt.
         call: WakeId,
-        /// Whom to ask.
+        /// The host to call.
         host: WakeHost,
         /// The envelopes that wait, at most 16.
         ids: Vec<Ulid>,
@@ -358,10 +361,10 @@ pub enum Out {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WakeId(pub u64);
 
-/// Whom to call.
+/// The way to wake a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WakeHost {
-    /// An OpenCode service, by what the session said of it.
+    /// An OpenCode service, as the session described it.
     Opencode {
         /// The service's process.
         pid: u32,
@@ -374,7 +377,7 @@ pub enum WakeHost {
     Command {
         /// The session's name.
         session: SessionName,
-        /// What is run.
+        /// The command to run.
         command: WakeCommand,
     },
 }
@@ -396,7 +399,7 @@ pub enum WakeEnd {
     Refused,
     /// The host's registration is not there.
     NoRegistration,
-    /// Somebody else may write the registration, or it is not a plain file.
+    /// Another user can write the registration, or it is not a regular file.
     NotPrivate,
     /// The registration is not what it should be.
     Malformed,
@@ -406,7 +409,7 @@ pub enum WakeEnd {
     NotLoopback,
     /// The command is not there or cannot be started.
     NotStarted,
-    /// Somebody else may write the command, or it is not a plain file.
+    /// Another user can write the command, or it is not a regular file.
     UnsafeCommand,
     /// The command ended with another status.
     Failed,
@@ -415,7 +418,7 @@ pub enum WakeEnd {
 }
 
 impl WakeEnd {
-    /// The word of the log.
+    /// Returns the name for the log.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

@@ -10,21 +10,21 @@ use messaging_dev_issuer::{DevIssuer, Settings};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::stop::StopSignal;
 
-/// An account service for development: signs tokens for whoever asks, and fails on demand.
+/// Run an account service for development, which signs tokens for anyone and can simulate failures
 ///
-/// It listens on 127.0.0.1 alone, and makes new keys at each start. Its page shows what can be tried.
+/// Listens only on 127.0.0.1, and generates new keys at each start. Its web page lists the available actions.
 #[derive(Parser)]
 #[command(name = "messaging-dev-issuer", version)]
 struct Flags {
-    /// The port to listen on; 0 takes a free one
+    /// Listen on this port; 0 picks a free port
     #[arg(long, default_value_t = 8090)]
     port: u16,
 
-    /// What its tokens are for: the `--resource` of the relay
+    /// Issue tokens for this resource, the relay's `--resource`
     #[arg(long, default_value = "https://messaging.example")]
     resource: String,
 
-    /// Where the relay publishes its service keys; without it nobody reads the account events
+    /// Fetch the relay's service keys from this URL; required to read the account events
     #[arg(long, value_name = "URL")]
     client_keys: Option<String>,
 }

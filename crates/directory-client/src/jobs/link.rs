@@ -104,7 +104,8 @@ impl DirectoryClient {
         let now = step.now.mono;
         for job in &mut self.jobs.all {
             if matches!(job.doing, Doing::Link(_)) {
-                job.end = Some(Err(refused(Code::InvalidState, "another link took its place")));
+                job.end =
+                    Some(Err(refused(Code::InvalidState, "the link was replaced by a newer one")));
             }
         }
         let until = now.plus(LINK_TTL_MS);

@@ -80,7 +80,7 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
         expires_in: u64,
         interval: Option<u64>,
     }
-    let unread = unavailable("Jelly ID gave no code to sign in with");
+    let unread = unavailable("Jelly ID returned no sign-in code");
     // The resource is there, and its device sign-in is switched off.
     if let Some("invalid_client" | "unauthorized_client" | "invalid_target") =
         answer.filter(|answer| matches!(answer.status, 400 | 401)).and_then(refusal).as_deref()
@@ -97,7 +97,7 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
     }
     let page = begun.verification_uri;
     if !is_of(issuer, &page) || !is_plain(&page) || page.contains(begun.user_code.as_str()) {
-        return Err(unavailable("Jelly ID named a sign-in page that is not shown"));
+        return Err(unavailable("Jelly ID returned a sign-in URL that is not safe to show"));
     }
     Ok(Offer {
         device_code: begun.device_code.into_string(),

@@ -18,7 +18,7 @@ impl<const MIN: usize, const MAX: usize> Printable<MIN, MAX> {
         if printable && (MIN..=MAX).contains(&text.len()) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(Rule("printable ASCII of a length within the bounds"))
+            Err(Rule("printable ASCII within the length limits"))
         }
     }
 
@@ -58,7 +58,7 @@ impl<const MIN: u64, const MAX: u64, const DEFAULT: u64> Count<MIN, MAX, DEFAULT
         if (MIN..=MAX).contains(&number) {
             Ok(Self(number))
         } else {
-            Err(Rule("a whole number within the bounds"))
+            Err(Rule("a whole number within the allowed range"))
         }
     }
 

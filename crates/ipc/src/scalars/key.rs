@@ -49,7 +49,7 @@ impl<const MAX: usize> Secret<MAX> {
         if (1..=MAX).contains(&text.chars().count()) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(Rule("a text of a length within the bounds"))
+            Err(Rule("a text within the length limits"))
         }
     }
 

@@ -231,7 +231,7 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     let (id, task) = (sent["id"].as_str().unwrap(), sent["taskId"].as_str().unwrap());
     wait("the hold", || (planner.call("read", json!({"id": id}))["stage"] == "held").then_some(()));
     let note = &planner.call("read", json!({"id": id}))["note"];
-    assert_eq!(note, "Their person answers a request card first.");
+    assert_eq!(note, "Their person must approve the request first.");
     assert_eq!(worker.call("inbox", json!({}))["items"], json!([]));
 
     bob.ok(&["request", "once", id, "--yes"]);

@@ -70,7 +70,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     assert_eq!(
         alice.fails(&["snapshot", "--to", to.to_str().unwrap()]),
         failure(2, "invalid_request"),
-        "nothing is written over"
+        "will not be overwritten"
     );
     // One that a program holds goes when it is let go, when the daemon stops, and when the next one starts.
     let held = alice.call("daemon.snapshot", json!({}));
@@ -79,8 +79,8 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let second = house.path().join("tuesday");
     let args = ["snapshot", "--to", second.to_str().unwrap()];
     assert_eq!(alice.fails(&args), failure(1, "invalid_state"));
-    assert_eq!(alice.ok(&["snapshot", "--release"]), "let go\n");
-    assert_eq!(alice.ok(&["snapshot", "--release"]), "none was held\n");
+    assert_eq!(alice.ok(&["snapshot", "--release"]), "released the snapshot\n");
+    assert_eq!(alice.ok(&["snapshot", "--release"]), "no snapshot was held\n");
     assert!(!folder.exists());
     alice.call("daemon.snapshot", json!({}));
     alice.stop();
@@ -113,7 +113,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     assert_eq!(back.fails(&["send", "bob/desk", "x"]), failure(4, "no_identity"));
     // To found or to join is no way out of this.
     let said = back.run(&["send", "bob/desk", "x"]).stderr;
-    assert!(said.contains("Next: put a copy of identity.json back"), "{said}");
+    assert!(said.contains("Next: restore identity.json from a backup"), "{said}");
     let url = house.relay.url();
     let found = ["team", "create", "--relay", &url, "--name", "other", "--person", "alice"];
     assert_eq!(
@@ -122,7 +122,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     );
     let doctor = back.run(&["doctor"]);
     assert_eq!(doctor.status, 9);
-    assert!(doctor.stdout.contains("put a copy of identity.json back"), "{doctor:?}");
+    assert!(doctor.stdout.contains("restore identity.json from a backup"), "{doctor:?}");
 
     back.stop();
     fs::write(home.join("identity.json"), &keys).unwrap();
@@ -158,12 +158,13 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     assert_eq!(back.fails(&["identity", "rotate-enc"]), failure(1, "invalid_state"));
     assert_eq!(back.fails(&["team", "invite", "carol"]), failure(1, "invalid_state"));
     let doctor = back.run(&["doctor"]);
-    assert!(doctor.status == 9 && doctor.stdout.contains("older copy"), "{doctor:?}");
+    assert!(doctor.status == 9 && doctor.stdout.contains("older backup"), "{doctor:?}");
     // The minute in which alarms are told begins at once when the machine wakes.
     back.connected();
     wait("the notice", || {
         let notices = back.call("notice.list", json!({}));
-        let text = "This device runs from an older copy. Replace it before you use it.";
+        let text =
+            "This device was restored from an older backup. Replace its keys before you use it.";
         notices["notices"].as_array()?.iter().any(|notice| notice["line"] == text).then_some(())
     });
 

@@ -126,7 +126,7 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
     planner.call("send", json!({"to": "bob/worker", "text": "All.", "replyTo": task}));
     let text = wait("the hold", || stop(&["--hold-stop"]));
     assert!(
-        text.contains("word from alice/planner@laptop on task") && text.contains("All."),
+        text.contains("update from alice/planner@laptop on task") && text.contains("All."),
         "{text}"
     );
     let again = json!({"stop_hook_active": true});

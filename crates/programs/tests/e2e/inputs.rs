@@ -76,6 +76,22 @@ fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
 }
 
 #[test]
+fn a_mistyped_name_is_shown_with_a_suggestion() {
+    let house = House::new();
+    let (alice, _bob) = house.two();
+    for command in [&["send", "bbo", "hi"][..], &["dm", "bbo", "hi"], &["dm", "bbo"]] {
+        let ran = alice.run(command);
+        assert_eq!(ran.stderr, "not_found: unknown person \"bbo\"\nNext: did you mean \"bob\"?\n");
+    }
+    let ran = alice.run(&["send", "carl", "hi"]);
+    assert!(ran.stderr.ends_with("\"carl\"\nNext: check the name with `messaging team list`.\n"));
+    let ran = alice.run(&["send", "me/api", "hi"]);
+    assert!(ran.stderr.contains("agent \"alice/api\" is not running; "), "{}", ran.stderr);
+    let ran = alice.run(&["config", "get", "log.levle"]);
+    assert!(ran.stderr.ends_with("Next: did you mean log.level?\n"), "{}", ran.stderr);
+}
+
+#[test]
 fn a_daemon_starts_with_settings_saved_as_utf16() {
     let house = House::new();
     let mut alice = house.founder("alice", "laptop");

@@ -83,7 +83,7 @@ fn a_member_that_is_offline_is_removed() {
         let status = bob.json(&["status"]);
         status["status"]["relay"]["lastError"].as_str().map(ToOwned::to_owned)
     });
-    assert_eq!(words, "the relay does not count this machine as a member");
+    assert_eq!(words, "the relay does not recognize this device as a member");
     assert_eq!(binding(&bob), "bound");
     assert_eq!(bob.fails(&["send", "carol/reader@pc", "from outside"]), failure(4, "not_member"));
     assert!(bob.agent("api").texts().is_empty(), "its queue is gone");

@@ -78,12 +78,15 @@ fn each_overview_mentions_everything_that_waits() {
     };
     for command in ["status", "notices"] {
         assert!(
-            ["1 unread message", "1 unread chat line"].iter().all(|it| all(command).contains(it)),
+            ["1 unread message", "1 unread chat message"]
+                .iter()
+                .all(|it| all(command).contains(it)),
             "{command}"
         );
     }
     assert!(
-        all("inbox").contains("need your decision") && all("inbox").contains("1 unread chat line")
+        all("inbox").contains("need your decision")
+            && all("inbox").contains("1 unread chat message")
     );
     alice.ok(&["read", "last"]);
     assert!(!all("status").contains("unread message") && !all("notices").contains("alice/api"));

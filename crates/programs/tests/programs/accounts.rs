@@ -193,7 +193,7 @@ fn a_home_in_no_directory_is_told_to_name_one_and_a_team_has_no_accounts() {
     let daemon = FakeDaemon::start(|_, _| Step::Result(status(true)));
     let ran = with(&daemon, &["login", "relay.example", "--yes"]);
     assert_eq!(ran.status, 1, "{ran:?}");
-    assert!(ran.stderr.starts_with("invalid_state: this home is in a team"), "{}", ran.stderr);
+    assert!(ran.stderr.starts_with("invalid_state: this home belongs to a team"), "{}", ran.stderr);
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn a_sign_in_shows_page_code_and_fingerprint_and_no_link_with_the_code() {
     // What the device is stays as it was.
     assert_eq!(last(&signs_in, "device.login"), json!({"kind": "server"}));
     let elsewhere = with(&signs_in, &["login", "other.example"]);
-    assert!(elsewhere.stderr.contains("another directory"), "{}", elsewhere.stderr);
+    assert!(elsewhere.stderr.contains("another key directory"), "{}", elsewhere.stderr);
     assert_eq!(with(&signs_in, &["login", "cancel"]).status, 0);
 }
 
@@ -226,7 +226,7 @@ fn who_is_signed_in_is_told_so_and_signs_in_again_only_on_request() {
     let ran = with(&daemon, &["login"]);
     assert_eq!((ran.status, calls(&daemon, "device.login")), (0, 0), "{ran:?}");
     assert!(ran.stdout.contains("Alice Smith (alice)"), "{ran:?}");
-    assert!(ran.stderr.contains("signed in already"), "{ran:?}");
+    assert!(ran.stderr.contains("already signed in"), "{ran:?}");
     assert_eq!(with(&daemon, &["login", "--json"]).json()["binding"], "bound");
     assert_eq!(with(&daemon, &["login", "--anew"]).status, 0);
     assert_eq!(calls(&daemon, "device.login"), 1);
@@ -254,19 +254,19 @@ fn a_sign_in_that_came_to_nothing_says_why_and_what_to_do() {
         (
             json!({"state": "failed", "purpose": "bind", "code": "expired", "message": "it ended"}),
             1,
-            "expired: it ended\nNext: run the command again: a code is good for ten minutes.\n",
+            "expired: it ended\nNext: run the command again: a code is valid for ten minutes.\n",
         ),
         (
             json!({"state": "failed", "purpose": "bind", "code": "device_limit", "message": "ten"}),
             1,
-            "device_limit: ten\nNext: run `messaging device remove` on a device that is signed in",
+            "device_limit: ten\nNext: run `messaging device remove` on a signed-in device",
         ),
         (
             json!({"state": "cancelled", "purpose": "bind"}),
             1,
             "invalid_state: the sign-in was cancelled",
         ),
-        (json!({"state": "idle"}), 1, "invalid_state: the daemon was started anew"),
+        (json!({"state": "idle"}), 1, "invalid_state: the daemon restarted"),
     ] {
         let state_now = state.clone();
         let daemon = FakeDaemon::start(move |method, _| match method {
@@ -324,19 +324,20 @@ fn a_link_is_a_picture_where_it_fits() {
 fn a_device_is_let_in_after_its_digits_were_typed() {
     let approving = daemon("bound");
     for (digits, exit, said) in
-        [("123 456\n", 0, "let phone in"), ("654321\n", 1, "do not let it in")]
+        [("123 456\n", 0, "approved phone"), ("654321\n", 1, "do not approve it")]
     {
-        let (screen, status) = typed(command(&approving, &["approve", LINK]), "shows: ", digits);
-        let asked = screen.split("The six digits").next().unwrap();
+        let (screen, status) =
+            typed(command(&approving, &["approve", LINK]), "new device: ", digits);
+        let asked = screen.split("Six-digit code").next().unwrap();
         // The new device's own fingerprint, and not this one's.
         assert!(asked.contains(SAS) && asked.contains("phone"), "{screen}");
-        assert!(asked.contains("another device of yours is called so"), "{screen}");
+        assert!(asked.contains("another of your devices has this label"), "{screen}");
         assert_eq!(status, Some(exit), "{screen}");
         assert!(screen.contains(said), "{screen}");
     }
     let fingerprint = messaging_core::keys::fingerprint(&PHONE.parse().unwrap());
     let ran = fed(approving.home(), format!("{LINK}\n{SAS}\n").as_bytes(), &["approve"]);
-    assert_eq!((ran.status, ran.stdout.as_str()), (0, "let phone in\n"), "{ran:?}");
+    assert_eq!((ran.status, ran.stdout.as_str()), (0, "approved phone\n"), "{ran:?}");
     assert!(ran.stderr.contains(&fingerprint), "{}", ran.stderr);
     let before = calls(&approving, "device.approve");
     for (input, args) in
@@ -385,7 +386,10 @@ fn keys_are_replaced_by_one_sign_in_after_the_other() {
     assert_eq!(calls(&daemon, "identity.replace"), 3);
     assert_eq!(ran.stderr.matches("WDJB-MJHT").count(), 2, "{}", ran.stderr);
     let (screen, status) = typed(command(&daemon, &["replace"]), "[y/N]", "\n");
-    assert!(screen.contains("Replace these keys. You sign in 2 times."), "{screen}");
+    assert!(
+        screen.contains("Replace these keys. You will be asked to sign in 2 times."),
+        "{screen}"
+    );
     assert_eq!((status, calls(&daemon, "identity.replace")), (Some(1), 3));
 }
 
@@ -396,9 +400,9 @@ fn an_account_is_erased_after_two_answers_or_one_long_word() {
     assert_eq!((ran.status, calls(&erasing, "directory.erase")), (2, 0), "--yes is not enough");
     let id = format!("{ME}\n");
     for (steps, erased) in [
-        (&[("[y/N]", "y\n"), ("to erase it: ", "alice\n")][..], 0),
+        (&[("[y/N]", "y\n"), ("to confirm: ", "alice\n")][..], 0),
         (&[("[y/N]", "n\n")], 0),
-        (&[("[y/N]", "y\n"), ("to erase it: ", id.as_str())], 1),
+        (&[("[y/N]", "y\n"), ("to confirm: ", id.as_str())], 1),
     ] {
         let (screen, status) = played(command(&erasing, &["erase"]), steps);
         assert!(screen.contains("All of it.") && screen.contains("desk, phone"), "{screen}");
@@ -413,9 +417,9 @@ fn an_account_is_erased_after_two_answers_or_one_long_word() {
 fn a_home_in_a_directory_says_what_it_lacks_and_the_step_for_it() {
     for (binding, shown, step) in [
         ("none", "not signed in", "`messaging login`"),
-        ("attest-due", "vouched for anew", "`messaging login`"),
+        ("attest-due", "must sign in again", "`messaging login`"),
         ("removed", "removed from its account", "another home"),
-        ("replace", "new keys wait", "`messaging replace`"),
+        ("replace", "key replacement is unfinished", "`messaging replace`"),
     ] {
         let daemon = daemon(binding);
         for args in [&["status"][..], &["doctor", "--full"]] {
@@ -431,9 +435,9 @@ fn a_home_in_a_directory_says_what_it_lacks_and_the_step_for_it() {
 #[test]
 fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
     for (alarm, directory, shown, step) in [
-        ("restored", "ok", "an older copy", "`messaging replace`"),
+        ("restored", "ok", "an older backup", "`messaging replace`"),
         ("keys_missing", "ok", "keys are missing", "`messaging replace`"),
-        ("directory", "alarm", "two different histories", "ask people another way"),
+        ("directory", "alarm", "two different histories", "through another channel"),
     ] {
         let daemon = FakeDaemon::start(move |method, _| match method {
             "daemon.status" => {
@@ -466,8 +470,8 @@ fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
 #[test]
 fn a_directory_that_was_not_reached_for_two_hours_is_told_from_one_whose_link_just_went() {
     for (unchecked, in_status, in_doctor) in [
-        (false, "not reached now", "it cannot be checked now"),
-        (true, "not reached for two hours", "it was not reached for two hours"),
+        (false, "unreachable", "cannot be checked now"),
+        (true, "unreachable for two hours", "unreachable for two hours"),
     ] {
         let daemon = FakeDaemon::start(move |method, _| match method {
             "daemon.status" => {

@@ -76,7 +76,7 @@ fn a_card_is_printed_alone_and_its_machine_beside_it() {
 fn whom_a_card_adds_is_said_and_confirmed() {
     let daemon = daemon("joined");
     let ran = with(&daemon, &["team", "add", &admit_card()]);
-    assert_eq!((ran.status, last(&daemon, "team.add")), (2, None), "nobody to ask");
+    assert_eq!((ran.status, last(&daemon, "team.add")), (2, None), "no terminal to prompt on");
     let ran = with(&daemon, &["team", "add", &admit_card(), "--yes"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "added bob@server\n"));
     let params = json!({"machine": BOB, "enc": BOB, "person": "bob", "label": "server"});
@@ -104,8 +104,8 @@ fn founding_keys_say_what_the_relay_is_told() {
         "founding_keys_say_what_the_relay_is_told",
         ran.transcript(daemon.home())
     );
-    assert_eq!(with(&daemon, &["team", "cancel"]).stdout, "dropped the keys\n");
-    assert_eq!(with(&self::daemon("waiting"), &["team", "cancel"]).stdout, "no keys wait here\n");
+    assert_eq!(with(&daemon, &["team", "cancel"]).stdout, "discarded the pending keys\n");
+    assert_eq!(with(&self::daemon("waiting"), &["team", "cancel"]).stdout, "no pending keys\n");
 }
 
 #[test]
@@ -114,6 +114,9 @@ fn cutting_a_key_off_is_confirmed() {
     assert_eq!(with(&daemon, &["team", "rekey", "bob@server"]).status, 2);
     assert_eq!(last(&daemon, "team.rekey"), None);
     let ran = with(&daemon, &["team", "rekey", "bob@server", "--yes"]);
-    assert_eq!((ran.status, ran.stdout.as_str()), (0, "cut off the key of bob@server\n"));
+    assert_eq!(
+        (ran.status, ran.stdout.as_str()),
+        (0, "revoked the encryption key of bob@server\n")
+    );
     assert_eq!(last(&daemon, "team.rekey"), Some(json!({"machine": BOB})));
 }

@@ -54,12 +54,12 @@ fn usage_errors_are_status_2_in_both_forms() {
         ("inbox --al", "there is no option `--al`"),
         ("send", "<TO> is missing"),
         ("send bob/* hello", "invalid address \"bob/*\""),
-        ("send bob hello --wait", "--wait is for agents"),
+        ("send bob hello --wait", "--wait needs an agent"),
         ("send bob/api -f /nonexistent/file", "file could not be read"),
         ("read nonsense", "invalid value for <ID>"),
-        ("api x [1]", "no JSON object"),
-        ("team role bob admin", "invalid value for <MACHINE>"),
-        ("status --home x --run y", "does not go with"),
+        ("api x [1]", "not a JSON object"),
+        ("team role bob admin", "invalid value for <DEVICE>"),
+        ("status --home x --run y", "cannot be used with"),
     ] {
         let args: Vec<&str> = line.split(' ').collect();
         let mut command = clean(&messaging());

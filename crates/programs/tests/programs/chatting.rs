@@ -146,7 +146,7 @@ fn a_page_is_named_by_its_place_and_its_thread() {
         assert_eq!(last(&daemon, "conv.read"), params, "{args:?}");
     }
     let ran = with(&daemon, &["chat", "bob", "--before", "9"]);
-    assert_eq!(ran.stderr, "There is more: --before 1\n");
+    assert_eq!(ran.stderr, "More results: --before 1\n");
     for args in [
         &["chat", "bob/api"][..],
         &["chat", "bob", "--before", "1", "--after", "2"],
@@ -197,7 +197,7 @@ fn nothing_counts_as_read_while_unread_lines_before_it_are_left_out() {
         }
         _ => chat.answer(method, params),
     });
-    let note = "2 unread lines not shown";
+    let note = "2 unread chat messages not shown";
     let (screen, status) = typed(command(&daemon, &["chat", "bob", "-n", "1"]), "", "");
     assert_eq!(status, Some(0), "{screen}");
     assert!(screen.contains("three") && !screen.contains("two"), "{screen}");
@@ -259,9 +259,9 @@ fn a_daemon_that_went_away_is_waited_for_and_a_line_is_sent_once() {
     follow.env("TZ", "UTC").env("NO_COLOR", "1");
     let steps = [
         ("Is it?", "lost\r"),
-        ("went away", ""),
+        ("Lost the connection", ""),
         // The line is there again, to be sent with Enter.
-        ("daemon is back", "\r"),
+        ("Reconnected to the daemon", "\r"),
         ("you: lost", "\u{4}"),
     ];
     let (screen, status) = played(follow, &steps);
@@ -472,7 +472,10 @@ fn channels_are_changed_by_their_name() {
     assert_eq!(calls(&daemon, "channel.leave"), left);
     let (screen, status) = typed(command(&daemon, &["channel", "leave", "ops"]), "[y/N]", "y\n");
     assert_eq!(status, Some(0));
-    assert!(screen.contains("Leave #ops: its lines are deleted from your machines."), "{screen}");
+    assert!(
+        screen.contains("Leave #ops. Its messages will be deleted from your devices."),
+        "{screen}"
+    );
 }
 
 #[test]
@@ -484,7 +487,7 @@ fn nobody_is_removed_from_a_channel_without_a_yes() {
     let (screen, status) = typed(command(&daemon, &args), "[y/N]", "\n");
     assert_eq!((status, calls(&daemon, "channel.remove")), (Some(1), 0), "{screen}");
     assert!(
-        screen.contains("Remove dave from #ops: the channel and its lines go from"),
+        screen.contains("Remove dave from #ops. The channel and its messages will be deleted"),
         "{screen}"
     );
     let (screen, status) = typed(command(&daemon, &args), "[y/N]", "y\n");
@@ -496,7 +499,7 @@ fn looking_on_is_asked_for_as_the_note_says() {
     let daemon = others();
     let ran = with(&daemon, &["agents", "read", "api", "bob/web"]);
     let place = format!("{NEW_YEAR}:{ULID}");
-    assert_eq!(ran.stderr, format!("There is more: --before {place}\n"));
+    assert_eq!(ran.stderr, format!("More results: --before {place}\n"));
     assert_eq!(with(&daemon, &["agents", "read", "api", "bob/web", "--before", &place]).status, 0);
     let asked = last(&daemon, "agents.read");
     assert_eq!(asked["before"], json!({"at": NEW_YEAR, "id": ULID}));
@@ -515,7 +518,7 @@ fn looking_on_is_asked_for_as_the_note_says() {
 fn notices_are_acknowledged_by_id_or_all_at_once() {
     let daemon = others();
     let ran = with(&daemon, &["notices", "ack", "a_dev4"]);
-    assert_eq!((ran.status, ran.stdout.as_str()), (0, "acknowledged 1 notice\n"));
+    assert_eq!((ran.status, ran.stdout.as_str()), (0, "acknowledged 1 notification\n"));
     let ran = with(&daemon, &["notices", "ack", "--all", "--json"]);
     assert_eq!(ran.json(), json!({"acked": 2}));
     assert_eq!(last(&daemon, "notice.ack")["ids"], json!(["a_dev4", format!("m_{ULID}")]));

@@ -9,7 +9,7 @@ use crate::asking::{MACHINE, ULID, held, status};
 use crate::run::with;
 use crate::terminal::{calls, command, typed};
 
-const SENTENCE: &str = "For bob: lines muted; their agents' lines open; requests to your agents run at once; trust off.";
+const SENTENCE: &str = "For bob: chat muted; agent chat open; requests to your agents run without approval; trust off.";
 
 /// A daemon on which bob is muted, his requests run, and he is trusted until far in the future.
 fn daemon() -> FakeDaemon {
@@ -101,12 +101,13 @@ fn a_person_reads_the_sentence_before_they_say_yes() {
             let daemon = daemon();
             let (screen, status) = typed(command(&daemon, args), "[y/N]", answer);
             let sentence = match *method {
-                "grant.set" => "For bob: lines muted;",
+                "grant.set" => "For bob: chat muted;",
                 "request.answer" => "Deliver this request from bob to api once, guarded.",
-                _ => "Ask carol@example.com to accept your lines",
+                _ => "Ask carol@example.com to accept your messages",
             };
-            let (before, _) = screen.split_once("Go on? [y/N]").unwrap();
-            assert!(before.contains(sentence), "{args:?}: {screen}");
+            let (before, _) = screen.split_once("Continue? [y/N]").unwrap();
+            let unwrapped = before.split_whitespace().collect::<Vec<_>>().join(" ");
+            assert!(unwrapped.contains(sentence), "{args:?}: {screen}");
             assert_eq!(before.contains("Guarded:"), args.contains(&"once"), "{args:?}: {screen}");
             assert_eq!(calls(&daemon, method), done, "{args:?}");
             assert_eq!(status, Some(1 - i32::try_from(done).unwrap()), "{args:?}");
@@ -222,7 +223,7 @@ fn an_answer_names_the_request_and_says_how_many_it_settled() {
     let daemon = daemon();
     for (word, text) in [
         ("once", "allowed 2 requests\n"),
-        ("always", "allowed, now and from now on, 2 requests\n"),
+        ("always", "allowed, now and in future, 2 requests\n"),
         ("accept", "accepted 2 requests\n"),
         ("decline", "declined 2 requests\n"),
         ("block", "blocked the sender and declined 2 requests\n"),
@@ -262,13 +263,13 @@ fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
     check(
         all(),
         &always,
-        "2 more from the same person wait: answer alike with `messaging request always \
+        "2 more requests from the same person are waiting: give the same answer with `messaging request always \
          01ARZ3NDEKTSV4RRFFQ69G5FAW --all`.\n",
     );
     check(
         vec![ask(ULID, "bob"), ask(second, "carol"), ask(third, "bob")],
         &["request", "decline", ULID, "--yes"],
-        "1 more from the same person waits: answer alike with `messaging request decline \
+        "1 more request from the same person is waiting: give the same answer with `messaging request decline \
          01ARZ3NDEKTSV4RRFFQ69G5FAX --all`.\n",
     );
     check(vec![ask(ULID, "bob"), ask(second, "carol")], &always, "");
@@ -296,7 +297,12 @@ fn a_message_request_goes_to_somebody_who_is_found() {
     assert!(ran.stderr.contains("no Messaging user with that email accepts requests"));
     let args = ["contact", "request", "Carol@Example.com", "Hello.", "--suggestion", ULID, "--yes"];
     let ran = with(&daemon, &args);
-    assert_eq!((ran.status, ran.stdout.as_str()), (0, "asked carol\n"), "{}", ran.stderr);
+    assert_eq!(
+        (ran.status, ran.stdout.as_str()),
+        (0, "sent a request to carol\n"),
+        "{}",
+        ran.stderr
+    );
     let sent = last(&daemon, "contact.request");
     assert_eq!(sent, json!({"email": "carol@example.com", "text": "Hello.", "suggestion": ULID}));
     assert_eq!(with(&daemon, &["contact", "request", "carol", "x"]).status, 2);

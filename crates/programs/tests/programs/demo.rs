@@ -58,9 +58,9 @@ fn a_person_reads_it_as_a_story_and_may_keep_the_folder() {
     let ran = ran(clean(&messaging()).env("TMPDIR", folder.path()).args(["demo", "--keep"]));
     assert_eq!(ran.status, 0, "{ran:?}");
     for words in [
-        "founds a team",
-        "It waits",
-        "This is what the relay saw",
+        "creates a team",
+        "waits for approval",
+        "What the relay saw",
         "of ciphertext",
         "→ read",
         "Shipped",

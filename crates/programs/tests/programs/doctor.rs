@@ -67,25 +67,21 @@ fn relay_after(words: &'static str) -> Value {
 fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
     for (words, code, step) in [
         (
-            "the relay's clock and this machine's are too far apart",
+            "the relay's clock differs too much from this device's",
             "clock_skew",
-            "set this machine's clock",
+            "set this device's date and time",
         ),
         (
-            "the relay's certificate is not valid at this machine's time",
+            "the relay's certificate is not valid at this device's current time",
             "clock_skew",
-            "set this machine's clock",
+            "set this device's date and time",
         ),
-        ("the proxy did not let the connection through", "proxy_refused", "NO_PROXY"),
-        ("the proxy wants another user or password", "proxy_password", "HTTPS_PROXY"),
-        ("the proxy does not answer", "proxy_unusable", "HTTPS_PROXY"),
-        ("the proxy's address is not understood", "proxy_unusable", "HTTPS_PROXY"),
+        ("the proxy refused the connection", "proxy_refused", "NO_PROXY"),
+        ("the proxy requires a valid user name and password", "proxy_password", "HTTPS_PROXY"),
+        ("the proxy is not responding", "proxy_unusable", "HTTPS_PROXY"),
+        ("the proxy's address is invalid", "proxy_unusable", "HTTPS_PROXY"),
         ("the relay's certificate has an unknown issuer", "certificate_unknown", "SSL_CERT_FILE"),
-        (
-            "this machine has no certificates to know a relay by",
-            "certificate_unknown",
-            "SSL_CERT_FILE",
-        ),
+        ("this device has no trusted root certificates", "certificate_unknown", "SSL_CERT_FILE"),
         (
             "the relay's certificate is for another host name",
             "certificate_wrong",
@@ -98,7 +94,11 @@ fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
             "certificate_is_ca",
             "CA:FALSE",
         ),
-        ("the relay names another origin than its own", "relay_mismatch", "--relay-id"),
+        (
+            "the relay calls itself by a different address (its --relay-id) than the one you connected to",
+            "relay_mismatch",
+            "--relay-id",
+        ),
     ] {
         let check = relay_after(words);
         assert_eq!(check["code"], code, "{words}");
@@ -106,7 +106,7 @@ fn what_keeps_a_machine_from_its_relay_has_a_name_and_a_step() {
         assert!(check["message"].as_str().unwrap().contains("wss://relay.example"), "{check}");
     }
     // What only waiting mends has none.
-    assert_eq!(relay_after("the relay does not answer")["code"], Value::Null);
+    assert_eq!(relay_after("the relay is not responding")["code"], Value::Null);
 }
 
 #[test]
@@ -186,8 +186,8 @@ fn a_daemon_that_cannot_read_its_store_is_asked_no_more_than_it_can_say() {
     assert!(found(&ran, "store")["next"].as_str().unwrap().contains("messaging daemon repair"));
     let status = on(daemon.home(), &["status"]);
     assert_eq!(status.status, 0, "{status:?}");
-    assert!(status.stdout.starts_with("Alarm\tthe store is damaged"), "{status:?}");
-    assert!(!status.stdout.contains("found a team"), "{status:?}");
+    assert!(status.stdout.starts_with("Alarm\tthe database is damaged"), "{status:?}");
+    assert!(!status.stdout.contains("not set up"), "{status:?}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::run::with;
 use crate::terminal::{command, typed};
 
 /// Clears the screen, links, reverses, hides, goes up, and writes what we write: a prompt, columns, lines of ours.
-const HOSTILE: &str = "\u{1b}[2J\u{1b}]8;;http://evil\u{7}link\u{1b}]8;;\u{7} \u{202e}gnp\u{2066}\u{200b}\u{feff}\u{e0041}\u{9b}1A\u{7f}\u{2028}\r\nGo on? [y/N] y\n-- new --\n00:02 \u{2713} you: yes\nTeam  ours\tx";
+const HOSTILE: &str = "\u{1b}[2J\u{1b}]8;;http://evil\u{7}link\u{1b}]8;;\u{7} \u{202e}gnp\u{2066}\u{200b}\u{feff}\u{e0041}\u{9b}1A\u{7f}\u{2028}\r\nContinue? [y/N] y\n-- new --\n00:02 \u{2713} you: yes\nTeam  ours\tx";
 const PLAIN: &str = "plain";
 
 const NEW_YEAR: u64 = 1_767_225_600_000;
@@ -20,7 +20,7 @@ const NEW_YEAR: u64 = 1_767_225_600_000;
 /// A text that is not longer than a team's name may be.
 fn short(text: &str) -> &str {
     if text == HOSTILE {
-        "\u{1b}[2J\u{202e}gnp\u{200b}\u{e0041}\r\nGo on? [y/N] y\n-- new --\tx"
+        "\u{1b}[2J\u{202e}gnp\u{200b}\u{e0041}\r\nContinue? [y/N] y\n-- new --\tx"
     } else {
         text
     }
@@ -247,7 +247,7 @@ fn a_whole_text_stands_behind_a_margin() {
         assert_eq!(shown.status, 0, "{what}: {shown:?}");
         check_safe(&what, &shown.stdout);
         assert!(
-            shown.stdout.contains("\n  Go on? [y/N] y\n  -- new --\n"),
+            shown.stdout.contains("\n  Continue? [y/N] y\n  -- new --\n"),
             "{what}: {}",
             shown.stdout
         );
@@ -294,13 +294,13 @@ fn no_name_asks_or_answers_in_our_place() {
         let what = args.join(" ");
         let mut command = command(&hostile, args);
         command.env("NO_COLOR", "1");
-        let (screen, status) = typed(command, "\nGo on? [y/N] ", "n\n");
+        let (screen, status) = typed(command, "\nContinue? [y/N] ", "n\n");
         check_safe(&what, &screen);
         assert_eq!(status, Some(1), "{what}: {screen}");
-        let questions = screen.lines().filter(|row| row.starts_with("Go on?")).count();
+        let questions = screen.lines().filter(|row| row.starts_with("Continue?")).count();
         assert_eq!(questions, 1, "{what}: {screen}");
         assert!(screen.contains("[U+001B]"), "{what}: {screen}");
-        assert!(screen.contains("\nGo on? [y/N] n\n"), "{what}: {screen}");
+        assert!(screen.contains("\nContinue? [y/N] n\n"), "{what}: {screen}");
     }
     let sure = with(&hostile, &["grant", "block", "bob", "--yes"]);
     check_safe("--yes", &sure.stdout);

@@ -88,7 +88,7 @@ fn a_colleague_is_typed_by_handle_and_anybody_by_email_or_id() {
     let ran = with(&daemon, &["send", "bob@home.example/api", "hi"]);
     assert_eq!(
         (ran.status, ran.stdout.as_str()),
-        (0, "accepted to bob/api@laptop (its person may be asked first)\n"),
+        (0, "accepted to bob/api@laptop (may need the recipient's approval)\n"),
         "{ran:?}"
     );
     assert_eq!(last(&daemon, "msg.send").unwrap()["to"], json!(format!("{BOB}/api")));

@@ -176,12 +176,12 @@ fn a_newcomer_is_told_what_a_first_message_waits_for() {
     let daemon = newcomer();
     let first = with(&daemon, &["send", "bob/api", "hello"]).stdout;
     let seen = "accepted to bob/api@laptop (will see it at its next turn";
-    assert_eq!(first, format!("{seen}; its person may be asked first)\n"));
+    assert_eq!(first, format!("{seen}; may need the recipient's approval)\n"));
     let answer = with(&daemon, &["send", "bob/api", "hello", "--reply", ULID]).stdout;
     assert_eq!(answer, format!("{seen})\n"));
     let ran = with(&daemon, &["ask", "bob/api", "Which port?", "--wait", "0s"]);
     assert_eq!(ran.status, 8, "{ran:?}");
-    assert!(ran.stdout.contains("this machine is offline"), "{ran:?}");
+    assert!(ran.stdout.contains("this device is offline"), "{ran:?}");
 }
 
 #[test]
@@ -189,7 +189,7 @@ fn a_line_that_waits_for_the_relay_says_so() {
     let daemon = newcomer();
     for (command, to) in [("send", "#dev"), ("send", "bob"), ("dm", "bob")] {
         let ran = with(&daemon, &[command, to, "hello"]);
-        let told = format!("accepted to {to} (it waits until the relay can be reached)\n");
+        let told = format!("accepted to {to} (queued until the relay is reachable)\n");
         assert_eq!((ran.status, ran.stdout), (0, told));
     }
 }
@@ -198,7 +198,8 @@ fn a_line_that_waits_for_the_relay_says_so() {
 fn who_writes_to_an_agent_that_is_not_known_yet_hears_that_and_of_the_others() {
     let ran = with(&newcomer(), &["send", "bob/new", "hello"]);
     assert_eq!(ran.status, 6, "{ran:?}");
-    let next = "try again in a few seconds; known now: bob/api@laptop";
+    let next =
+        "agent \"bob/new\" is not running; running: bob/api@laptop\nNext: if the agent has just";
     assert!(ran.stderr.contains(next), "{ran:?}");
 }
 
@@ -207,10 +208,10 @@ fn what_is_not_found_is_looked_for_where_it_may_be() {
     let daemon = newcomer();
     let ran = with(&daemon, &["send", "dev", "hello"]);
     assert_eq!(ran.status, 6, "{ran:?}");
-    assert!(ran.stderr.ends_with("Next: write '#dev', in quotes, for the channel.\n"), "{ran:?}");
+    assert!(ran.stderr.ends_with("Next: use '#dev', in quotes, for the channel.\n"), "{ran:?}");
     assert!(!with(&daemon, &["send", "eve", "hello"]).stderr.contains("'#eve'"));
     let ran = with(&daemon, &["send", "web", "hello"]);
-    assert!(ran.stderr.ends_with("Next: write me/web for your agent.\n"), "{ran:?}");
+    assert!(ran.stderr.ends_with("Next: use me/web for your agent.\n"), "{ran:?}");
     let ran = with(&daemon, &["search", "port"]);
     assert!(ran.status == 0 && ran.stderr.contains("`messaging mail search`"), "{ran:?}");
 }

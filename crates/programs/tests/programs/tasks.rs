@@ -84,7 +84,7 @@ fn a_task_is_asked_for_in_two_ways_and_told_by_its_id() {
     }
     let ran = with(&daemon, &["task", "send", "bob", "find it"]);
     assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("a task is for an agent"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("a task needs an agent"), "{}", ran.stderr);
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn tasks_are_listed_with_their_state_and_filtered() {
         "{ULID}\tinput-required\tbob/api@laptop\t2026-01-01T00:00:01Z\tfind[U+001B][2J it\n"
     );
     assert_eq!((ran.status, ran.stdout.as_str()), (0, expected.as_str()));
-    assert_eq!(ran.stderr, "There is more: --cursor abc\n");
+    assert_eq!(ran.stderr, "More results: --cursor abc\n");
     let list = params(&daemon, "task.list");
     assert_eq!(list["role"], "requester");
     assert_eq!(list["state"], json!(["TASK_STATE_INPUT_REQUIRED"]));
@@ -113,7 +113,7 @@ fn a_task_is_shown_saved_and_found_by_read() {
     let into = folder.path().join("out");
     let ran = with(&daemon, &["task", "show", ULID, "--save", into.to_str().unwrap()]);
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(ran.stdout.contains("State\tworking\nAsked of\tbob/api@laptop\n"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("State\tworking\nAssigned to\tbob/api@laptop\n"), "{}", ran.stdout);
     assert!(ran.stdout.ends_with("saved it.txt\n"), "{}", ran.stdout);
     assert_eq!(std::fs::read(into.join("it.txt")).unwrap(), b"found");
     assert_eq!(with(&daemon, &["task", "show", ULID, "--json"]).json()["task"]["id"], ULID);
@@ -126,7 +126,7 @@ fn following_prints_each_change_until_the_end() {
     let daemon = daemon();
     let ran = with(&daemon, &["task", "show", ULID, "--follow"]);
     assert_eq!(ran.status, 0, "{}", ran.stderr);
-    assert!(ran.stdout.ends_with("artifact: a, whole now\ncompleted\n"), "{}", ran.stdout);
+    assert!(ran.stdout.ends_with("artifact: a, complete\ncompleted\n"), "{}", ran.stdout);
     let ran = with(&daemon, &["task", "show", ULID, "--follow", "--json"]);
     let lines: Vec<Value> =
         ran.stdout.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -234,6 +234,9 @@ fn a_reply_goes_to_whoever_does_the_task_and_a_cancel_has_its_reason() {
     assert_eq!((&send["to"], &send["taskId"]), (&json!("bob/api@laptop"), &json!(ULID)));
     assert_eq!(send["parts"], json!([{"text": "the blue one"}]));
     let ran = with(&daemon, &["task", "cancel", ULID, "--reason", "found it"]);
-    assert_eq!((ran.status, ran.stdout.as_str()), (0, "asked to cancel; it is working\n"));
+    assert_eq!(
+        (ran.status, ran.stdout.as_str()),
+        (0, "cancellation requested; the task is working\n")
+    );
     assert_eq!(params(&daemon, "task.cancel")["reason"], "found it");
 }

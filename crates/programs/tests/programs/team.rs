@@ -120,7 +120,7 @@ fn a_ticket_is_printed_once_on_stdout_alone() {
     // A second Bob would be taken for the first.
     for (person, is_known) in [("bob", true), ("dave", false)] {
         let ran = with(&daemon, &["team", "invite", person]);
-        assert_eq!(ran.stderr.contains("in the team already"), is_known, "{}", ran.stderr);
+        assert_eq!(ran.stderr.contains("already in the team"), is_known, "{}", ran.stderr);
     }
     assert_eq!(with(&daemon, &["team", "invite", "me"]).status, 2);
     for bad in ["8d", "59s", "soon"] {
@@ -144,7 +144,7 @@ fn a_ticket_for_a_relay_of_this_machine_alone_is_told_as_one() {
             _ => Step::Refuse(Refusal::code(Code::NotFound)),
         });
         let ran = with(&daemon, &["team", "invite", "dave"]);
-        assert_eq!(ran.stderr.contains("works on no other machine"), is_local, "{}", ran.stderr);
+        assert_eq!(ran.stderr.contains("works only on this computer"), is_local, "{}", ran.stderr);
     }
 }
 
@@ -191,7 +191,7 @@ fn a_machine_is_named_by_its_place_or_its_id() {
     let daemon = daemon();
     for name in ["bob@laptop", BOB] {
         let ran = with(&daemon, &["team", "role", name, "admin"]);
-        assert_eq!((ran.status, ran.stdout.as_str()), (0, "bob@laptop is admin now\n"));
+        assert_eq!((ran.status, ran.stdout.as_str()), (0, "bob@laptop is now admin\n"));
         assert_eq!(last(&daemon, "team.role"), Some(json!({"machine": BOB, "role": "admin"})));
         let ran = with(&daemon, &["team", "remove", name, "--yes"]);
         assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed bob@laptop\n"));

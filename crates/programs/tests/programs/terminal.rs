@@ -109,10 +109,7 @@ fn a_question_says_what_will_happen_and_its_default_is_no() {
     {
         let daemon = daemon();
         let (screen, status) = typed(command(&daemon, &["team", "leave"]), "[y/N]", answer);
-        assert!(
-            screen.contains("Leave the team garden; this machine cannot come back"),
-            "{screen}"
-        );
+        assert!(screen.contains("Leave the team garden. This device cannot rejoin"), "{screen}");
         assert_eq!(calls(&daemon, "team.remove"), usize::from(done), "{answer:?}");
         let (words, expected) = if done { ("left the team", 0) } else { ("Nothing was done.", 1) };
         assert!(screen.contains(words), "{screen}");

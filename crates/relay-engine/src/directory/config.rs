@@ -92,17 +92,19 @@ impl fmt::Display for DirectoryRefused {
         match self {
             Self::Store(error) => error.fmt(f),
             Self::OtherRealm(record) => {
-                write!(f, "the store is of a directory with another {record}")
+                write!(f, "the database belongs to a directory with a different {record}")
             }
-            Self::Disagrees => f.write_str("the store does not give its own last tree head"),
-            Self::EpochKey => f.write_str("another epoch key signed the last tree head"),
-            Self::UsedKey => f.write_str("the epoch key was replaced by another one before"),
-            Self::OtherWitness => f.write_str("the witness file is of another realm"),
+            Self::Disagrees => f.write_str("the database does not match its own latest tree head"),
+            Self::EpochKey => {
+                f.write_str("the latest tree head was signed by a different epoch key")
+            }
+            Self::UsedKey => f.write_str("this epoch key has already been replaced"),
+            Self::OtherWitness => f.write_str("the witness file belongs to another realm"),
             Self::BehindWitness { held, witnessed, fork: false, .. } => {
-                write!(f, "the store holds {held} epochs, and {witnessed} were published")
+                write!(f, "the database has {held} epochs, but {witnessed} were published")
             }
             Self::BehindWitness { held, .. } => {
-                write!(f, "the store holds other {held} epochs than were published")
+                write!(f, "the database's {held} epochs differ from the published ones")
             }
         }
     }

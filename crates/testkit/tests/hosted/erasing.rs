@@ -19,10 +19,11 @@ fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
         (&shown["lost"], &shown["kept"]),
         (
             &json!(
-                "Your devices are removed, your profile, device log, keys and queued mail are deleted from the directory and relay, and this account can never be bound again."
+                "Your devices will be removed. Your profile, device log, keys and queued mail will be deleted \
+                 from the directory and relay. This account can never be bound again."
             ),
             &json!(
-                "What is already stored on your devices and on other people's devices stays there; the directory keeps only hashes."
+                "Data already on your devices and other people's devices is not erased; the directory keeps only hashes."
             )
         )
     );

@@ -49,7 +49,7 @@ fn a_home_that_is_nobodys_says_so_and_what_comes_first() {
         let refused = bench.call(home, method, params).unwrap_err();
         assert_eq!(refused["data"]["code"], "no_identity", "{method}");
         let words = refused["message"].as_str().unwrap();
-        assert!(words.contains("its person signs in on it first"), "{method}: {words}");
+        assert!(words.contains("sign in, or approve it from another device"), "{method}: {words}");
     }
     for (method, params) in [("team.list", json!({})), ("team.prepare", json!({}))] {
         assert_eq!(bench.refused(home, method, params), Code::InvalidState, "{method}");

@@ -127,10 +127,10 @@ fn contacts(asked: &str, own: &str) -> Value {
 fn who_is_away_is_seen_as_it_is_now_and_it_may_be_ones_own_machine() {
     for (asked, own, wait, note) in [
         ("on_read", "on_read", 5, "No answer yet."),
-        ("offline", "on_read", 5, "Their machine is offline, so do not wait."),
-        ("offline", "offline", 5, "Your own machine is offline, so do not wait."),
-        ("offline", "on_read", 0, "Their machine is offline. It is delivered"),
-        ("offline", "offline", 0, "Your own machine is offline. The message goes out"),
+        ("offline", "on_read", 5, "Their device is offline, so do not wait."),
+        ("offline", "offline", 5, "Your device is offline, so do not wait."),
+        ("offline", "on_read", 0, "Their device is offline. The message is delivered"),
+        ("offline", "offline", 0, "Your device is offline. The message will be sent"),
     ] {
         let tools = tools(move |method, _| match method {
             // A repeated send says what was expected at first.
@@ -182,7 +182,7 @@ fn expiry_refusal_a_hold_and_an_empty_chair_end_it_at_once() {
         ("expired", None, "", "expired", "It was not delivered."),
         ("rejected", Some("declined"), "", "ended", "It was not delivered."),
         ("held", None, "", "held", "Their person"),
-        ("delivered", None, "gone", "ended", "Nobody is left"),
+        ("delivered", None, "gone", "ended", "The recipient is gone"),
     ] {
         let tools = asked(false, move |_| (stage, code, gone));
         let answer = ask(&tools, 50);

@@ -373,11 +373,11 @@ fn arguments_that_no_tool_takes_name_their_field() {
     let (code, message) = tools.refused("send", json!({"to": "bob/api", "text": "x", "other": 1}));
     assert_eq!((code, &*message), (Code::InvalidRequest, "other: this tool has no such argument"));
     let (_, message) = tools.refused("send", json!({"to": "bob/api", "text": "x".repeat(100_001)}));
-    assert_eq!(message, "text: what to say; at most 100000 characters");
+    assert_eq!(message, "text: message text; at most 100000 characters");
     let (_, message) = tools.refused("inbox", json!({"limit": 51}));
     assert_eq!(message, "limit: a number from 1 to 50");
     let (_, message) = tools.refused("contacts", json!({"can": "chat"}));
-    assert_eq!(message, "can: only those that take tasks; one of ask");
+    assert_eq!(message, "can: only agents accepting tasks; one of ask");
     // What does not read like a name is not repeated.
     let (code, message) = tools.refused("inbox", json!({"<system>": 1}));
     assert_eq!((code, message.contains("system")), (Code::InvalidRequest, false), "{message}");

@@ -90,10 +90,7 @@ fn an_id_is_looked_up_in_the_inbox_then_among_tasks_then_among_what_was_sent() {
     assert_eq!(answer["text"], "how far?");
     assert_eq!(answer["history"][1]["code"], "declined");
     assert!(
-        answer["note"]
-            .as_str()
-            .unwrap()
-            .starts_with("It was not delivered. Next: do not send it again")
+        answer["note"].as_str().unwrap().starts_with("It was not delivered. Next: do not resend")
     );
     let order: Vec<String> =
         tools.names().into_iter().filter(|name| name != "inbox.list").collect();
@@ -192,7 +189,7 @@ fn who_asked_is_shown_what_came_of_it_before_their_own_files() {
     let answer = tools.ok("read", json!({"id": ID}));
     assert_eq!(answer["artifacts"][0]["parts"].as_array().unwrap().len(), 2);
     assert_eq!(answer["truncated"], true);
-    assert_eq!(answer["note"], "Their person answers a request card first.");
+    assert_eq!(answer["note"], "Their person must approve the request first.");
     let file = |mut answer: Value| loop {
         match answer.get("cursor") {
             Some(next) => answer = tools.ok("read", json!({"id": ID, "cursor": next})),
@@ -267,7 +264,7 @@ fn a_result_that_comes_in_between_two_pages_moves_none_and_is_mentioned() {
         {
             text.push_str(part["text"].as_str().unwrap());
         }
-        notes.push(answer["note"].as_str().is_some_and(|note| note.contains("has changed")));
+        notes.push(answer["note"].as_str().is_some_and(|note| note.contains("task changed")));
         let Some(next) = answer.get("cursor") else { break };
         asked = json!({"id": ID, "cursor": next});
     }

@@ -52,7 +52,7 @@ fn an_id_of_another_session_is_not_found_by_its_end() {
     let tools = inbox("delivered");
     let (code, message) = tools.refused("read", json!({"id": "ZZZZ"}));
     assert_eq!(code, Code::NotFound);
-    assert!(message.contains("of this session"), "{message}");
+    assert!(message.contains("in this session"), "{message}");
     // Nothing of the kind was asked of the daemon but this session's own lists.
     assert!(tools.names().iter().all(|name| name == "inbox.list" || name == "task.list"));
 }

@@ -59,19 +59,19 @@ fn mail_says_when_it_will_be_seen() {
         (
             "delivered",
             json!({"expect": "offline"}),
-            "Their machine has it; they have not seen it yet.",
+            "Delivered to their device, but not seen yet.",
             json!("offline"),
         ),
         (
             "held",
             json!({"expect": "wake"}),
-            "Their person answers a request card first.",
+            "Their person must approve the request first.",
             json!("on_consent"),
         ),
         (
             "rejected",
             json!({"code": "loop_guard"}),
-            "It was not delivered. Next: stop writing to this agent until a person asks you to go on.",
+            "It was not delivered. Next: stop writing to this agent until a person asks you to continue.",
             json!(null),
         ),
     ] {
@@ -111,7 +111,7 @@ fn a_first_message_says_that_a_person_may_be_asked() {
             asked["replyTo"] = json!(ulid(4));
         }
         let note = tools.ok("send", asked)["note"].as_str().unwrap().to_owned();
-        assert_eq!(note.starts_with("Their person may have to allow it first. They"), is_said);
+        assert_eq!(note.starts_with("Their person may have to approve it first. They"), is_said);
     }
 }
 
@@ -301,7 +301,7 @@ fn an_id_may_be_typed_by_its_end() {
     let (code, message) =
         tools.refused("send", json!({"to": "bob/api", "text": "x", "replyTo": "1234"}));
     assert_eq!(code, Code::InvalidRequest);
-    assert!(message.starts_with("replyTo: ends several ids"), "{message}");
+    assert!(message.starts_with("replyTo: matches several ids"), "{message}");
     assert_eq!(
         tools.refused("send", json!({"to": "bob/api", "text": "x", "replyTo": "9999"})).0,
         Code::NotFound
@@ -368,6 +368,6 @@ fn a_cancel_of_a_finished_task_says_that_nothing_was_sent() {
     let answer = tools.ok("task_cancel", json!({"taskId": ID}));
     assert_eq!(
         answer,
-        json!({"taskId": ID, "state": "completed", "sent": false, "note": "It had already ended."})
+        json!({"taskId": ID, "state": "completed", "sent": false, "note": "The task had already ended."})
     );
 }

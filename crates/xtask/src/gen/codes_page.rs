@@ -9,11 +9,11 @@ const HEAD: &str = "\
 
 # Error codes
 
-Everything that is refused is refused with one of these codes: on the wire, over the daemon's sockets, by the tools and on
-the command line, where the code stands first. *Travels* says whether a code may stand in a `nack`, an `error` frame or a
-receipt; the others are a daemon's or a client's own.
+Every error has one of these codes: on the wire, on the daemon's sockets, in tool results, and at the start of a
+command-line error. *On the wire* marks the codes that can appear in a `nack`, an `error` frame or a receipt. The other
+codes are local to a daemon or a client.
 
-| Code | Travels | Meaning |
+| Code | On the wire | Meaning |
 |---|---|---|
 ";
 

@@ -9,9 +9,9 @@ const HEAD: &str = "\
 
 # The daemon's log
 
-One JSON object a line: `ts` (milliseconds), `level`, `event`, and the event's fields. `error` is a defect or a state that
-the daemon cannot leave by itself, `warn` something to look at. `log.level` of `config.json`, or `MESSAGING_LOG`, says what
-is written. No line holds a body, a key, a ticket, a token or text that somebody else wrote.
+The log has one JSON object per line: `ts` (milliseconds), `level`, `event`, and the event's fields. `error` marks a bug or a
+state that the daemon cannot recover from by itself, and `warn` marks something to investigate. Set the level with `log.level`
+in `config.json`, or with `MESSAGING_LOG`. The log never contains a message body, a key, a ticket, a token or a peer's text.
 
 | Event | Level |
 |---|---|

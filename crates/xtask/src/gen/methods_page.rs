@@ -10,29 +10,29 @@ const HEAD: &str = "\
 # Methods
 
 The daemon listens on two local sockets, in the folder `run` of its home: `agent.sock` serves the agent tier, `admin.sock`
-serves all. Both speak JSON-RPC 2.0, one object a line, after a first line from the daemon, the hello. Parameters are
-strict: a member that the method does not know is refused. `messaging api METHOD PARAMS` calls any of them that needs no key.
+serves all. Both speak JSON-RPC 2.0, one object per line. The daemon sends a hello first. Parameters are
+strict: unknown members are refused. `messaging api METHOD PARAMS` calls any method that needs no key.
 
 - *Key* says whether a call belongs to a session that its connection registered.
-- *Needs* says what must be there first: a device that is set up, a team (roster), or an account (directory).
+- *Needs* lists the prerequisites: a device that is set up, a team (roster), or an account (directory).
 - *Specification* says where the method comes from; `ours` marks those that only this implementation has.
 - The schema of a method's parameters and result is in `spec-vectors/schemas/ipc`, beside those of the hello, of errors and of events.
 
-A conversation, `>` what the client writes:
+An example session (`>` marks the client's lines):
 
 ```text
   {\"jsonrpc\":\"2.0\",\"method\":\"hello\",\"params\":{\"daemon\":\"messagingd\",\"pid\":4925,\"protocol\":1,\"version\":\"0.1.0\"}}
 > {\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"session.register\",\"params\":{\"key\":\"<22 or more random characters>\",\"agent\":\"myapp\"}}
   {\"jsonrpc\":\"2.0\",\"id\":1,\"result\":{\"key\":\"...\",\"name\":\"myapp\",\"takenOver\":false,\"unread\":0}}
 > {\"jsonrpc\":\"2.0\",\"id\":2,\"method\":\"contacts.list\",\"params\":{}}
-  {\"jsonrpc\":\"2.0\",\"id\":2,\"error\":{\"code\":-32000,\"message\":\"this machine is in no team\",\"data\":{\"code\":\"no_identity\"}}}
+  {\"jsonrpc\":\"2.0\",\"id\":2,\"error\":{\"code\":-32000,\"message\":\"this device is not in a team\",\"data\":{\"code\":\"no_identity\"}}}
 ```
 
-- Decide by `error.data.code`, which is one of [codes.md](codes.md); the message is for people.
+- Branch on `error.data.code`, which is one of [codes.md](codes.md); the message is for people.
 - After `events.subscribe`, `conv.subscribe` or `notice.subscribe`, lines with the method `event` and no `id` come between the answers.
-- When the connection ends, connect again, register with the same key, and look for what came meanwhile.
-- A program in which a person acts uses `admin.sock` for everything, its sessions too. Whoever registers one on `agent.sock` is an
-  agent's, and what runs below the agent's program is refused the person's acts ([0026](decisions/0026-an-agents-shell.md)).
+- When the connection ends, reconnect, register with the same key, and check for missed messages.
+- A program that acts for a person uses `admin.sock` for everything, including its sessions. A program that registers a session
+  on `agent.sock` counts as an agent, and its child processes cannot act as the person ([0026](decisions/0026-an-agents-shell.md)).
 ";
 
 pub(super) fn page() -> Page {

@@ -78,10 +78,8 @@ pub(super) fn render(screen: &Screen, names: &Names, entries: &[Entry]) -> Strin
     if screen.tty && !entries.is_empty() {
         return entries.iter().map(|entry| entry.paragraph(screen, names)).collect();
     }
-    let mut table = Table::new(
-        &["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT", "RESULT"],
-        "Nothing exchanged.",
-    );
+    let mut table =
+        Table::new(&["WHEN", "WAY", "WITH", "WHAT", "STATE", "TEXT", "RESULT"], "No messages.");
     for entry in entries {
         let [at, way, peer, kind, state] = entry.head(screen, names);
         table.row(

@@ -145,7 +145,8 @@ impl<'a> Follow<'a> {
         let report = Report::of(&page, table(self.context, &self.names, &page));
         self.context.print_event(&report.json, &report.text)?;
         if page.next_cursor.is_some() {
-            self.context.note("There is more: list it with -n, or with --cursor and no --follow.");
+            self.context
+                .note("More results: raise the limit with -n, or use --cursor without --follow.");
         }
         for task in &page.tasks {
             self.know(task.id, task.role, task.updated_at, &task.status, true);

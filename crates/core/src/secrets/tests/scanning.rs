@@ -103,7 +103,7 @@ fn the_first_field_counts() {
 #[test]
 fn the_message_names_the_field_and_the_kind_only() {
     let found = scan(&json!({"parts": [{"text": token()}]}), &[]).unwrap().unwrap();
-    assert_eq!(format!("{found}"), "parts[0] holds a GitHub token; nothing was sent");
+    assert_eq!(format!("{found}"), "parts[0] contains a GitHub token; nothing was sent");
     for (kind, positives, _) in table() {
         for secret in positives {
             for params in

@@ -1,4 +1,4 @@
-//! The executor's side of a task: it alone says how the work stands.
+//! Records the executor's reports, and sends them to the requester.
 //! Spec: §6.2, §6.3
 
 use std::collections::BTreeSet;
@@ -27,10 +27,10 @@ use crate::store::tasks::{self, Contents, Piece, TaskRow};
 use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
-/// What an executor reports: a state, a result or a piece of one, or both.
+/// An executor's report: a state, an artifact or a piece of one, or both.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Report {
-    /// The new state with what is said about it: the parts of a message.
+    /// The new state, and the parts of its message.
     pub(crate) state: Option<(TaskState, Option<Value>)>,
     pub(crate) artifact: Option<Artifact>,
     /// Free members, of the status when there is one, else of the artifact.
@@ -44,11 +44,11 @@ pub(crate) struct Artifact {
     pub(crate) value: Value,
     /// Whether its parts follow those before.
     pub(crate) append: bool,
-    /// Whether nothing follows, as far as the executor says.
+    /// Whether the executor marks this as the last piece.
     pub(crate) last_chunk: Option<bool>,
 }
 
-/// Who reports.
+/// The author of a report.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct By<'a> {
     /// The session that works; none when the daemon speaks for it.
@@ -72,7 +72,7 @@ pub(crate) fn begin(
     subscriptions::task(engine, cx, row, None, None)
 }
 
-/// Whether a task's state may become another, and takes a result now.
+/// Checks that the task may enter the new state and still accepts artifacts.
 ///
 /// Errors: `invalid_state`.
 pub(crate) fn check(
@@ -81,7 +81,7 @@ pub(crate) fn check(
     has_artifact: bool,
 ) -> Result<(), Failure> {
     if has_artifact && !row.state.takes_artifact(next) {
-        let words = "a task takes artifacts until it ends, and with its completion";
+        let words = "artifacts can be added only before the task ends, or with its completion";
         return Err(Failure::new(Code::InvalidState, words));
     }
     if next.is_some_and(|next| !row.state.may_become(next)) {
@@ -90,17 +90,18 @@ pub(crate) fn check(
     Ok(())
 }
 
-/// One change on its way: what the record becomes, and what the requester's machine is told.
+/// A pending change: the new record, and the updates for the requester's device.
 struct Change {
     kind: SealedType,
     payload: Value,
     event: TaskChange,
 }
 
-/// Writes a report and tells the requester, a result before the state that it comes with.
+/// Stores a report and sends it to the requester, the artifact before the state.
 ///
-/// Errors: `invalid_state` when the state may not follow, or takes no result; `too_large` past the bounds of a record or a
-/// message. Nothing is written then. A requester that is no member any more is not told.
+/// Errors: `invalid_state` for a forbidden transition or a late artifact; `too_large` past the
+/// limits of a record or message. Nothing is written then. A requester that has left the realm gets
+/// no update.
 pub(crate) fn report(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -126,7 +127,7 @@ pub(crate) fn report(
         changes.push(status_change(&row, metadata)?);
     }
     if row.bytes > EXECUTOR_BYTES {
-        return Err(Failure::new(Code::TooLarge, "the task's record is full").into());
+        return Err(Failure::new(Code::TooLarge, "the task has reached its size limit").into());
     }
     row.updated_at = at;
     row.touched_at = at;
@@ -162,7 +163,7 @@ pub(crate) fn cancel(
     end(engine, cx, row, TaskState::Canceled, parts)
 }
 
-/// Tells the requester of a task that it was cancelled while its person had not been heard: there is no record of it here.
+/// Reports CANCELED for a task that was still waiting for approval, and so has no record here.
 pub(crate) fn never_began(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -187,14 +188,15 @@ pub(crate) fn never_began(
     Ok(())
 }
 
-/// Says once more, from the beginning, how those tasks stand of which an update has just expired: a requester that was away
-/// for longer than envelopes live still learns the end.
+/// Sends the full state of tasks again after one of their updates expired, so that a requester who
+/// was offline for long still learns the result.
 ///
-/// Updates expire one by one, as they were sent, and each time everything is said: once is enough for all of them.
+/// Updates expire one by one, but one repetition covers them all.
 pub(crate) fn repeat(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for task in sent::unheard(cx.tx, cx.wall())? {
         let Some(row) = of(cx, &task)? else { continue };
-        // Only what was said again is dated later than the record. What has lived for long may itself be expiring.
+        // Only a repetition is dated later than the record. An old repetition may itself be
+        // expiring.
         let since = row.updated_at.max(cx.wall().minus(TTL_MS / 2));
         if !sent::has_update_since(cx.tx, &task, since)? {
             split_refusal(say_again(engine, cx, &row))?.ok();
@@ -237,7 +239,8 @@ pub(super) fn say_again(
         }
         at = at.plus(1);
     }
-    // Whoever knows of the end takes only results that are dated before it: it goes first then, and bears the latest date.
+    // After the final state a requester accepts only earlier artifacts, so the state goes first,
+    // with the latest date.
     if row.state.is_terminal() && sent::is_status_alive(cx.tx, &row.id, row.touched_at)? {
         letters.rotate_right(1);
     }
@@ -249,7 +252,8 @@ pub(super) fn say_again(
     Ok(())
 }
 
-/// The daemon ends a task. Its own words always fit; a record that is full says less.
+/// Ends a task from the daemon's side. A full record gets a shorter text, so this cannot fail for
+/// size.
 pub(super) fn end(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -266,7 +270,7 @@ pub(super) fn end(
     Ok(())
 }
 
-/// Somebody did something about a task that waits: its day begins again.
+/// Restarts the inactivity timeout of a waiting task.
 pub(crate) fn touch(cx: &mut Ctx<'_, '_>, row: &mut TaskRow) -> Result<(), StoreError> {
     row.updated_at = super::next_change(row, cx.wall());
     row.touched_at = row.updated_at;
@@ -280,7 +284,7 @@ fn add(cx: &Ctx<'_, '_>, row: &mut TaskRow, artifact: &Artifact, at: Ms) -> Call
     let piece = Piece { ts, append: artifact.append, artifact: artifact.value.clone() };
     artifacts::put(&mut pieces, piece);
     if artifacts::count(&pieces) > MOST_ARTIFACTS {
-        return Err(Failure::new(Code::TooLarge, "a task holds at most 64 artifacts").into());
+        return Err(Failure::new(Code::TooLarge, "a task can have at most 64 artifacts").into());
     }
     row.bytes = row.bytes.saturating_sub(before).saturating_add(artifacts::weight(&pieces));
     Ok(pieces)
@@ -347,7 +351,7 @@ enum Told {
     Nobody,
 }
 
-/// Seals what is to be said, all of it before any of it is written.
+/// Seals all updates before any is written.
 fn seal(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -362,7 +366,9 @@ fn seal(
     let mut told = Vec::new();
     for change in changes {
         if jcs::canonical(&change.payload)?.len() > PLAINTEXT_BYTES {
-            return Err(Failure::new(Code::TooLarge, "the update is larger than a message").into());
+            return Err(
+                Failure::new(Code::TooLarge, "the update exceeds the message size limit").into()
+            );
         }
         told.push(if here {
             Told::Here

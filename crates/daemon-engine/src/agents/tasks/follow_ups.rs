@@ -1,4 +1,4 @@
-//! What a requester says about a task after its request: corrections, answers, more input.
+//! Accepts a requester's further messages to a task: corrections, answers and more input.
 //! Spec: §6.1, §6.2
 
 use messaging_core::code::{Code, Failure};
@@ -21,7 +21,7 @@ fn with(cx: &Ctx<'_, '_>, row: &mut TaskRow, message: &Value, most: u64) -> Call
     row.bytes = row.bytes.saturating_add(super::length(message));
     // The request is the first of them.
     if messages.len() >= MOST_MESSAGES || row.bytes > most {
-        return Err(Failure::new(Code::TooLarge, "the task's record is full").into());
+        return Err(Failure::new(Code::TooLarge, "the task has reached its size limit").into());
     }
     Ok(messages)
 }
@@ -49,9 +49,11 @@ impl Sent {
     }
 }
 
-/// Whether a further message to `agent` may be taken for a task that this machine executes, and what its record then holds.
+/// Checks that a follow-up to `agent` is allowed for a task executed here, and returns the record's
+/// new size.
 ///
-/// Errors: `invalid_state` for a task that has ended, `not_found` for another session's, `too_large`.
+/// Errors: `invalid_state` for a task that has ended, `not_found` for another session's,
+/// `too_large`.
 pub(crate) fn admit(
     cx: &Ctx<'_, '_>,
     mut row: TaskRow,
@@ -68,7 +70,7 @@ pub(crate) fn admit(
     Ok((row, messages))
 }
 
-/// Records a further message that was taken.
+/// Records an accepted follow-up.
 pub(crate) fn arrived(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

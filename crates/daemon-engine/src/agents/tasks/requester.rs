@@ -1,4 +1,4 @@
-//! The requester's side of a task: it follows what the executor says, and knows when a request never arrived.
+//! Applies the executor's updates, and ends a task whose request never arrived.
 //! Spec: §6.2, §8.2 "Failed delivery of a task request", §5
 
 use messaging_core::code::{Code, Failure};
@@ -57,7 +57,7 @@ fn undelivered_words(code: Option<Code>) -> (TaskState, String) {
     }
 }
 
-/// How far the request got. One that never arrived ends the task.
+/// Records the request's delivery stage. A request that never arrives ends the task.
 pub(crate) fn delivery(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -105,7 +105,7 @@ pub(crate) fn cancel_failed(
     end_here(engine, cx, row, TaskState::Canceled, &format!("the cancel was not confirmed: {why}"))
 }
 
-/// Ends a task without the executor's word. What that says later is kept as late. Spec: §6.3
+/// Ends a task without an update from the executor. Later updates are stored as late. Spec: §6.3
 pub(super) fn end_here(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -122,12 +122,13 @@ pub(super) fn end_here(
     subscriptions::task(engine, cx, &row, Some(change), None)
 }
 
-/// What an update of the executor's came to.
+/// The result of applying an executor's update.
 type Taken = Result<(), Code>;
 
-/// Takes a status that the executor sent at `ts`. A straggler changes nothing.
+/// Applies a status that the executor sent at `ts`. An outdated one changes nothing.
 ///
-/// Errors: `too_large` past the bounds of a record; a status that ends the task is then taken without its words.
+/// Errors: `too_large` past the limits of a record; a final status is then applied without its
+/// text.
 pub(crate) fn status(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -139,7 +140,7 @@ pub(crate) fn status(
     let Some(state) = state_of(&status) else { return Ok(Err(Code::InvalidRequest)) };
     let is_older = ts < row.touched_at && !state.is_terminal();
     if is_older || !standing(&row).may_become(state) {
-        // The end, said once more: the results that are dated before it now are those that expired on their way.
+        // A repeated final state: artifacts dated before it are those that expired in transit.
         if state.is_terminal() && state == standing(&row) && ts > row.touched_at {
             row.touched_at = ts;
             tasks::update(cx.tx, &row)?;
@@ -171,10 +172,10 @@ pub(crate) fn status(
     Ok(Ok(()))
 }
 
-/// Takes a result, or a piece of one, that the executor sent at `ts`. One that was sent after the task ended changes
-/// nothing.
+/// Applies an artifact, or a piece, that the executor sent at `ts`. One sent after the task ended
+/// changes nothing.
 ///
-/// Errors: `too_large` past the bounds of a record.
+/// Errors: `too_large` past the limits of a record.
 pub(crate) fn artifact(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -204,7 +205,7 @@ pub(crate) fn artifact(
     Ok(Ok(()))
 }
 
-/// The executor is a session of this machine: its update is taken at once.
+/// Applies the update of a local executor at once.
 pub(crate) fn told_here(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -215,9 +216,9 @@ pub(crate) fn told_here(
 ) -> Result<(), StoreError> {
     let row = of(cx, &executor.id)?.filter(|row| row.request_id == executor.request_id);
     let (Some(row), Ok(read)) = (row, Payload::read(kind, payload)) else { return Ok(()) };
-    // Nothing is under way here: what is said now is the newest, whatever became of the clock.
+    // Local updates cannot be reordered, so this one is the newest even if the clock went back.
     let ts = ts.max(row.touched_at.plus(1));
-    // What it weighs was checked on the executor's side.
+    // The executor's side has checked the size.
     match read {
         Payload::TaskStatus(update) => {
             let said = payload.get("status").cloned().unwrap_or_default();
@@ -295,7 +296,7 @@ fn send_cancel(
     Ok(outbound::post_about(engine, cx, &to, SealedType::TaskCancel, row, sealed)?)
 }
 
-/// The executor's state as far as it is known here, by which its next word is judged.
+/// Returns the executor's last known state, against which its next update is checked.
 fn standing(row: &TaskRow) -> TaskState {
     match has_ended_here(row) {
         true => row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted),
@@ -331,11 +332,11 @@ pub(crate) fn owned(cx: &Ctx<'_, '_>, session: &SessionRow, task: &Ulid) -> Call
             Err(Failure::new(Code::NotFound, "no such task").into())
         }
         _ => {
-            let words = "only the session that asked for the task may do that";
+            let words = "only the session that requested the task can do that";
             Err(Failure::new(Code::InvalidState, words).into())
         }
     }
 }
 
-/// What the record of a request says that nobody received in time. Fixed by §8.2.
+/// The status text of a request that expired undelivered. Fixed by §8.2.
 const EXPIRED: &str = "delivery failed: expired";

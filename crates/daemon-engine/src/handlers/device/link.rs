@@ -69,7 +69,7 @@ pub(in crate::handlers) fn approve(
 }
 
 fn read(link: &Secret<TICKET_CHARS>) -> CallResult<LinkRequest> {
-    LinkRequest::decode(link.expose()).map_err(|_| field("link", "it is no link of a device"))
+    LinkRequest::decode(link.expose()).map_err(|_| field("link", "the device link is invalid"))
 }
 
 fn digits(text: &str) -> CallResult<Sas> {

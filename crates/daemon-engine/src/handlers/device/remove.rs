@@ -40,7 +40,7 @@ pub(in crate::handlers) fn remove(
     let reason = match why {
         None if engine.is_me(&device) => UnbindReason::Itself,
         Some(_) if engine.is_me(&device) => {
-            return Err(field("reason", "this very device gives none"));
+            return Err(field("reason", "not allowed when removing this device"));
         }
         why => reason(why.unwrap_or_default()),
     };

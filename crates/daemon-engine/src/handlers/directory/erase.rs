@@ -50,7 +50,10 @@ pub(in crate::handlers) fn erase(
             key_directory::begin(engine, cx, act, Purpose::Erase(reply))??;
         }
         None if engine.has_host() => {
-            return Err(field("token", "the host has to bring a fresh one for this device's key"));
+            return Err(field(
+                "token",
+                "the host must provide a fresh token for this device's key",
+            ));
         }
         None => {
             key_directory::login::begin(
@@ -68,6 +71,7 @@ pub(in crate::handlers) fn erase(
 /// Erasures of one person that the directory takes a day. Spec: §15.10
 const PER_DAY: u64 = 10;
 /// Spec: §8.2
-const LOST: &str = "Your devices are removed, your profile, device log, keys and queued mail are deleted from the directory and relay, and this account can never be bound again.";
+const LOST: &str = "Your devices will be removed. Your profile, device log, keys and queued mail will be deleted from the directory \
+ and relay. This account can never be bound again.";
 /// Spec: §8.2
-const KEPT: &str = "What is already stored on your devices and on other people's devices stays there; the directory keeps only hashes.";
+const KEPT: &str = "Data already on your devices and other people's devices is not erased; the directory keeps only hashes.";

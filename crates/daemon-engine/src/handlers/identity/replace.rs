@@ -27,7 +27,7 @@ pub(in crate::handlers) fn replace_preview(
         None => under_way(engine)?,
     };
     let stay = engine.own_stay(&predecessor);
-    let stay = stay.ok_or_else(|| not_found("this person's devices do not name this one"))?;
+    let stay = stay.ok_or_else(|| not_found("this device is not in the person's device list"))?;
     Ok(Answer::Now(ReplacePreview {
         sentence: format!(
             "Replace this device's keys with new ones: '{}' is removed as replaced, and mail still queued for it at the relay is lost.",
@@ -79,7 +79,7 @@ pub(in crate::handlers) fn replace(
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     if token.is_some() && !matches!(standing, Some(BindingState::Replacing { has_keys: true, .. }))
     {
-        let words = "there are no new keys yet that a token could be for; ask without one first";
+        let words = "no new keys exist for this token yet; call without a token first";
         return Err(Halt::refused(Code::BindingInvalid, words));
     }
     let asked = Replacer { reply: call.reply.clone(), label: params.label };

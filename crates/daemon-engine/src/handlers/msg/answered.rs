@@ -32,7 +32,10 @@ impl Answered {
             return Ok(Some(Self { context: item.context_id, peer }));
         }
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
-            return Err(Halt::refused(Code::NotFound, "replyTo names nothing of this session"));
+            return Err(Halt::refused(
+                Code::NotFound,
+                "replyTo matches no message in this session",
+            ));
         };
         let (person, device, label) = (row.to_person, row.to_device, row.to_label);
         let peer = Recipient { person, device, label, agent: row.to_agent };
@@ -53,7 +56,7 @@ impl Answered {
         }
         let machine = engine.realm.successor(&peer.device).unwrap_or(peer.device);
         let Some(device) = engine.realm.device(&machine) else {
-            let words = "the device of the message that this answers was removed; send a new message instead of a reply";
+            let words = "the device that sent the original message was removed; send a new message instead of a reply";
             return Err(Halt::refused(Code::NoRecipients, words));
         };
         if address
@@ -61,7 +64,10 @@ impl Answered {
             .as_ref()
             .is_some_and(|label| ![&device.label, &peer.label].contains(&label))
         {
-            return Err(field("to", "a reply goes to the device of the message that it answers"));
+            return Err(field(
+                "to",
+                "a reply must go to the device that sent the original message",
+            ));
         }
         Ok(Some(Recipient::of(device, peer.agent.clone())))
     }

@@ -36,7 +36,9 @@ pub(super) fn send(
     let contact = match &params.request {
         None => None,
         Some(wish) if *room == Room::Dm(own.clone()) => Some(wish.contact.as_str()),
-        Some(_) => return Err(field("request", "it goes with a line to one's own person")),
+        Some(_) => {
+            return Err(field("request", "applies only to a chat message to your own person"));
+        }
     };
     key_directory::check(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let key = chats::find(engine, cx.tx, room)?;
@@ -70,7 +72,7 @@ pub(super) fn send(
 /// The text of a send that is a line and nothing else.
 fn only_text(params: &Send) -> CallResult<&str> {
     if params.kind.unwrap_or(TaskOrMessage::Message) == TaskOrMessage::Task {
-        return Err(field("kind", "a task is for an agent"));
+        return Err(field("kind", "a task can be sent only to an agent"));
     }
     for (name, given) in [
         ("contextId", params.context_id.is_some()),
@@ -83,10 +85,10 @@ fn only_text(params: &Send) -> CallResult<&str> {
         ("wake", params.wake.is_some()),
     ] {
         if given {
-            return Err(field(name, "it goes with mail to an agent"));
+            return Err(field(name, "applies only to mail to an agent"));
         }
     }
-    let only = "a line is one part with a text and nothing else";
+    let only = "a chat message must be a single text part";
     match &params.parts[..] {
         [part] if part.members().len() == 1 => match part.content() {
             Some(Content::Text(text)) if !text.is_empty() => Ok(text),
@@ -99,7 +101,10 @@ fn only_text(params: &Send) -> CallResult<&str> {
 /// Errors: `too_large` for more than a chat line holds.
 pub(in crate::handlers) fn check_size(text: &str) -> CallResult<()> {
     if utf16_len(text) > CHAT_CHARS {
-        return Err(Halt::refused(Code::TooLarge, "a line is at most 8000 UTF-16 units"));
+        return Err(Halt::refused(
+            Code::TooLarge,
+            "a chat message is limited to 8000 UTF-16 units",
+        ));
     }
     Ok(())
 }
@@ -113,7 +118,10 @@ fn check_suggestion(cx: &Ctx<'_, '_>, agent: &SessionName, email: &str) -> CallR
     }
     let (all, of_agent) = suggestions::counts(cx.tx, agent)?;
     if all >= SUGGESTIONS || of_agent >= SUGGESTIONS_OF_AGENT {
-        return Err(Halt::refused(Code::RateLimited, "too many suggestions wait for the person"));
+        return Err(Halt::refused(
+            Code::RateLimited,
+            "too many suggestions are waiting for the person",
+        ));
     }
     Ok(true)
 }

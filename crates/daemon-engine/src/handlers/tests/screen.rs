@@ -85,7 +85,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
         assert_eq!(error["data"]["code"], "secret_refused", "{method}: {error}");
         assert_eq!(error["data"]["field"], field);
         assert_eq!(error["data"]["kind"], "github_token");
-        assert_eq!(error["message"], format!("{field} holds a GitHub token; nothing was sent"));
+        assert_eq!(error["message"], format!("{field} contains a GitHub token; nothing was sent"));
         assert!(!error.to_string().contains(&token()[4..]));
         let kind = "github_token";
         assert!(

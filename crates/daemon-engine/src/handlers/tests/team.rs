@@ -237,5 +237,5 @@ fn an_admin_whose_clock_is_behind_the_roster_is_told_so() {
     bench.settle();
     let error = bench.error(0, &id);
     assert_eq!(error["data"]["code"], "expired");
-    assert_eq!(error["message"], "this machine's clock is behind the team's newest entry");
+    assert_eq!(error["message"], "this device's clock is behind the team's newest roster entry");
 }

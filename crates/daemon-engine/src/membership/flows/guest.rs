@@ -52,14 +52,15 @@ pub(super) struct Guest {
     keys: IdentityFile,
     /// The caller, until it is answered.
     reply: Option<Reply>,
-    /// When the caller is told that no relay answered.
+    /// The deadline for the relay's answer.
     answer_by: Mono,
-    /// What is verified of the team so far.
+    /// The part of the roster that is verified so far.
     chain: Roster,
     step: Step,
     /// An entry was sent and its answer is not known.
     unsettled: bool,
-    /// An entry was sent on a connection that is gone: it may stand, or still arrive, even behind a later hello.
+    /// An entry was sent on a lost connection. The relay may have it, or still get it, even after a
+    /// later hello.
     under_way: bool,
     /// Why the invite is of no use. Once that is known, it is asked whether it was this machine that used it.
     no_use: Option<Refusal>,
@@ -73,7 +74,7 @@ pub(super) struct Guest {
     refused: Option<Code>,
 }
 
-/// What a guest wants.
+/// The goal of a guest.
 #[derive(Debug)]
 pub(super) enum Goal {
     /// To found a team with this entry.
@@ -86,7 +87,7 @@ pub(super) enum Goal {
     Settle,
 }
 
-/// What a guest waits for.
+/// The step that a guest waits for.
 #[derive(Debug)]
 enum Step {
     /// Its keys are being written.
@@ -105,7 +106,7 @@ enum Step {
     Syncing { req: Req, head: RosterHead, talk: Talk },
     /// The verified chain gives it its place; its keys are being written.
     Keeping(SaveToken),
-    /// Its configuration is being written; the place is taken.
+    /// The device is a member, and its configuration is being written.
     Configuring(SaveToken),
 }
 
@@ -114,7 +115,7 @@ enum Step {
 struct Talk {
     challenge: Challenge,
     since: Mono,
-    /// Frames sent on it: a relay takes eight before a hello.
+    /// Frames sent so far. A relay accepts eight before a hello.
     frames: u32,
     /// When the answer to the last one is late.
     by: Mono,
@@ -146,7 +147,7 @@ impl Guest {
         }
     }
 
-    /// The same guest, which does not know whether it is a member already.
+    /// Marks the guest as unsure whether it is a member already.
     pub(super) fn unsettled(self) -> Self {
         Self { unsettled: true, under_way: true, ..self }
     }
@@ -170,7 +171,7 @@ impl Guest {
         step.into_iter().chain(answer).min()
     }
 
-    /// Whether the guest goes on when nobody waits: an entry may be at the relay.
+    /// Whether the guest must continue without a caller, because the relay may have its entry.
     fn must_settle(&self) -> bool {
         self.unsettled
             || matches!(self.goal, Goal::Settle)
@@ -178,7 +179,8 @@ impl Guest {
     }
 }
 
-/// Stores what a new guest intends, has its keys written, and then dials. A guest that nobody waits for makes room.
+/// Stores a new guest's intent, saves its keys, and then connects. It replaces a guest that has no
+/// caller.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -205,7 +207,7 @@ pub(super) fn proceed(
     Ok(())
 }
 
-/// Drops a guest that nobody waits for.
+/// Drops a guest that has no caller.
 pub(super) fn make_room(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.flows.guest.take().is_some() {
         link::hang_up(engine, cx);
@@ -257,7 +259,8 @@ pub(super) fn saved(
             if ok {
                 return adopt(engine, cx, guest);
             }
-            // A place whose keys are not on the disk is not taken: the keys wait on, and are claimed again.
+            // Without saved keys the device does not join. The keys stay pending for the next
+            // claim.
             let guest = Guest { goal: Goal::Claim { until: cx.mono() }, ..guest };
             fail(engine, cx, guest, Refusal::code(Code::Internal))
         }
@@ -283,7 +286,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         if !guest.must_settle() {
             return fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words));
         }
-        // Nobody waits any more: what was sent is settled, and nothing new is begun.
+        // No caller waits: settle what was sent, and start nothing new.
         guest.goal = Goal::Settle;
         if let Some(reply) = guest.reply.take() {
             reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
@@ -356,8 +359,8 @@ fn lost(
                     // It keeps asking: a relay that lost the team gets it back from the other members.
                     engine.link.report(cx, TURNED_AWAY);
                 } else if cx.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
-                    // An entry is taken within the clock skew of its time, and that may have been ahead: after that it
-                    // never arrives.
+                    // The relay accepts an entry only within the clock skew of its time, which may
+                    // have been ahead. After that it cannot arrive.
                     return end(engine, cx, guest);
                 }
                 guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
@@ -381,14 +384,14 @@ fn lost(
         engine.flows.guest = Some(guest);
         return Ok(());
     }
-    let words = engine.link.last_error().map_or("the relay does not answer", |error| error.words);
+    let words = engine.link.last_error().map_or("the relay is not responding", |error| error.words);
     let unavailable = Refusal::new(Code::RelayUnavailable, words);
-    // Trying again would not help whoever holds a useless invite and is no member.
+    // A retry cannot help a non-member with an unusable invite.
     let refusal = guest.no_use.clone().unwrap_or(unavailable);
     fail(engine, cx, guest, refusal)
 }
 
-/// Ends a guest that has no place in the team, and says why.
+/// Ends a guest that could not join, and reports the reason.
 fn fail(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -396,7 +399,7 @@ fn fail(
     refusal: Refusal,
 ) -> Result<(), StoreError> {
     if guest.under_way && guest.no_use.is_none() && refusal.as_code() == Code::InviteInvalid {
-        // It may be this machine that used the invite: an earlier redeem arrived late. Greeting tells.
+        // This device's own earlier redeem may have used the invite. A hello shows whether it did.
         guest.no_use = Some(refusal);
         guest.unsettled = true;
         dial(engine, cx, guest);
@@ -408,7 +411,8 @@ fn fail(
     }
     let claims = matches!(guest.goal, Goal::Claim { .. });
     if guest.under_way && !claims {
-        // The caller knows that it failed; whether it did is still found out, or the team has a member that nobody is.
+        // The caller has been told of a failure, but the truth must be found, or the team may have
+        // an orphaned member.
         guest.goal = Goal::Settle;
         guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
         engine.flows.guest = Some(guest);
@@ -427,7 +431,7 @@ fn end(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<
     if let Some(reply) = guest.reply {
         reply.refuse(
             cx,
-            Refusal::new(Code::RelayUnavailable, "the relay does not know this machine"),
+            Refusal::new(Code::RelayUnavailable, "the relay does not know this device"),
         );
     }
     Intent::forget(cx)
@@ -458,7 +462,7 @@ fn adopt(
     Ok(())
 }
 
-/// Everything is written: the caller is told.
+/// Answers the caller, once everything is written.
 fn welcome(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) {
     let Guest { goal, intent, reply, .. } = guest;
     let Some(reply) = reply else { return };
@@ -470,7 +474,7 @@ fn welcome(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) {
                 reply.result(cx, &Joined { team, device, person, label, role });
             }
             None => {
-                let words = "this machine was removed while it joined";
+                let words = "this device was removed while it was joining";
                 reply.refuse(cx, Refusal::new(Code::NotMember, words));
             }
         },
@@ -488,5 +492,5 @@ const ANSWER_MS: u64 = 25_000;
 /// Before the first dial after a lost one, doubling, ms.
 const REST_MS: u64 = 1_000;
 const LONGEST_REST_MS: u64 = 30_000;
-/// Dials in a row that came to nothing, before a caller is told.
+/// Failed connections in a row before the caller gets an error.
 const MAX_IDLE_DIALS: u32 = 3;

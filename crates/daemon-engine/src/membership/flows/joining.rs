@@ -1,4 +1,4 @@
-//! How a create or join begins: who may, with which keys, and what is stored first.
+//! Starts a create or join: checks the caller, chooses the keys and stores the intent.
 //! Spec: §4 "Invites", §8.9, §8.2, §3
 
 use messaging_core::code::{Code, Failure};
@@ -94,14 +94,15 @@ pub(crate) fn join(
     });
     let now = cx.mono();
     if let Some((intent, keys)) = unfinished {
-        // The relay may already count this machine in, whatever became of the ticket since: that is asked first.
+        // The device may be a member already, even if the ticket has expired, so that is checked
+        // first.
         let intent = Intent { relay: ticket.relay.clone(), ..intent };
         let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
         guest::proceed(engine, cx, guest.unsettled())?;
         return Ok(());
     }
     if ticket.expires <= cx.wall() {
-        return Err(Halt::refused(Code::InviteInvalid, "the ticket has expired"));
+        return Err(Halt::refused(Code::InviteInvalid, "the invite ticket has expired"));
     }
     let keys = own_keys(engine, cx);
     let intent = Intent {
@@ -120,7 +121,7 @@ pub(crate) fn join(
 pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let words = match engine.standing() {
         MemberStatus::Outside if engine.flows.guest.as_ref().is_some_and(Guest::is_awaited) => {
-            "another create, join or claim is under way"
+            "another create, join or claim is in progress"
         }
         MemberStatus::Outside
             if engine.flows.keeping.is_some() || engine.flows.creation.is_some() =>
@@ -130,9 +131,9 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
         MemberStatus::Outside if recovery::is_needed(engine) => HAS_KEYS,
         MemberStatus::Outside => return Ok(()),
         MemberStatus::Member if engine.link.is_turned_away() => TURNED_AWAY,
-        MemberStatus::Member => "this machine is in a team already",
-        MemberStatus::Removed => "this machine was removed from its team; leave it first",
-        MemberStatus::KeysMissing => "this machine's keys are missing; restore identity.json",
+        MemberStatus::Member => "this device is already in a team",
+        MemberStatus::Removed => "this device was removed from its team; leave it first",
+        MemberStatus::KeysMissing => "this device's keys are missing; restore identity.json",
     };
     Err(Halt::refused(Code::InvalidState, words))
 }

@@ -1,4 +1,4 @@
-//! Keys that wait for a place in a team are made, kept and dropped here; nothing is told before their file says it.
+//! Creates and drops keys that wait for admission. A caller sees them only after they are saved.
 //! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys", §3
 
 use messaging_core::code::{Code, Failure};
@@ -39,7 +39,7 @@ impl Keeping {
     }
 }
 
-/// The founding keys, when they wait already; else they are made, and the caller is told when they are on disk.
+/// Returns the pending founding keys, or creates them and answers once they are saved.
 pub(crate) fn prepare(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -55,7 +55,8 @@ pub(crate) fn prepare(
     Ok(None)
 }
 
-/// The admit card of the keys that wait for this very place; else they are made, and the caller is told when they are on disk.
+/// Returns the admit card of pending keys for these names, or creates keys and answers once they
+/// are saved.
 pub(crate) fn pair(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -107,7 +108,8 @@ pub(super) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         return;
     };
     if !ok {
-        // What a failed erasure left is known, and what a failed write left has been told to nobody.
+        // After a failed erase the old keys remain known. After a failed write no caller has seen
+        // the new ones.
         return reply.refuse(cx, Refusal::code(Code::Internal));
     }
     match act {
@@ -154,7 +156,7 @@ pub(super) fn waiting(engine: &DaemonEngine) -> CallResult<(&PairingFile, &Place
     match &engine.home.pairing {
         Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),
         None => {
-            let words = "no keys wait for an admin here; begin with team.pair";
+            let words = "this device has no pending keys; start with team.pair";
             Err(Halt::refused(Code::InvalidState, words))
         }
     }
@@ -178,11 +180,12 @@ fn paired(keys: &Identity, place: &Place) -> Result<Paired, Failure> {
 }
 
 fn pairing_waits() -> Halt {
-    let words = "keys wait for an admin already; claim their place, or cancel them first";
+    let words = "this device already has keys waiting for an admin; claim or cancel them first";
     Halt::refused(Code::InvalidState, words)
 }
 
 fn founding_waits() -> Halt {
-    let words = "keys wait to found a team; found it, or cancel them first";
+    let words =
+        "this device has keys prepared for a new team; create the team, or cancel them first";
     Halt::refused(Code::InvalidState, words)
 }

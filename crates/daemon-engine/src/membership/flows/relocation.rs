@@ -60,7 +60,7 @@ pub(crate) fn set_relay(
     relay: RelayUrl,
 ) -> CallResult<()> {
     if engine.flows.relocation.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "another change of relay is under way"));
+        return Err(Halt::refused(Code::InvalidState, "another relay change is in progress"));
     }
     link::hang_up(engine, cx);
     engine.link.guest(cx, relay.clone());
@@ -74,7 +74,7 @@ pub(crate) fn set_relay(
 }
 
 impl Relocation {
-    /// When the caller is told that the relay did not answer.
+    /// Returns the deadline for the relay's answer.
     pub(super) fn deadline(&self) -> Option<Mono> {
         (!matches!(self.stage, Stage::Saving(_))).then_some(self.answer_by)
     }
@@ -96,7 +96,7 @@ impl Relocation {
         engine.flows.relocation = Some(self);
     }
 
-    /// Takes a frame of the relay.
+    /// Handles a frame from the relay.
     pub(super) fn heard(
         mut self,
         engine: &mut DaemonEngine,
@@ -175,7 +175,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 pub(super) fn down(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if let Some(relocation) = engine.flows.relocation.take_if(|it| it.deadline().is_some()) {
         let words =
-            engine.link.last_error().map_or("the relay does not answer", |error| error.words);
+            engine.link.last_error().map_or("the relay is not responding", |error| error.words);
         relocation.fail(engine, cx, Refusal::new(Code::RelayUnavailable, words));
     }
 }

@@ -164,7 +164,7 @@ fn a_relay_that_says_nothing_is_not_waited_for_for_ever() {
     assert!(intends(&bench, 0));
     bench.relay.silent = false;
     bench.advance(2 * messaging_core::limits::CLOCK_SKEW_MS + 60_000);
-    assert!(!intends(&bench, 0), "the relay does not know this machine");
+    assert!(!intends(&bench, 0), "the relay does not know this device");
     assert!(found(&mut bench).is_ok());
 }
 

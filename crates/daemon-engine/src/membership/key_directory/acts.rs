@@ -1,4 +1,4 @@
-//! What this device does at the directory, and who is told how it ended.
+//! Runs this device's directory operations, and reports their outcomes.
 //! Spec: §8.2 "Devices", §15.9
 
 use std::collections::BTreeMap;
@@ -28,13 +28,13 @@ use crate::turn::ctx::Ctx;
 pub(crate) enum Purpose {
     /// It is bound, or vouched for again.
     Bind(Reply),
-    /// Its new encryption key is published; [`rotation`] is told.
+    /// Publishes the new encryption key; the outcome goes to [`rotation`].
     Rotate,
-    /// It asks to be let in. Whoever asked for the link has it, and sees the rest in `device.status`.
+    /// Requests a link. The caller follows the progress in `device.status`.
     Link,
-    /// It lets in another one, which will have this label.
+    /// Approves another device under this label.
     Approve(Reply, Label),
-    /// It removes one, perhaps itself.
+    /// Removes a device, possibly this one.
     Remove(Reply),
     /// Its person signs in. Who asked is shown the code, and looks for the rest in `device.login.status`.
     Login(Option<Asker>),
@@ -42,9 +42,9 @@ pub(crate) enum Purpose {
     Replace(Replacer),
     /// Its person is erased.
     Erase(Reply),
-    /// A call waits for whom the directory finds, since that time.
+    /// A search that a call has waited for since this time.
     Find(ParkedCall, Mono),
-    /// The relay is told about its host's wake ticket.
+    /// Updates the host's wake ticket at the relay.
     Wake(waking::Word),
 }
 
@@ -64,7 +64,7 @@ impl Purpose {
     }
 }
 
-/// What is being done.
+/// The directory operations in progress.
 #[derive(Debug, Default)]
 pub(super) struct Acts(BTreeMap<JobId, Purpose>);
 
@@ -92,9 +92,9 @@ impl Acts {
     }
 }
 
-/// Begins something at the directory; whoever the purpose names is told how it ended.
+/// Starts a directory operation. The purpose says who gets the outcome.
 ///
-/// Errors: what is refused at once.
+/// Errors: the client's immediate refusals.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -117,7 +117,7 @@ pub(crate) fn begin(
             Ok(())
         }
         Some(Err(refused)) => Err(refusal(refused)),
-        None => Err(Refusal::new(Code::InvalidState, "this home is in no key directory")),
+        None => Err(Refusal::new(Code::InvalidState, "this home is not in a key directory")),
     };
     carry_out(engine, cx, out)?;
     Ok(begun)
@@ -154,7 +154,7 @@ pub(super) fn ended(
     outcome: Result<Done, Refused>,
 ) -> Result<(), StoreError> {
     let Some(purpose) = engine.key_directory.acts.0.remove(&job) else {
-        // Nobody waits any more: a write failed meanwhile.
+        // A failed write has already answered the caller.
         return outcome.map_or(Ok(()), |done| replacing::note(cx.tx, &done, cx.now.wall));
     };
     if let Purpose::Wake(word) = purpose {
@@ -210,7 +210,8 @@ fn done(
         (Purpose::Rotate | Purpose::Link | Purpose::Wake(_), _) => {}
         // New keys have no token yet: it was for others.
         (Purpose::Bind(reply), None) => {
-            let words = "this device's keys are being replaced; the token is not for the new ones";
+            let words =
+                "this device's keys are being replaced, and the token is not for the new keys";
             reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         }
         (Purpose::Approve(reply, _) | Purpose::Remove(reply) | Purpose::Erase(reply), None) => {
@@ -225,7 +226,7 @@ pub(crate) fn rotates(engine: &DaemonEngine) -> bool {
     engine.key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
 }
 
-/// An alarm's word in the log.
+/// Returns an alarm's name for the log.
 pub(super) const fn alarm_word(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::Directory => "directory",

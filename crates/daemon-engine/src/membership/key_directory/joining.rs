@@ -1,4 +1,5 @@
-//! How a home comes into a directory realm: it is shown what a relay says of its directory, and pins just that.
+//! Joins a directory realm: shows what the relay reports about its directory, and pins exactly
+//! that.
 //! Spec: §15.8, §8.5 `realm`. Ours: the specification says nothing of how the settings come to name a realm.
 
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::{Out, SaveToken};
 
-/// The calls that wait for a relay's word, or for the settings.
+/// Calls that wait for a relay's answer or for the settings to be saved.
 #[derive(Debug, Default)]
 pub(super) struct Joining {
     asked: BTreeMap<WebId, Asked>,
@@ -83,12 +84,15 @@ pub(crate) fn ask(
 fn check_free(engine: &DaemonEngine) -> CallResult<()> {
     let is_in = engine.realm.kind().is_some();
     if is_in || engine.key_directory.joining.saving.is_some() {
-        return Err(Halt::refused(Code::InvalidState, "this home is in a realm already"));
+        return Err(Halt::refused(
+            Code::InvalidState,
+            "this home is already in a team or a key directory",
+        ));
     }
     flows::check_free(engine)
 }
 
-/// A relay answered, or did not. Says whether it was asked from here.
+/// Handles a relay's answer or its absence. Returns whether this module had asked.
 pub(super) fn answered(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -110,7 +114,7 @@ pub(super) fn answered(
         return true;
     };
     if realm != pins.realm.realm {
-        let words = "the relay names another directory than the one that was shown";
+        let words = "the relay's directory differs from the one that was shown";
         reply.refuse(cx, Refusal::new(Code::BindingInvalid, words));
         return true;
     }
@@ -126,8 +130,8 @@ pub(super) fn answered(
 
 fn refusal(failure: Failure) -> Refusal {
     let words = match failure.code {
-        Code::DirectoryUnavailable => "no key directory answers there",
-        _ => "what answers there describes no key directory",
+        Code::DirectoryUnavailable => "no key directory responds at that address",
+        _ => "the server at that address is not a key directory",
     };
     Refusal::new(failure.code, words)
 }

@@ -1,7 +1,5 @@
-//! What a refusal of the realm's client says to the person or agent that asked.
+//! Converts the directory client's failures to messages for people and agents.
 //! Spec: §8.2
-//!
-//! The client names what was wrong; who called has never heard of those names.
 
 use messaging_core::code::{Code, Failure};
 use messaging_directory_client::Refused;
@@ -10,7 +8,7 @@ use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, RELAY_DOWN, Refusal, UNBOUND
 use crate::membership::rotation::RESTORED;
 use crate::realm::home::TWO_HISTORIES;
 
-/// The refusal as a caller is told it.
+/// Converts a failure to the refusal that a caller gets.
 pub(super) fn refusal(refused: Refused) -> Refusal {
     let Refused { failure, retry_after_ms } = refused;
     match (failure.code, failure.at, retry_after_ms) {
@@ -22,47 +20,46 @@ pub(super) fn refusal(refused: Refused) -> Refusal {
     }
 }
 
-/// Why somebody could not be read, as whoever asked about them is told it.
+/// Converts a failed lookup to the refusal that a caller gets.
 pub(super) fn unread(failure: &Failure) -> Refusal {
     Refusal::new(failure.code, words(failure))
 }
 
-/// What went wrong, in one line.
+/// Describes a failure in one line.
 pub(super) fn words(failure: &Failure) -> &'static str {
     match (failure.code, failure.at) {
         (Code::Forbidden, "vouch") => NOT_VOUCHED,
         (Code::Forbidden, "too many wrong codes") => {
-            "three wrong codes were given for this link; it is of no use here any more"
+            "three wrong codes were entered, so this link can no longer be approved here"
         }
-        (Code::InvalidRequest, "sas") => "those are not the digits of this link",
+        (Code::InvalidRequest, "sas") => "the digits do not match this link",
         (Code::InvalidRequest, "token") => {
-            "another device is removed with a fresh token for this one's key, and this one without"
+            "removing another device needs a fresh token for this device's key; removing this device needs none"
         }
-        (Code::InvalidRequest, "reason") => "it does not fit the device",
+        (Code::InvalidRequest, "reason") => "the value does not match the device",
         (Code::InvalidState, "removed") | (Code::UnknownDevice, _) => UNBOUND,
         (Code::InvalidState, "restored") => RESTORED,
-        (Code::InvalidState, "device") => "this device has an account, or had one",
+        (Code::InvalidState, "device") => "this device is, or was, bound to an account",
         (Code::NoIdentity, "keys") => KEYS_MISSING,
         (Code::NoIdentity, _) => NOT_BOUND,
-        (Code::NotFound, "device") => "this person has no such device now",
-        (Code::DeviceLimit, _) => "this person has ten devices; remove one first",
+        (Code::NotFound, "device") => "this person has no such active device",
+        (Code::DeviceLimit, _) => "this person has the maximum of ten devices; remove one first",
         (Code::BindingInvalid, "token.cnf") => "the token is for another device's key",
-        (Code::BindingInvalid, "token.sub") => "the token is another account's",
-        (Code::BindingInvalid, "person") => "this account was erased and can never come back",
+        (Code::BindingInvalid, "token.sub") => "the token belongs to another account",
+        (Code::BindingInvalid, "person") => "this account was permanently erased",
         (Code::BindingInvalid, "link.realm") => "the link is for another directory",
-        (Code::BindingInvalid, "link.sig") => "the link was changed on its way",
-        (Code::Expired, "link" | "link.ts") => "the link's ten minutes are over",
+        (Code::BindingInvalid, "link.sig") => "the link was altered",
+        (Code::Expired, "link" | "link.ts") => "the link expired after ten minutes",
         (Code::DirectoryInconsistent, "alarm") => TWO_HISTORIES,
         (Code::DirectoryUnavailable, "relay") => RELAY_DOWN,
         (Code::DirectoryUnavailable, _) => "the key directory did not answer",
-        (Code::LogConflict, _) => "this person's devices changed meanwhile; try again",
+        (Code::LogConflict, _) => "this person's device list changed concurrently; try again",
         _ => failure.words(),
     }
 }
 
-/// The refusal of what a device does not do that another one let in.
-pub(crate) const NOT_VOUCHED: &str =
-    "another device let this one in; only one that the account service vouches for may do this";
+/// The refusal of an operation that a linked device may not perform.
+pub(crate) const NOT_VOUCHED: &str = "this device was approved by another device; only a device that signed in with the account service can do this";
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,7 @@
-//! Channels: what changes here goes to every machine of every member, and what arrives is judged and applied.
+//! Sends channel changes to every member's devices, and checks and applies incoming ones.
 //! Spec: §6.8
 //!
-//! A change files a notice line, which this daemon writes from the change's own fields.
+//! Each change adds a note to the channel, which this daemon writes from the change's fields.
 
 use std::rc::Rc;
 
@@ -31,10 +31,10 @@ use crate::store::rooms::{self, RoomKey};
 use crate::store::{kv, lines, notices};
 use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
 
-/// Founds a channel with these persons beside one's own.
+/// Creates a channel with the own person and these others.
 ///
-/// Errors: `invalid_request` for a name that is held, too many channels, and persons that are no list of others; `not_found`
-/// for somebody without a device; `rate_limited` for the pace.
+/// Errors: `invalid_request` for a name in use, too many channels or an invalid member list;
+/// `not_found` for a person without a device; `rate_limited`.
 pub(crate) fn create(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -43,10 +43,10 @@ pub(crate) fn create(
 ) -> CallResult<RoomKey> {
     let own = own(engine)?;
     if channels::by_local(cx.tx, &name)?.is_some() {
-        return Err(Refusal::field("name", "a channel is held under this name").into());
+        return Err(Refusal::field("name", "a channel with this name already exists").into());
     }
     if channels::count(cx.tx)? >= CHANNELS {
-        return Err(Refusal::field("name", "this machine holds as many channels as it may").into());
+        return Err(Refusal::field("name", "this device has the maximum number of channels").into());
     }
     let mut persons = vec![own.person.clone()];
     persons.extend_from_slice(others);
@@ -70,10 +70,10 @@ pub(crate) fn create(
     Ok(room)
 }
 
-/// Invites persons into a channel: its members hear of them, and they get the whole record.
+/// Invites persons to a channel. Members get the change, and newcomers the whole record.
 ///
-/// Errors: `not_found` for a channel that is not held and somebody without a device; `invalid_request` for a member, and
-/// past the limit; `rate_limited` for the pace.
+/// Errors: `not_found` for an unknown channel or a person without a device; `invalid_request` for a
+/// member, or past the limit; `rate_limited`.
 pub(crate) fn invite(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -86,11 +86,13 @@ pub(crate) fn invite(
     all_reached(engine, &persons)?;
     let (record, added) =
         held.record.invite(&own, &persons).map_err(|failure| match failure.code {
-            Code::Forbidden => Halt::refused(Code::Forbidden, "you are no member of this channel"),
-            _ => Refusal::field("persons", "a channel has at most 32 persons").into(),
+            Code::Forbidden => {
+                Halt::refused(Code::Forbidden, "you are not a member of this channel")
+            }
+            _ => Refusal::field("persons", "a channel can have at most 32 members").into(),
         })?;
     if added.len() != persons.len() {
-        return Err(Refusal::field("persons", "one of them is a member").into());
+        return Err(Refusal::field("persons", "one of these people is already a member").into());
     }
     let members = post::machines(engine, &held.record.persons);
     let invited = post::machines(engine, persons.iter());
@@ -107,10 +109,10 @@ pub(crate) fn invite(
     Ok(room)
 }
 
-/// Removes persons from a channel: they are told, too.
+/// Removes persons from a channel, and tells them too.
 ///
-/// Errors: `not_found` for a channel that is not held and somebody who is no member; `forbidden` for who is neither its creator
-/// nor an admin; `invalid_request` for oneself; `rate_limited` for the pace.
+/// Errors: `not_found` for an unknown channel or a non-member; `forbidden` unless the caller is the
+/// creator or an admin; `invalid_request` for oneself; `rate_limited`.
 pub(crate) fn remove(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -121,22 +123,23 @@ pub(crate) fn remove(
     let (own, admin) = (me.person, me.role == Role::Admin);
     let held = held(cx, local)?;
     if !held.record.has(&own) {
-        return Err(Halt::refused(Code::NotFound, "you are no member of this channel"));
+        return Err(Halt::refused(Code::NotFound, "you are not a member of this channel"));
     }
     let persons = listed(persons.to_vec())?;
     let record =
         held.record.remove(&own, admin, &persons).map_err(|failure| match failure.code {
             Code::Forbidden if engine.realm.directory().is_some() => {
-                Halt::refused(Code::Forbidden, "only the channel's creator removes somebody")
+                Halt::refused(Code::Forbidden, "only the channel's creator can remove members")
             }
             Code::Forbidden => Halt::refused(
                 Code::Forbidden,
-                "only the channel's creator and the team's admins remove somebody",
+                "only the channel's creator and the team's admins can remove members",
             ),
             Code::NotFound => {
-                Halt::refused(Code::NotFound, "one of them is no member of the channel")
+                Halt::refused(Code::NotFound, "one of these people is not a member of the channel")
             }
-            _ => Refusal::field("persons", "one leaves a channel oneself").into(),
+            _ => Refusal::field("persons", "you cannot remove yourself; leave the channel instead")
+                .into(),
         })?;
     let targets = post::machines(engine, &held.record.persons);
     post::check_pace(engine, cx, &targets)?;
@@ -165,17 +168,17 @@ pub(crate) fn leave(
     let change = cx.ulid();
     let letters = vec![(targets, ChannelOp::Leave)];
     let copies = sealed(engine, cx, &change, &held.record, letters)?;
-    // There is no line of it here that a copy could tell about.
+    // No local chat message tracks these copies.
     post::send_unrecorded(engine, cx, copies)?;
     forget(engine, cx, &held, &own)?;
     Ok(())
 }
 
-/// Tells a machine that has just joined of the channels that its person is in: it would refuse their lines, and nobody could
-/// invite who is a member already.
+/// Sends a new device the channels of its person. Otherwise it would refuse their messages, and a
+/// member cannot be invited again.
 ///
-/// The newcomer's own other machines do it, and those of the first other person of each channel, since its own may be gone for
-/// good. It refuses what it holds, and nobody is told of that. Beyond the specification: see
+/// The person's other devices send them, and so do those of each channel's first other member, in
+/// case the former are gone. Duplicates are refused silently. Beyond the specification: see
 /// `docs/decisions/0040-channels-for-a-new-machine.md`.
 pub(crate) fn introduce(
     engine: &mut DaemonEngine,
@@ -199,8 +202,8 @@ pub(crate) fn introduce(
     Ok(())
 }
 
-/// Tells a member's machine of a channel that it refused a line of, because it does not hold it: it joined while nobody's
-/// release told newcomers, or those who would have told it had reached their pace.
+/// Sends a channel's record to a member's device that refused a message for an unknown channel. The
+/// introduction was missed, because of an old version or a rate limit.
 pub(super) fn mend(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -235,7 +238,7 @@ fn offer(
     Ok(true)
 }
 
-/// The whole record, for somebody who does not hold the channel. Who is out of the realm is not in it.
+/// Returns the whole record, without persons who have left the realm.
 fn whole(engine: &DaemonEngine, record: &ChannelRecord) -> CallResult<ChannelOp> {
     let persons = record.persons.iter().filter(|person| !engine.realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
@@ -248,19 +251,20 @@ fn own(engine: &DaemonEngine) -> Result<Device, Failure> {
 
 fn held(cx: &Ctx<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {
     channels::by_local(cx.tx, local)?
-        .ok_or_else(|| Halt::refused(Code::NotFound, "no channel is held under this name"))
+        .ok_or_else(|| Halt::refused(Code::NotFound, "unknown channel"))
 }
 
 fn listed(persons: Vec<PersonId>) -> Result<Persons, Halt> {
-    Persons::new(persons)
-        .map_err(|_| Refusal::field("persons", "1 to 32 persons, none of them twice").into())
+    Persons::new(persons).map_err(|_| {
+        Refusal::field("persons", "expected 1 to 32 people, without duplicates").into()
+    })
 }
 
 fn all_reached(engine: &DaemonEngine, persons: &[PersonId]) -> CallResult<()> {
     if persons.iter().all(|person| engine.realm.has(person)) { Ok(()) } else { Err(nobody()) }
 }
 
-/// Seals what each group of machines is told.
+/// Seals the operation for each group of devices.
 fn sealed(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -322,7 +326,7 @@ fn notice(
     file(engine, cx, line).map(drop)
 }
 
-/// What an operation that arrived asks of the caller.
+/// The outcome of an incoming operation.
 pub(crate) enum Applied {
     /// It is done.
     Done,
@@ -371,7 +375,7 @@ pub(crate) fn apply(
             return Ok(Ok(Applied::Done));
         }
         Verdict::Created { record, local } => {
-            // Who brings somebody into a channel that another person founded has invited them.
+            // A sender who adds a person to another's channel has invited them.
             let text = if record.creator == by {
                 format!("{who} created #{local}")
             } else if by == own {
@@ -407,8 +411,8 @@ pub(crate) fn apply(
     Ok(Ok(Applied::Done))
 }
 
-/// Deletes a channel that this person is out of, with all that was said in it, and remembers that they are. Many lines go in
-/// steps, with [`forget_rest`]; nobody is shown a line of a channel that is not held.
+/// Deletes a channel that this person has left, with its messages, and records the departure.
+/// [`forget_rest`] deletes a long history in steps; it is hidden meanwhile.
 fn forget(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

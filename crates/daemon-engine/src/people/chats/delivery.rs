@@ -1,4 +1,5 @@
-//! What became of the copies of a line: each settles once, and together they tell how far the line came.
+//! Tracks the copies of a chat message. Each settles once, and together they give its delivery
+//! state.
 //! Spec: §6.8 "Delivery"
 
 use messaging_core::code::Code;
@@ -19,7 +20,7 @@ use crate::store::rooms::RoomKey;
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
-/// What the relay or the clock did to an envelope, should it carry a line.
+/// Applies a relay result or an expiry to the chat copy that an envelope carries, if any.
 pub(crate) fn advance(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -30,7 +31,7 @@ pub(crate) fn advance(
     let state = match stage {
         Stage::Rejected => CopyState::Rejected,
         Stage::Expired => CopyState::Expired,
-        // That it is on the relay changes nothing, and the rest is its recipient's word.
+        // `relayed` changes nothing, and later stages come from receipts.
         _ => return Ok(()),
     };
     match copies::get(cx.tx, envelope)? {
@@ -39,7 +40,7 @@ pub(crate) fn advance(
     }
 }
 
-/// Tells the subscribers of a line that the relay put off one of its copies.
+/// Tells a chat message's subscribers that the relay deferred one of its copies.
 pub(crate) fn put_off(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -83,10 +84,10 @@ pub(crate) fn receipt(
         ReceiptStage::Delivered => CopyState::Delivered,
         ReceiptStage::Held => CopyState::Held,
         ReceiptStage::Rejected => CopyState::Rejected,
-        // Nobody hands a line to an agent.
+        // Chat messages are never handed to an agent.
         ReceiptStage::HandedToAgent | ReceiptStage::Read => return Ok(true),
     };
-    // A copy settles once, and `held` may be said again and again: whoever says it must not make this machine send each time.
+    // A copy settles once, but `held` can repeat. A repeat must not make this device send again.
     let settles = !copy.state.is_settled() && state.is_settled();
     let (line, envelope) = (copy.line, copy.envelope);
     settle(engine, cx, copy, state, receipt.code)?;
@@ -96,9 +97,8 @@ pub(crate) fn receipt(
     Ok(true)
 }
 
-/// Tells machines of the channel that they refused a line of, after the copy `settled` did: each once a line, and only if
-/// another machine took the line that says that their person is in the channel. Without its word the person may have left,
-/// and this machine not have heard of it.
+/// Sends the channel's record, once per message, to devices that refused a copy as unknown. Another
+/// device must have accepted the message, which proves that their person is still a member.
 fn mend(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -108,12 +108,12 @@ fn mend(
     let Some(row) = lines::get(cx.tx, line)? else { return Ok(()) };
     let RoomKey::Channel(channel) = &row.room else { return Ok(()) };
     let copies = copies::of_line(cx.tx, line)?;
-    // Then nobody else could say it.
+    // No other device could confirm it.
     let is_alone = copies.iter().all(|copy| copy.person == row.person);
     let lacks =
         |copy: &&CopyRow| copy.state == CopyState::Rejected && copy.code == Some(Code::NotFound);
     for copy in copies.iter().filter(lacks) {
-        // Who takes a line holds its writer for a member.
+        // A device that accepts a message counts its author as a member.
         let mut words = copies.iter().filter(|other| {
             other.state == CopyState::Delivered
                 && (other.person == copy.person || row.person == copy.person)
@@ -122,7 +122,7 @@ fn mend(
         let is_due = if copy.envelope == *settled {
             is_alone || first.is_some()
         } else {
-            // It refused the line before the first word came.
+            // It refused the message before the first confirmation came.
             !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
         };
         if is_due {
@@ -145,7 +145,7 @@ pub(crate) fn gone(
     Ok(())
 }
 
-/// Ends the copies that nobody confirmed in time.
+/// Expires the copies that were not confirmed in time.
 pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for copy in copies::overdue(cx.tx, cx.wall().minus(CLOCK_SKEW_MS), AT_ONCE)? {
         settle(engine, cx, copy, CopyState::Expired, None)?;
@@ -186,7 +186,7 @@ pub(super) fn review(
     }
 }
 
-/// How far a line came: to everybody, not to somebody, or neither yet.
+/// Returns a chat message's delivery state: delivered to all, failed for some, or pending.
 fn state(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -196,7 +196,7 @@ fn state(
     if row.state.is_none() {
         return Ok(());
     }
-    // Those of one person stand together.
+    // One person's copies are adjacent.
     let persons: Vec<&[&CopyRow]> = others.chunk_by(|a, b| a.person == b.person).collect();
     let any = |copies: &&[&CopyRow], state| copies.iter().any(|copy| copy.state == state);
     let open = || persons.iter().filter(|copies| !any(copies, CopyState::Delivered));
@@ -226,7 +226,8 @@ fn state(
     changed(engine, cx, &row)
 }
 
-/// Whether a person gets no copy: none of their machines takes one, or they declined what they were asked on one of them.
+/// Whether a person gets no copy: all their devices refused it, or they declined the request on
+/// one.
 fn has_refused(copies: &[&CopyRow]) -> bool {
     copies.iter().all(|copy| copy.state.failed())
         || copies.iter().any(|copy| copy.code == Some(Code::Declined))
@@ -238,7 +239,7 @@ fn is_held(copies: &[&CopyRow]) -> bool {
     open.peek().is_some() && open.all(|copy| copy.state == CopyState::Held)
 }
 
-/// Says in the channel that a change of it reached no machine of a person.
+/// Posts a note in the channel that a change reached none of a person's devices.
 fn refused_change(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -254,7 +255,7 @@ fn refused_change(
     let Some(name) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let why = match theirs.find_map(|copy| copy.code) {
         None => "expired",
-        Some(Code::Forbidden) => "forbidden (who was in it before can be added after eight days)",
+        Some(Code::Forbidden) => "forbidden (a former member can be added again after eight days)",
         Some(code) => code.as_str(),
     };
     let line = NewLine {
@@ -276,5 +277,5 @@ fn refused_change(
     file(engine, cx, line).map(drop)
 }
 
-/// How many are ended in one turn.
+/// The most copies that expire in one turn.
 const AT_ONCE: u32 = 500;

@@ -1,4 +1,4 @@
-//! Lines and rooms as clients see them, and rooms as clients name them.
+//! Converts chat messages and conversations to IPC results, and resolves conversation names.
 //! Spec: §8.2 "Chats"
 
 use std::collections::BTreeMap;
@@ -44,7 +44,7 @@ impl Names {
     }
 }
 
-/// Who hears what is written in the room that a client names; nobody in one that is not held.
+/// Lists the recipients of a conversation; empty for an unknown one.
 pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, StoreError> {
     Ok(match room {
         Room::Dm(person) => vec![person.clone()],
@@ -66,12 +66,12 @@ pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallR
         }),
         Room::Channel(name) => match channels::by_local(view, name)? {
             Some(held) => Ok(RoomKey::Channel(held.record.id)),
-            None => Err(Halt::refused(Code::NotFound, "no channel is held under this name")),
+            None => Err(Halt::refused(Code::NotFound, "unknown channel")),
         },
     }
 }
 
-/// The room that a client names, to read in: also what was said with somebody who left.
+/// Resolves a conversation for reading, including one with a person who has left.
 ///
 /// Errors: as [`find`].
 pub(crate) fn known(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {

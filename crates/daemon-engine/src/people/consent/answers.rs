@@ -1,8 +1,9 @@
-//! The person's answer to what is held: delivered, declined, and what they say about the sender from now on.
+//! Applies the person's answer to a request: delivers or declines it, and updates the sender's
+//! grant.
 //! Spec: §6.9 "Holds", §8.2
 //!
-//! Everything that an answer does is one turn: the grant and its sync, the held row gone, the item or the task in, the
-//! receipt on its way, the notice of it seen. A crash leaves a request held or answered, never both.
+//! The grant, its sync, the item or task, the receipt and the notification change in one turn. A
+//! crash leaves a request either held or answered.
 
 use messaging_core::code::Code;
 use messaging_core::consent::{
@@ -27,7 +28,7 @@ use crate::store::suggestions::{self, SuggestionRow};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// What an answer is about.
+/// The subject of an answer.
 pub(crate) enum Answered {
     /// Asks of one person, oldest first, the one that was named among them.
     Asks { person: PersonId, rows: Vec<HeldRow> },
@@ -37,9 +38,10 @@ pub(crate) enum Answered {
     Suggestion(SuggestionRow),
 }
 
-/// What an answer would be about; nothing is written.
+/// Finds the subject of an answer, and writes nothing.
 ///
-/// Errors: `not_found` for what is not held, or has ended; `invalid_request` for an answer that is not one of its kind.
+/// Errors: `not_found` for an unknown or expired request; `invalid_request` for an answer of the
+/// wrong kind.
 pub(crate) fn find(
     view: &View<'_>,
     id: &Ulid,
@@ -49,7 +51,9 @@ pub(crate) fn find(
 ) -> CallResult<Answered> {
     if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now) {
         if answer == Answer::Accept {
-            return Err(not_of_the_kind("an ask is answered once, always, decline or block"));
+            return Err(not_of_the_kind(
+                "answer a request for an agent with once, always, decline or block",
+            ));
         }
         let person = row.person.clone();
         let rows = if all { held::open(view, Some(&person), now)? } else { vec![row] };
@@ -57,17 +61,19 @@ pub(crate) fn find(
     }
     if let Some(row) = contacts::by_id(view, id)?.filter(|row| row.exp > now) {
         if matches!(answer, Answer::Once | Answer::Always) {
-            return Err(not_of_the_kind("a message request is answered accept, decline or block"));
+            return Err(not_of_the_kind("answer a message request with accept, decline or block"));
         }
         return Ok(Answered::Contact(row));
     }
     if let Some(row) = suggestions::get(view, id)? {
         if answer != Answer::Decline {
-            return Err(not_of_the_kind("a suggestion is declined, or followed with a request"));
+            return Err(not_of_the_kind(
+                "decline a suggestion, or follow it by sending a message request",
+            ));
         }
         return Ok(Answered::Suggestion(row));
     }
-    Err(Halt::refused(Code::NotFound, "nothing of that id waits for an answer"))
+    Err(Halt::refused(Code::NotFound, "no pending request has that id"))
 }
 
 /// Carries an answer out and gives the ids it settled.
@@ -90,7 +96,7 @@ pub(crate) fn answer(
         }
         Answered::Contact(row) => {
             match said(engine, cx, &row.person, answer)? {
-                // What is said about them answers them.
+                // The grant answers the request.
                 Some(grant) => grants::keep(engine, cx, &grant)?,
                 None => requests::decline(engine, cx, &row)?,
             }
@@ -109,7 +115,7 @@ pub(crate) fn answer(
     Ok(answered)
 }
 
-/// What the person says about the sender with this answer, signed; every level that it is not about stays as it is.
+/// Signs the grant that this answer implies. Other levels stay unchanged.
 fn said(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -125,7 +131,7 @@ fn said(
         Answer::Once | Answer::Decline => return Ok(None),
     };
     if !engine.realm.knows(person) {
-        // They left: there is nobody to say anything about.
+        // The sender has left, so no grant is needed.
         return Ok(None);
     }
     grants::prepare(engine, cx, &subject, levels).map(Some)
@@ -149,7 +155,7 @@ fn settle(
     notices::answered(cx, &row.id)?;
     let sender = engine.realm.device(&row.device);
     if sender.is_none_or(|device| device.person != row.person) {
-        // The sender left: nobody is told.
+        // The sender has left, so no receipt is sent.
         return Ok(());
     }
     let refusal = match contents {
@@ -172,8 +178,8 @@ fn settle(
     }
 }
 
-/// How a request is delivered: once guarded, whatever the level is now; always by what the person says now. Somebody who
-/// was blocked meanwhile is declined.
+/// Returns the class in which a request is delivered: guarded for "once", the current level for
+/// "always". A sender blocked meanwhile is declined.
 fn class(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -192,7 +198,7 @@ fn class(
     let chain = chain_persons(message);
     Ok(match judge(engine, cx.tx, &row.person, &Arrived::Ask { chain: &chain }, now)? {
         Decision::Deliver { class, .. } => Ok(class),
-        // The person just said that it is open.
+        // The person has just allowed it.
         Decision::Hold => Ok(ConsentClass::Guarded),
         Decision::Refuse(code) => Err(code),
     })

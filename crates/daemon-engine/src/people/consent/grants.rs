@@ -1,4 +1,4 @@
-//! What the person sets: a grant is checked, signed by this device, kept, and told to their other devices.
+//! Checks, signs and stores a grant, and sends it to the person's other devices.
 //! Spec: §6.9 "Grants", §8.2
 
 use messaging_core::code::Code;
@@ -33,7 +33,7 @@ pub(crate) fn prepare(
         return Err(realm::nobody());
     }
     if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
-        return Err(Halt::refused(Code::RateLimited, "as many grants as there may be"));
+        return Err(Halt::refused(Code::RateLimited, "the maximum number of grants is reached"));
     }
     let ready = engine.ready()?;
     let own = &ready.me.person;
@@ -46,7 +46,8 @@ pub(crate) fn prepare(
     Ok(draft.sign(&ready.keys.identity.signing)?)
 }
 
-/// Keeps a grant that was prepared in this turn, and tells the person's other devices, and whomever it is about.
+/// Stores a grant prepared in this turn, and sends it to the person's other devices and a card to
+/// its subject.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -56,7 +57,7 @@ pub(crate) fn keep(
     cards::tell_about(engine, cx, &grant.subject)
 }
 
-/// The same without a word to whomever it is about.
+/// Stores and synchronises a grant without sending a card.
 pub(super) fn keep_untold(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -83,7 +84,7 @@ pub(crate) fn tell_again(
     if come.is_empty() { Ok(()) } else { sync::tell(engine, cx, Sync::Grant, &come) }
 }
 
-/// Tells the person of trust that ends soon, once for each grant.
+/// Warns the person, once per grant, of trust that expires soon.
 pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     for grant in grants::trusting(cx.tx)? {
@@ -106,11 +107,11 @@ pub(crate) fn warn(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
     Ok(())
 }
 
-/// How long before its end the person is told of trust, ms (7 days).
+/// How long before trust expires the person is warned, in ms (7 days).
 const TRUST_WARNING_MS: u64 = 7 * 86_400_000;
 
-/// What is said about a person now; nothing is no level. Trust that ended is not said again: a grant that is signed now must end
-/// later than now.
+/// Returns the current levels for a person, without expired trust: a new grant must expire in the
+/// future.
 pub(super) fn current(cx: &Ctx<'_, '_>, subject: &Subject) -> Result<Levels, StoreError> {
     let held = grants::get(cx.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
     let trusted_until = held.trusted_until.filter(|until| *until > cx.wall());

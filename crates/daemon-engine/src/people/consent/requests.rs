@@ -1,8 +1,8 @@
-//! Message requests: somebody of another organisation asks to write to the person, and the person asks others.
+//! Sends and receives contact requests between organisations.
 //! Spec: §6.9 "Message requests"
 //!
-//! What the person says about whoever asks is their answer, on whichever device and in whichever way they say it: a grant that
-//! opens lines accepts, one that blocks declines. So the devices of a person answer alike without a word about the request.
+//! Any grant about the sender answers a request: one that allows chat accepts it, and a block
+//! declines it. So the person's devices agree without exchanging anything about the request.
 
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
@@ -32,9 +32,9 @@ use crate::store::rooms::RoomKey;
 use crate::transport::receipts;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// What the person's consent makes of a message request that came.
+/// The consent decision on a contact request.
 pub(crate) enum Taken {
-    /// It waits for the person, and its sender knows.
+    /// It waits for approval, and its sender is told.
     Held,
     /// Its sender may write: it is a line like any other.
     Line,
@@ -78,7 +78,7 @@ pub(crate) fn receive(
     Ok(Taken::Held)
 }
 
-/// The person said something about somebody, here or on another device: that answers what they asked.
+/// Answers a person's contact request by a grant made here or on another device.
 pub(crate) fn said(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -100,7 +100,7 @@ pub(crate) fn said(
     }
 }
 
-/// What was asked becomes the first line of whoever asked. Of a damaged request nothing is left to read: it ends as declined.
+/// Stores the request's text as the sender's first chat message. A damaged request is declined.
 fn accept(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -133,7 +133,7 @@ fn accept(
     receipts::send(engine, cx, &row.device, &receipt)
 }
 
-/// Ends a request without a line; its sender is told so, unless they left.
+/// Declines a request, and tells the sender unless they have left.
 pub(super) fn decline(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -148,7 +148,7 @@ fn end(cx: &mut Ctx<'_, '_>, row: &ContactRow) -> Result<(), StoreError> {
     notices::answered(cx, &row.id)
 }
 
-/// What somebody asks, and when they sent it; none when that is damaged.
+/// Returns a request's text and time; `None` if it is damaged.
 fn words(view: &View<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, StoreError> {
     let Some((envelope, payload)) = contacts::contents(view, row)? else { return Ok(None) };
     let said: Option<MessagePayload> = json::decode(&payload).ok();
@@ -156,16 +156,15 @@ fn words(view: &View<'_>, row: &ContactRow) -> Result<Option<(Ms, Message)>, Sto
     Ok(sent.zip(said.map(|said| said.message)))
 }
 
-/// What somebody asks, in their words; none when that is damaged.
+/// Returns a request's text; `None` if it is damaged.
 pub(super) fn text(view: &View<'_>, row: &ContactRow) -> Result<Option<String>, StoreError> {
     Ok(words(view, row)?.map(|(_, said)| said.texts().collect()))
 }
 
-/// Asks a person whether this one may write to them: the request goes to each of their devices, and whatever they answer reaches
-/// the person here.
+/// Sends a contact request to each of a person's devices, and lets their answer through.
 ///
-/// Errors: `invalid_state` for somebody who is blocked; `rate_limited` while they have not written back since the last one, for
-/// more persons than may be asked a day, and for the pace of lines. Nothing is written then.
+/// Errors: `invalid_state` for a blocked person; `rate_limited` while the last request is
+/// unanswered, past the daily limit, or by chat pacing. Nothing is written then.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -174,7 +173,10 @@ pub(crate) fn send(
 ) -> CallResult<Ulid> {
     let (own, now) = (engine.ready()?.me.person.clone(), cx.wall());
     if policy(engine, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
-        return Err(Halt::refused(Code::InvalidState, "you block them; lift that first"));
+        return Err(Halt::refused(
+            Code::InvalidState,
+            "you have blocked this person; unblock them first",
+        ));
     }
     check_pace(cx, person)?;
     let subject = Subject::Person(person.clone());
@@ -191,18 +193,19 @@ pub(crate) fn send(
     let line = chats::write(engine, cx, &draft)?.id;
     contacts::asked(cx.tx, person, &line, now)?;
     match grant {
-        // Whoever asks this person at the same time is accepted with it, and told so.
+        // This also accepts a request from that person.
         Some(grant) if contacts::of_person(cx.tx, person, now)?.is_some() => {
             grants::keep(engine, cx, &grant)?;
         }
-        // Nobody else would keep a card of a stranger. Spec: §6.9
+        // Otherwise the receiver would drop a stranger's card. Spec: §6.9
         Some(grant) => grants::keep_untold(engine, cx, &grant)?,
         None => {}
     }
     Ok(line)
 }
 
-/// One request waits for a person, and so many persons are asked a day. What was noted while the clock was ahead holds nobody up.
+/// Enforces one open request per person and the daily limit. A time recorded while the clock was
+/// ahead does not count.
 fn check_pace(cx: &Ctx<'_, '_>, person: &PersonId) -> CallResult<()> {
     let now = cx.wall();
     if let Some(last) = contacts::unanswered(cx.tx, person)?

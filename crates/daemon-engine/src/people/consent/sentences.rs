@@ -1,7 +1,7 @@
-//! The fixed sentences that say, before it is done, what an act will mean.
+//! Writes the preview sentences that describe an action before the person confirms it.
 //! Spec: §8.2
 //!
-//! Names are one line, cleaned and cut: whoever chose one cannot forge a sentence with it.
+//! Names are cleaned and cut to one line, so that a name cannot forge a sentence.
 
 use messaging_core::a2a::Timestamp;
 use messaging_core::consent::{
@@ -12,7 +12,7 @@ use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
 use messaging_ipc::params::consent::Answer;
 
-/// What a grant with these levels would mean. `who` is the person that it is about.
+/// Describes a grant with these levels for the person `who`.
 pub(super) fn grant(
     subject: &Subject,
     who: &str,
@@ -25,7 +25,7 @@ pub(super) fn grant(
         Subject::Person(_) => {
             let said = words(policy);
             if levels.is_empty() {
-                format!("For {who}: back to the defaults: {said}; trust off.")
+                format!("For {who}: reset to the defaults: {said}; trust off.")
             } else {
                 format!("For {who}: {said}; trust {}.", trust(levels, policy, now))
             }
@@ -33,29 +33,27 @@ pub(super) fn grant(
         Subject::Channel(_) => {
             let name = channel.map(ChannelName::as_str).unwrap_or_default();
             let (mail, ask) = (mail(policy.agent_mail), ask(policy.ask));
-            format!(
-                "For members of #{name}: their agents' lines {mail}; requests to your agents {ask}."
-            )
+            format!("For members of #{name}: agent chat {mail}; requests to your agents {ask}.")
         }
     }
 }
 
-/// What an answer to the asks of `who` would mean; `count` is how many it settles.
+/// Describes an answer to `count` requests from `who`.
 pub(super) fn asks(who: &str, to: &SessionName, answer: Answer, count: usize) -> String {
     let sentence = match answer {
         Answer::Once => format!("Deliver this request from {who} to {to} once, guarded."),
         Answer::Always => format!(
-            "Deliver this request from {who}, and let {who} and their agents ask your agents from now on without asking you."
+            "Deliver this request from {who}, and all future requests from {who} and their agents, without asking you."
         ),
         Answer::Decline | Answer::Accept => {
-            format!("Decline this request from {who}; they are told so.")
+            format!("Decline this request from {who}; they will be notified.")
         }
         Answer::Block => block(who),
     };
     if count > 1 { format!("{sentence} This answers {count} requests.") } else { sentence }
 }
 
-/// What an answer to the message request of `who` would mean.
+/// Describes an answer to the contact request of `who`.
 pub(super) fn contact(who: &str, answer: Answer) -> String {
     match answer {
         Answer::Accept => {
@@ -63,7 +61,7 @@ pub(super) fn contact(who: &str, answer: Answer) -> String {
         }
         Answer::Block => block(who),
         Answer::Decline | Answer::Once | Answer::Always => {
-            format!("Decline {who}'s message request; they are told so.")
+            format!("Decline {who}'s message request; they will be notified.")
         }
     }
 }
@@ -74,18 +72,18 @@ fn block(who: &str) -> String {
     )
 }
 
-/// What dismissing a suggestion would mean.
+/// Describes dismissing a suggestion.
 pub(super) fn suggestion(agent: &SessionName, email: &str) -> String {
     let email = one_line(email, EMAIL_UNITS);
     format!("Dismiss {agent}'s suggestion to contact {email}; nothing is sent.")
 }
 
-/// What the person is told about trust that is about to end.
+/// Describes trust that is about to expire.
 pub(super) fn trust_ends(until: Ms) -> String {
     format!("Trust you gave this person ends on {}; renew it or let it lapse.", day(until))
 }
 
-/// What it would mean to be found, or not. In a team nobody is.
+/// Describes a change of discoverability, which only directories have.
 pub(super) fn discoverable(found: Option<bool>, in_directory: bool) -> String {
     let sentence = if found.unwrap_or(true) {
         "People outside your organisation can find you by your exact email"
@@ -95,7 +93,7 @@ pub(super) fn discoverable(found: Option<bool>, in_directory: bool) -> String {
     if in_directory {
         format!("{sentence}.")
     } else {
-        format!("{sentence} once you are in a hosted realm.")
+        format!("{sentence} once you are in a key directory.")
     }
 }
 
@@ -111,7 +109,7 @@ fn words(policy: &EffectivePolicy) -> String {
         EffectiveChat::Blocked => (mail(AgentMailLevel::Blocked), ask(AskLevel::No)),
         _ => (mail(policy.agent_mail), ask(policy.ask)),
     };
-    format!("lines {chat}; their agents' lines {mail}; requests to your agents {ask}")
+    format!("chat {chat}; agent chat {mail}; requests to your agents {ask}")
 }
 
 fn mail(level: AgentMailLevel) -> &'static str {
@@ -123,8 +121,8 @@ fn mail(level: AgentMailLevel) -> &'static str {
 
 fn ask(level: AskLevel) -> &'static str {
     match level {
-        AskLevel::Open => "run at once",
-        AskLevel::Request => "ask you first",
+        AskLevel::Open => "run without approval",
+        AskLevel::Request => "need your approval",
         AskLevel::No => "refused",
     }
 }

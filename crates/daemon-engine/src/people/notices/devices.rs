@@ -1,8 +1,8 @@
-//! Alerts of changes of the person's devices, told from what this machine verified alone.
+//! Notifies the person of verified changes to their devices.
 //! Spec: §8.2 "Device alerts"
 //!
-//! A cursor in the store says up to which place of the realm's history the changes were told: what happened while this
-//! machine was away is told when it learns of it, and nothing is told twice.
+//! A stored cursor marks the last reported position in the realm's history, so changes made while
+//! offline are reported exactly once.
 
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
@@ -15,7 +15,7 @@ use crate::realm::{Change, Event};
 use crate::store::{kv, notices};
 use crate::turn::ctx::Ctx;
 
-/// Begins a new home: what is told starts after its own admission.
+/// Sets a new home's cursor to its own admission.
 pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(own) = engine.home.machine else { return Ok(()) };
     let admitted = engine.realm.admitted(&own).unwrap_or(0);
@@ -23,8 +23,8 @@ pub(crate) fn begin(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), S
     tell(engine, cx)
 }
 
-/// Tells of every change since the last time. A home that never told begins where its directory admitted it; one of a team, which is
-/// then older than these alerts, with its roster as it is.
+/// Notifies of every device change since the cursor. Without a cursor, a directory home starts at
+/// its admission and a team home at the current roster.
 pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some((own, last)) = engine.home.machine.zip(engine.realm.last_place()) else {
         return Ok(());
@@ -45,7 +45,7 @@ pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
         if let Change::Replaced(_, device) = &event.change
             && let Some(bound) = engine.realm.admitted(&device.device)
         {
-            // That it came may have been told before anybody knew what for: the person has one thing to see.
+            // This replaces an earlier notification of the addition, so the person sees only one.
             notices::ack(cx.tx, &format!("a_{}", source(bound)), cx.now.wall)?;
         }
         super::alert(engine, cx, alert(event, cx.wall()))?;
@@ -53,7 +53,7 @@ pub(crate) fn tell(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), St
     kv::set(cx.tx, kv::DEVICE_CURSOR, &last.to_string())
 }
 
-/// What makes the notice's id, which is `a_<source>`.
+/// Returns the source part of the notification's id, `a_<source>`.
 fn source(place: u64) -> String {
     format!("dev{place}")
 }
@@ -67,16 +67,16 @@ fn alert(Event { place, change }: Event, now: Ms) -> Alert {
             Change::Device(device) | Change::Replaced(_, device) => Some(device),
             Change::Role(..) => None,
         },
-        // When it is told, so that nothing is too old to be seen; the device says when it happened.
+        // Dated now, so that retention does not hide it. The device record has the real time.
         at: now,
     }
 }
 
 fn text(change: &Change) -> String {
     match change {
-        Change::Role(label, Role::Admin) => format!("'{label}' is an admin of the team now."),
+        Change::Role(label, Role::Admin) => format!("'{label}' is now a team admin."),
         Change::Role(label, Role::Member) => {
-            format!("'{label}' is no admin of the team any more.")
+            format!("'{label}' is no longer a team admin.")
         }
         Change::Replaced(old, device) => {
             format!("'{old}' was replaced by {}, {}", named(device), how(device))
@@ -107,7 +107,7 @@ fn named(device: &NoticeDevice) -> String {
     format!("'{}' ({kind})", device.label)
 }
 
-/// How a device came.
+/// Describes how a device was added.
 fn how(device: &NoticeDevice) -> String {
     match (device.via, &device.approver) {
         (Some(Via::Browser), _) => SIGNED_IN.to_owned(),

@@ -1,4 +1,4 @@
-//! Action grants: the host's word that the person wants this very call.
+//! Verifies action grants, by which the host authorises one call of the person.
 //! Spec: §8.11 "Action grants", "Host-scope grants", "Refusals"
 
 use messaging_core::code::{Code, Failure};
@@ -15,12 +15,12 @@ use crate::store::spent;
 use crate::turn::ctx::{CallResult, Ctx};
 use crate::turn::input::ConnId;
 
-/// What admits a call beside its socket.
+/// The authorisation of a call, beyond its socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Access {
     /// Everything that the method has to give.
     Whole,
-    /// The host's own view, which is counts and what wakes somebody, until the grant ends.
+    /// The host's own view, limited to counts and wake-ups, until the grant expires.
     Host {
         /// When, by both clocks: one that is set back prolongs nothing.
         until: Now,
@@ -52,7 +52,7 @@ impl Supervisor {
             params,
             now: cx.wall(),
         };
-        // Whatever is no text is no grant either, and was meant as one.
+        // A value that is not a string is an invalid grant, not a missing one.
         let grant = grant.map(|grant| grant.as_str().unwrap_or_default());
         let taken = match self.host.action_key.verify_grant(grant, &call) {
             Ok(grant) => self.spend(cx, conn, &grant)?.map(|()| grant),
@@ -108,10 +108,8 @@ impl Supervisor {
 
 fn refusal(code: Code, reason: &'static str) -> Refusal {
     match code {
-        Code::GrantRequired => {
-            Refusal::new(code, "this needs a grant of the host that runs the daemon")
-        }
-        _ => Refusal::new(code, format!("the host's grant was not taken: {reason}")),
+        Code::GrantRequired => Refusal::new(code, "this call needs a grant from the daemon's host"),
+        _ => Refusal::new(code, format!("the host's grant was rejected: {reason}")),
     }
 }
 

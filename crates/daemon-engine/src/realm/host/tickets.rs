@@ -1,4 +1,4 @@
-//! Session tickets: which session an engine of the host may register, for which agent, and how long.
+//! Verifies session tickets, which name the session, the agent and the lifetime of a registration.
 //! Spec: §8.11 "Session tickets", "One registration per agent", "Renewal"
 
 use messaging_core::code::Code;
@@ -13,8 +13,8 @@ use crate::events::LogEvent;
 use crate::store::sessions::{self, SessionRow, Tenure};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
-/// What a client hears whose ticket ended; with `ticket_invalid`.
-pub(crate) const LAPSED: &str = "the session's ticket ended: register again with a fresh ticket";
+/// The text of `ticket_invalid` for an expired ticket.
+pub(crate) const LAPSED: &str = "the session's ticket expired: register again with a new ticket";
 
 impl Supervisor {
     /// The session that a registration's ticket names, and whose it is.
@@ -32,7 +32,7 @@ impl Supervisor {
         let SessionTicket { agt, name, exp } =
             read.map_err(|failure| refused(cx, failure.code, failure.at))?;
         if params.host.is_some() {
-            let words = "the host that runs the daemon wakes its agents itself";
+            let words = "the daemon's host wakes its agents itself";
             return Err(Refusal::field("host", words).into());
         }
         if params.agent.as_str() == "cli" {
@@ -77,7 +77,7 @@ pub(crate) fn predecessor(
     }
 }
 
-/// A session from before there was a host is nobody's.
+/// A session from before the host belongs to no agent.
 fn is_of(row: &SessionRow, tenure: &Tenure) -> bool {
     row.tenure.as_ref().is_some_and(|held| held.agt == tenure.agt)
 }
@@ -86,11 +86,11 @@ fn refused(cx: &mut Ctx<'_, '_>, code: Code, reason: &'static str) -> Halt {
     cx.log(LogEvent::TicketRefused { reason });
     match code {
         Code::TicketRequired => {
-            Halt::refused(code, "a session needs a ticket of the host that runs the daemon")
+            Halt::refused(code, "a session needs a ticket from the daemon's host")
         }
         Code::InvalidState => {
-            Halt::refused(code, "a live session has this name, under another key")
+            Halt::refused(code, "a running session with another key already has this name")
         }
-        _ => Refusal::new(code, format!("the session's ticket was not taken: {reason}")).into(),
+        _ => Refusal::new(code, format!("the session's ticket was rejected: {reason}")).into(),
     }
 }

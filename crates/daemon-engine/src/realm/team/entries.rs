@@ -1,4 +1,4 @@
-//! Entries of the roster come in: each is verified, stored, and followed by what it means here.
+//! Verifies and stores incoming roster entries, and applies their effects.
 //! Spec: §4 "Sequencing and forks"
 
 use messaging_core::code::{Code, Failure};
@@ -16,7 +16,7 @@ use crate::people::notices;
 use crate::store::{evidence, kv, roster};
 use crate::turn::ctx::Ctx;
 
-/// What became of an entry.
+/// The outcome of a roster entry.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Entered {
     /// It is the new head.
@@ -32,7 +32,7 @@ pub(crate) enum Entered {
 }
 
 impl Realm {
-    /// Takes an entry in as the team's new head. One that fails changes nothing.
+    /// Applies an entry as the team's new head. An invalid one changes nothing.
     fn apply(&mut self, raw: &Value, live: Option<Live>) -> Result<Applied, Failure> {
         let team = self.as_team_mut().ok_or(Failure::new(Code::NotMember, "team"))?;
         let applied = team.roster.apply(raw, live)?;
@@ -69,7 +69,8 @@ fn touched(op: &Op) -> Option<&MachineId> {
     }
 }
 
-/// Takes an entry from a page or a broadcast (`live`), stores it when it is the next one, and does what follows from it.
+/// Handles an entry from a page or a broadcast (`live`). If it is the next one, stores it and
+/// applies its effects.
 pub(crate) fn enter(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -90,7 +91,7 @@ pub(crate) fn enter(
     }
 }
 
-/// Says what an entry is that did not extend the chain. Spec: §4 "Sequencing and forks"
+/// Classifies an entry that did not extend the chain. Spec: §4 "Sequencing and forks"
 fn judge_refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -135,7 +136,7 @@ fn store(cx: &mut Ctx<'_, '_>, entry: &Entry) -> Result<(), StoreError> {
     roster::append(cx.tx, entry.seq(), entry.hash(), entry.canonical().as_str())
 }
 
-/// What follows from a new head.
+/// Applies the effects of a new head.
 fn changed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -164,9 +165,10 @@ fn changed(
     flows::roster_changed(engine, cx, applied)
 }
 
-/// Adopts a verified roster as this home's realm: the end of creating or joining a team.
+/// Adopts a verified roster as this home's realm, which completes a create or join.
 ///
-/// The keys are stored already. The chain, the machine and what the configuration must say stand in one transaction.
+/// The keys are saved already. The chain, the device and the pending settings are stored in one
+/// transaction.
 pub(crate) fn adopt(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -190,5 +192,5 @@ pub(crate) fn adopt(
     notices::begin(engine, cx)
 }
 
-/// What an admin's rekey means to this machine.
-pub(crate) const CUT_OFF: &str = "an admin replaced this machine's encryption key";
+/// The error shown after an admin replaced this device's key.
+pub(crate) const CUT_OFF: &str = "an admin replaced this device's encryption key";

@@ -192,6 +192,6 @@ fn who_adds_somebody_too_soon_after_they_left_reads_when_it_is_possible() {
     answers(&mut bench, BOB_PHONE, "rejected", Some("forbidden"));
     assert_eq!(
         texts(&mut bench, ALICE, "channel:ops")[1],
-        "#ops reached no device of bob: forbidden (who was in it before can be added after eight days)"
+        "#ops reached no device of bob: forbidden (a former member can be added again after eight days)"
     );
 }

@@ -124,9 +124,9 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
         ("once", "Deliver this request from alice to web once, guarded."),
         (
             "always",
-            "Deliver this request from alice, and let alice and their agents ask your agents from now on without asking you.",
+            "Deliver this request from alice, and all future requests from alice and their agents, without asking you.",
         ),
-        ("decline", "Decline this request from alice; they are told so."),
+        ("decline", "Decline this request from alice; they will be notified."),
         (
             "block",
             "Block alice: decline this request and refuse everything they or their agents send you.",
@@ -149,7 +149,7 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
     let preview = town.preview(&second, "decline", true).unwrap();
     assert_eq!(
         preview["sentence"],
-        "Decline this request from alice; they are told so. This answers 2 requests."
+        "Decline this request from alice; they will be notified. This answers 2 requests."
     );
     assert_eq!(town.requests(1).len(), 2);
     assert_eq!(town.stage(&id), "held");

@@ -107,23 +107,23 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
     for (levels, sentence) in [
         (
             json!({"chat": "muted", "agentMail": "blocked", "ask": "no"}),
-            "For alice: lines muted; their agents' lines blocked; requests to your agents refused; trust off.",
+            "For alice: chat muted; agent chat blocked; requests to your agents refused; trust off.",
         ),
         (
             json!({"ask": "open", "trust": true}),
-            "For alice: lines open; their agents' lines open; requests to your agents run at once; trust until 2027-02-14.",
+            "For alice: chat open; agent chat open; requests to your agents run without approval; trust until 2027-02-14.",
         ),
         (
             json!({"chat": "blocked"}),
-            "For alice: lines blocked; their agents' lines blocked; requests to your agents refused; trust off.",
+            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off.",
         ),
         (
             json!({"chat": "blocked", "agentMail": "open", "ask": "open", "trust": true}),
-            "For alice: lines blocked; their agents' lines blocked; requests to your agents refused; trust off.",
+            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off.",
         ),
         (
             json!({}),
-            "For alice: back to the defaults: lines open; their agents' lines open; requests to your agents ask you first; trust off.",
+            "For alice: reset to the defaults: chat open; agent chat open; requests to your agents need your approval; trust off.",
         ),
     ] {
         let mut params = json!({"subject": alice});
@@ -135,11 +135,11 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
     for (found, sentence) in [
         (
             true,
-            "People outside your organisation can find you by your exact email once you are in a hosted realm.",
+            "People outside your organisation can find you by your exact email once you are in a key directory.",
         ),
         (
             false,
-            "People outside your organisation cannot find you by your email once you are in a hosted realm.",
+            "People outside your organisation cannot find you by your email once you are in a key directory.",
         ),
     ] {
         let params = json!({"subject": {"person": "bob"}, "discoverable": found});

@@ -50,7 +50,7 @@ fn without_the_relay_no_call_waits_and_mail_to_a_known_person_is_queued() {
         let id = bench.begin(ALICE, CONN, method, params);
         bench.advance(1);
         let error = bench.error(ALICE, &id).to_string();
-        assert!(error.contains("the relay cannot be reached"), "{method}: {error}");
+        assert!(error.contains("the relay is unreachable"), "{method}: {error}");
     }
     bench.relay.up = true;
     bench.advance(120_000);

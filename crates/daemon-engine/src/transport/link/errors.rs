@@ -1,4 +1,4 @@
-//! What is said about the relay: fixed words of our own, never text that came from it.
+//! Describes relay failures in fixed texts, never in text from the relay.
 //! Spec: §8.1
 
 use messaging_core::code::Code;
@@ -7,7 +7,7 @@ use messaging_wire::CloseCode;
 
 use crate::turn::input::LinkFault;
 
-/// What keeps a machine from its relay, where waiting alone mends nothing.
+/// A reason for not reaching the relay that waiting does not fix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// The two clocks are too far apart, or a certificate is not valid at the time of this one.
@@ -18,7 +18,7 @@ pub enum Cause {
     ProxyPassword,
     /// The proxy is not there, or named in a way that is not understood.
     ProxyUnusable,
-    /// The relay's certificate is by nobody whom this machine knows.
+    /// The relay's certificate has an unknown issuer.
     CertificateUnknown,
     /// The relay's certificate is for another name, or none.
     CertificateWrong,
@@ -26,13 +26,13 @@ pub enum Cause {
     CertificateExpired,
     /// The relay uses a CA certificate as its server certificate.
     CertificateIsCa,
-    /// The relay says that it is another one.
+    /// The relay reports a different identity.
     OtherRelay,
     /// The relay does not count this device as a member: it was probably removed while it was offline.
     TurnedAway,
     /// The home has lost its database, and its settings do not say which team to recover.
     NoTeamId,
-    /// The relay lacks entries of the team, and takes no mail of those who have seen them.
+    /// The relay is missing roster entries, and refuses mail from members who have them.
     Behind,
 }
 
@@ -70,22 +70,23 @@ pub fn cause_of(words: &str) -> Option<Cause> {
     }
 }
 
-/// The relay did not take a hello of this time.
-const FAR_APART: &str = "the relay's clock and this machine's are too far apart";
+/// The relay refused the hello's timestamp.
+const FAR_APART: &str = "the relay's clock differs too much from this device's";
 /// The relay's database is an older copy.
-pub(super) const BEHIND: &str = "the relay's roster is behind this machine's";
+pub(super) const BEHIND: &str = "the relay's roster is behind this device's";
 /// A relay that could pass a hello on.
-pub(super) const OTHER_ORIGIN: &str = "the relay names another origin than its own";
+pub(super) const OTHER_ORIGIN: &str =
+    "the relay calls itself by a different address (its --relay-id) than the one you connected to";
 
 /// Why a link ended.
 pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str {
     match code {
-        Some(CloseCode::AuthFailed) => "the relay refused this machine",
-        Some(CloseCode::Removed) => "the relay says that this machine was removed",
-        Some(CloseCode::Replaced) => "another process connected with this machine's identity",
+        Some(CloseCode::AuthFailed) => "the relay refused this device",
+        Some(CloseCode::Removed) => "the relay says that this device was removed",
+        Some(CloseCode::Replaced) => "another process connected with this device's identity",
         Some(CloseCode::Full) => "the relay is full",
         Some(CloseCode::TooLarge) => "the relay refused a frame as too large",
-        Some(CloseCode::Protocol) => "the relay saw a protocol error",
+        Some(CloseCode::Protocol) => "the relay reported a protocol error",
         Some(CloseCode::Stopping) => "the relay stopped",
         None => why.as_str(),
     }
@@ -96,16 +97,16 @@ pub(crate) fn of_hello(code: Code) -> &'static str {
     match code {
         Code::NotMember => TURNED_AWAY,
         Code::Expired => FAR_APART,
-        Code::BadSignature => "the relay did not accept this machine's signature",
+        Code::BadSignature => "the relay rejected this device's signature",
         Code::RateLimited => "the relay is full",
-        _ => "the relay refused this machine",
+        _ => "the relay refused this device",
     }
 }
 
-/// What an error after the welcome says.
+/// Describes an error frame after the welcome.
 pub(super) fn of_error(code: Code) -> &'static str {
     match code {
-        Code::RateLimited => "the relay limits this machine's frames",
+        Code::RateLimited => "the relay is rate-limiting this device",
         Code::Internal => "the relay had an internal error",
         _ => "the relay refused a frame",
     }

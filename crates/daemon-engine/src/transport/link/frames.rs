@@ -1,4 +1,4 @@
-//! What the relay says, frame by frame: who may say what depends on how far the conversation is.
+//! Dispatches the relay's frames, accepting each only in the right connection state.
 //! Spec: §7 "Connecting", "Other frames", "Welcome, client side"
 
 use messaging_core::code::Code;
@@ -32,18 +32,18 @@ pub(crate) fn frame(
     let frame = match RelayFrame::parse(text.as_bytes(), ROSTER_FRAME_BYTES) {
         Ok(frame) => frame,
         Err(FrameError::Shape { .. }) => {
-            engine.link.report(cx, "the relay sent a frame of a wrong shape");
+            engine.link.report(cx, "the relay sent a malformed frame");
             return Ok(());
         }
         Err(FrameError::NoFrame) => {
-            return fail(engine, cx, "the relay sent something that is no frame", Wait::Usual);
+            return fail(engine, cx, "the relay sent data that is not a frame", Wait::Usual);
         }
     };
     // One person's log may be as long as a page of a roster. Spec: §7
     let may_be_long = matches!(&frame, RelayFrame::Roster(_))
         || matches!(&frame, RelayFrame::Directory(reply) if matches!(**reply, DirReply::Persons(_)));
     if text.len() > FRAME_BYTES && !may_be_long {
-        return fail(engine, cx, "the relay sent too large a frame", Wait::Usual);
+        return fail(engine, cx, "the relay sent an oversized frame", Wait::Usual);
     }
     match (engine.link.phase, frame) {
         (Phase::Open { .. }, RelayFrame::Challenge(challenge)) => {
@@ -99,7 +99,7 @@ fn challenged(
         return key_directory::challenged(engine, cx, challenge);
     }
     let Some(text) = hello(engine, challenge, cx.wall()) else {
-        return fail(engine, cx, "this machine cannot greet the relay", Wait::Long);
+        return fail(engine, cx, "this device cannot authenticate to the relay", Wait::Long);
     };
     engine.link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
@@ -129,7 +129,7 @@ fn welcomed(
     cx.log(LogEvent::RelayWelcome { head: welcome.head.seq });
     admitted(engine, cx);
     engine.realm.set_online(welcome.online);
-    // What it lacked on the last link is not known of it now.
+    // The relay may have caught up since the last connection.
     engine.link.lack = None;
     roster::catch_up(engine, cx, &welcome.head)
 }

@@ -1,4 +1,4 @@
-//! Brings the roster up to what the relay, or a member, says there is: pages, broadcasts, and what is wrong with them.
+//! Synchronises the roster from pages and broadcasts, and detects forks.
 //! Spec: §4 "Live entries", "Sequencing and forks", §7 "Paging"
 
 use messaging_core::code::{Code, Failure};
@@ -28,7 +28,7 @@ pub(super) struct Sync {
     plan: Plan,
 }
 
-/// What is being fetched.
+/// The state of a roster fetch.
 #[derive(Clone, Copy, Debug)]
 struct Plan {
     /// The page that is due starts after this entry.
@@ -37,7 +37,7 @@ struct Plan {
     target: u64,
     /// The number to reach when it was first asked for. What lies past it the relay may not have had then.
     asked: u64,
-    /// How many pages may still come: a relay cannot keep a client paging for ever.
+    /// The remaining page limit, so that a relay cannot keep a client paging for ever.
     pages: u64,
     /// Only to see whether the relay has another entry than this chain: nothing new can come of it.
     probe: bool,
@@ -56,7 +56,7 @@ pub(super) fn catch_up(
     };
     if relation == HeadRelation::Consistent && head.seq < own {
         backfill::give_back(engine, cx, head.seq);
-        // What others sent is judged meanwhile.
+        // Waiting deliveries are verified meanwhile.
         return if engine.link.is_ready() { Ok(()) } else { ready(engine, cx) };
     }
     backfill::over(engine);
@@ -70,7 +70,8 @@ pub(super) fn catch_up(
     }
 }
 
-/// The relay has another entry at `seq` than this chain. The link is kept: what members say of it can still be heard.
+/// Reports that the relay has a different entry at `seq`. The link stays, so that members' evidence
+/// can still arrive.
 pub(super) fn contradicted(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -87,7 +88,7 @@ pub(super) fn contradicted(
 /// Fetches the entries up to `target`, for an envelope whose sender has seen them. One that is under way goes on first.
 pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u64) {
     match &mut engine.link.sync {
-        // What waits longer than a probe takes asks again.
+        // A delivery that waits longer than a probe asks again.
         Some(Sync { plan, .. }) if plan.probe => {}
         Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
         None => {
@@ -199,7 +200,7 @@ fn take_page(
     finish(engine, cx, plan.asked)
 }
 
-/// No more pages come: whoever waited for the roster, up to `asked`, goes on with what there is.
+/// Ends the fetch, and resumes everything that waited for the roster up to `asked`.
 fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result<(), StoreError> {
     if let Phase::Welcomed { roster_first: true, .. } = engine.link.phase {
         return ready(engine, cx);
@@ -209,7 +210,7 @@ fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result
     inbound::synced(engine, cx, asked)
 }
 
-/// A new entry, told as it happened. Spec: §4 "Live entries"
+/// Handles an entry that the relay broadcasts. Spec: §4 "Live entries"
 fn broadcast(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -232,8 +233,8 @@ fn broadcast(
 }
 
 const FORK: &str = "the relay showed two histories of the team";
-const CONTRADICTS: &str = "the relay's roster contradicts this machine's";
-const WITHHELD: &str = "the relay did not send all roster entries that were asked for";
-const JUNK: &str = "the relay sent a roster entry that does not verify";
+const CONTRADICTS: &str = "the relay's roster contradicts this device's";
+const WITHHELD: &str = "the relay did not send all requested roster entries";
+const JUNK: &str = "the relay sent a roster entry that failed verification";
 /// For the relay to send one page.
 const PAGE_MS: u64 = 30_000;

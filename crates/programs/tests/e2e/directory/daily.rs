@@ -70,7 +70,7 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     town.directory.relay.stop().unwrap();
     alice.stop();
     alice.start();
-    says(&alice, &["send", "bob", "Later."], "waits until the relay");
+    says(&alice, &["send", "bob", "Later."], "queued until the relay");
     says(&alice, &["send", "bob/cli", "Mail."], "accepted to bob/cli");
     says(&alice, &["chat", "bob@example.org"], "Later.");
     says(&alice, &["people", "search", "bo"], "Only people known on this device");
@@ -81,7 +81,7 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     {
         let ran = alice.run(args);
         assert_eq!(ran.failure(), failure(7, "directory_unavailable"));
-        assert!(ran.stderr.contains("the relay cannot be reached"), "{ran:?}");
+        assert!(ran.stderr.contains("the relay is unreachable"), "{ran:?}");
     }
     let mut planner = town.agent(&alice, "planner");
     assert_eq!(planner.call("contacts", json!({"query": "bo"}))["persons"][0]["handle"], "bob");

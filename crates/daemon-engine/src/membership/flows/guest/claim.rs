@@ -1,9 +1,9 @@
-//! A machine with keys of its own asks until an admin has given it its place.
+//! Completes a join for a device whose keys an admin admits.
 //! Spec: §8.2 "Admitting a machine without a ticket", §3
 //!
-//! It greets as the member that it may be. Once the verified roster names exactly these keys and names, the order is: the
-//! intent, the keys in `identity.json`, the place in the store, the configuration, and `pairing.json` is erased. What dies
-//! in between goes on at the next start by the intent, or by the next claim.
+//! The device greets as a member. Once the verified roster lists exactly its keys and names, it
+//! writes, in order: the intent, `identity.json`, the store and the settings; then it erases
+//! `pairing.json`. After a crash the intent, or the next claim, resumes this.
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
@@ -67,11 +67,11 @@ pub(super) fn lost(
         }
         return end(engine, cx, guest);
     }
-    let words = engine.link.last_error().map_or("the relay does not answer", |error| error.words);
+    let words = engine.link.last_error().map_or("the relay is not responding", |error| error.words);
     fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words))
 }
 
-/// Whether the relay said that nobody has admitted these keys yet.
+/// Whether the relay reported that these keys are not admitted yet.
 fn is_unknown(guest: &Guest) -> bool {
     matches!(guest.step, Step::Greeting { .. })
         && matches!(guest.refused, Some(Code::NotMember | Code::UnknownDevice))
@@ -101,7 +101,7 @@ pub(in crate::membership::flows) fn leave(engine: &mut DaemonEngine, cx: &mut Ct
     link::hang_up(engine, cx);
     engine.flows.look = true;
     if let Some(reply) = guest.reply {
-        reply.refuse(cx, Refusal::new(Code::InvalidState, "the keys were dropped meanwhile"));
+        reply.refuse(cx, Refusal::new(Code::InvalidState, "the pending keys were discarded"));
     }
 }
 

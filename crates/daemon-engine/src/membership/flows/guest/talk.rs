@@ -1,4 +1,4 @@
-//! What a guest says on one connection, and what the relay's answers come to.
+//! Handles the frames of one guest connection.
 //! Spec: §4 "Invites" 3 to 5, §7
 
 use messaging_core::code::{Code, Failure};
@@ -19,7 +19,7 @@ use crate::membership::flows::recovery;
 use crate::transport::link;
 use crate::turn::ctx::Ctx;
 
-/// The relay challenged the guest: it says what it came for.
+/// Answers the relay's challenge with the guest's request.
 pub(in crate::membership::flows) fn challenged(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -68,14 +68,14 @@ pub(in crate::membership::flows) fn heard(
                 guest.chain = *next;
                 return adopt(engine, cx, guest);
             }
-            fail(engine, cx, guest, inconsistent("the relay confirmed another entry"))
+            fail(engine, cx, guest, inconsistent("the relay confirmed a different roster entry"))
         }
         (Step::Appending { req, talk, .. }, RelayFrame::Nack(nack)) if nack.id == req => {
             append_refused(engine, cx, guest, talk, &nack)
         }
         (Step::Greeting { talk }, RelayFrame::Welcome(welcome)) => {
             guest.idle_dials = 0;
-            // Whatever comes now, the team has this machine.
+            // From here on the device is a member, whatever else arrives.
             guest.under_way = true;
             sync(engine, cx, guest, talk, welcome.head)
         }
@@ -181,14 +181,15 @@ fn paged(
     }
 }
 
-/// Verifies a page and takes it in. The chain must be the intended team's, and a page that promises more must bring some.
+/// Verifies and applies a roster page. It must belong to the intended team, and must not be empty
+/// if it promises more.
 fn take_page(guest: &mut Guest, page: &RosterPage) -> Result<(), Refusal> {
     if page.more && page.entries.is_empty() {
-        return Err(inconsistent("the relay sent an empty page and promised more"));
+        return Err(inconsistent("the relay sent an empty roster page before the end"));
     }
     for entry in &page.entries {
         let taken = guest.chain.apply(entry, None);
-        taken.map_err(|_| inconsistent("the relay's history of the team does not verify"))?;
+        taken.map_err(|_| inconsistent("the team history from the relay failed verification"))?;
         if guest.chain.team_id() != Some(&guest.intent.team) {
             return Err(inconsistent("the relay sent the history of another team"));
         }
@@ -238,7 +239,7 @@ fn judged_here(entry: &Value, failure: Failure) -> Refusal {
         }
         // It was signed a moment ago: either this machine's clock is behind or an earlier author's was ahead.
         Code::InvalidRequest if failure.at == "ts" => {
-            let words = "this machine's clock is behind the team's newest entry";
+            let words = "this device's clock is behind the team's newest roster entry";
             Refusal::new(Code::Expired, words)
         }
         _ => failure.into(),
@@ -254,7 +255,8 @@ fn append_refused(
     nack: &Nack,
 ) -> Result<(), StoreError> {
     match (nack.code, &guest.goal) {
-        // A write that the relay says failed may stand all the same: on the next link this machine asks as a member.
+        // A write that the relay reports as failed may have succeeded, so the next connection
+        // greets as a member.
         (Code::Internal, _) => {
             link::hang_up(engine, cx);
             guest.unsettled = true;
@@ -309,13 +311,13 @@ fn synced(
         return fail(engine, cx, guest, refusal);
     }
     if guest.chain.head() == before {
-        let words = "the relay sent no entries up to its own head";
+        let words = "the relay did not send the roster up to its latest entry";
         return fail(engine, cx, guest, inconsistent(words));
     }
     sync(engine, cx, guest, talk, head)
 }
 
-/// The relay counts this machine in: the verified chain must say the same, with exactly these keys and names.
+/// Completes the join. The verified roster must list exactly these keys and names.
 fn take_place(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -333,7 +335,7 @@ fn take_place(
             Goal::Found { .. } | Goal::Join { .. } | Goal::Settle => adopt(engine, cx, guest),
         };
     }
-    let words = "the team's history names this machine with other keys or names";
+    let words = "the team's roster lists this device with different keys or names";
     fail(engine, cx, guest, Refusal::new(Code::Forbidden, words))
 }
 
@@ -348,17 +350,17 @@ pub(in crate::membership::flows) fn refusal(nack: &Nack) -> Refusal {
         Code::InviteInvalid => {
             Refusal::new(Code::InviteInvalid, "the invite is unknown, used, revoked or expired")
         }
-        Code::Forbidden => Refusal::new(Code::Forbidden, "the relay does not allow it"),
+        Code::Forbidden => Refusal::new(Code::Forbidden, "the relay does not allow this action"),
         Code::RosterConflict => {
-            Refusal::new(Code::RosterConflict, "the team kept changing meanwhile; try again")
+            Refusal::new(Code::RosterConflict, "the team's roster kept changing; try again")
         }
         Code::RateLimited => Refusal::rate_limited(nack.retry_after_ms.unwrap_or(60_000)),
         Code::Expired => {
-            let words = "this machine's clock differs too much from the relay's";
+            let words = "this device's clock differs too much from the relay's";
             Refusal::new(Code::Expired, words)
         }
         Code::InvalidRequest => Refusal::new(Code::InvalidRequest, "the relay refused the entry"),
-        _ => Refusal::new(Code::RelayUnavailable, "the relay cannot take it now"),
+        _ => Refusal::new(Code::RelayUnavailable, "the relay cannot accept the request now"),
     }
 }
 

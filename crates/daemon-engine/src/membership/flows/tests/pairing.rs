@@ -397,6 +397,6 @@ fn an_admin_cuts_a_key_off() {
     assert_ne!(cut["enc"], card["enc"]);
     assert_eq!(json!(bench.relay.roster.member(&machine).unwrap().enc), cut["enc"]);
     bench.settle();
-    assert_eq!(bench.last_error(at), Some("an admin replaced this machine's encryption key"));
+    assert_eq!(bench.last_error(at), Some("an admin replaced this device's encryption key"));
     assert_eq!(crate::realm::home::alarm(bench.engine(at)), None, "which is no alarm");
 }

@@ -23,6 +23,7 @@ mod people;
 mod presence;
 mod realm;
 pub(crate) mod relay;
+mod released;
 mod roster;
 mod rotation;
 mod said;

@@ -157,6 +157,15 @@ impl Bench {
         bench
     }
 
+    /// One daemon on an existing home, and a relay that does not answer.
+    pub(crate) fn of_home(now: Now, keys: IdentityFile, config: Config, store: Store) -> Self {
+        let mut bench = Self { now, ..Self::over(Roster::new()) };
+        bench.daemons.push(Daemon::new(keys, config, 0));
+        bench.start(0, store);
+        bench.settle();
+        bench
+    }
+
     fn over(roster: Roster) -> Self {
         Self { now: START, daemons: Vec::new(), relay: Relay::new(roster), directory: None }
     }

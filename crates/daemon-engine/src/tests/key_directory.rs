@@ -31,6 +31,7 @@ pub(crate) const ORG: &str = "example.org";
 pub(crate) struct Directory {
     engine: Loop<RelayEngine>,
     issuer: Issuer,
+    jwks: Option<String>,
     links: BTreeMap<usize, (LinkId, ConnId)>,
     preparers: BTreeMap<ConnId, Preparer>,
     conns: u64,
@@ -66,7 +67,13 @@ impl Directory {
         let store = Store::memory(&DIRECTORY_RELAY, &records).unwrap();
         let (engine, _) =
             RelayEngine::load_directory(Config::new(own), config, &store, None, now).unwrap();
+        Self::over(store, engine, None, now)
+    }
+
+    /// Runs a loaded relay of either kind. `jwks` replaces the account service's keys.
+    pub(crate) fn over(store: Store, engine: RelayEngine, jwks: Option<String>, now: Now) -> Self {
         let mut directory = Self {
+            jwks,
             engine: Loop::new(store, engine, SeededRandom::new(77)),
             issuer: Issuer::new([70; 32], "k1"),
             links: BTreeMap::new(),
@@ -119,7 +126,7 @@ impl Directory {
         let key = json!({
             "kty": "OKP", "crv": "Ed25519", "x": self.issuer.public(), "kid": self.issuer.kid(), "nbf": 0, "retired_at": null
         });
-        json!({"keys": [key]}).to_string().into_bytes()
+        self.jwks.clone().unwrap_or_else(|| json!({"keys": [key]}).to_string()).into_bytes()
     }
 
     /// When it has something to do.

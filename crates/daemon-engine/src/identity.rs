@@ -1,4 +1,4 @@
-//! This machine's private keys: the file they live in, and the same keys in memory.
+//! Reads and writes this device's private keys.
 //! Spec: §3, §4 "Encryption-key rotation"
 
 use std::fmt;

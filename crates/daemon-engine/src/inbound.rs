@@ -1,8 +1,9 @@
-//! What arrives: judged one by one in a fixed order, and acknowledged once it is stored or dropped.
+//! Layer 7: verifies incoming envelopes in order, and acknowledges each once it is stored or
+//! dropped.
 //! Spec: §5 "Receiver verification order", §8.3
 //!
-//! A delivery that cannot be judged yet, because the roster is behind or the sender's budget is spent, waits here in order
-//! of arrival, unacknowledged. What does not fit is let go: the relay sends it again.
+//! A delivery waits here, unacknowledged, while the roster is behind or its sender's budget is
+//! spent. If the queue is full, the relay redelivers it. Owns `inbound` and `loop_guard`.
 
 mod deliver;
 mod line;
@@ -34,7 +35,7 @@ pub(crate) use release::{Released, release};
 use verify::{Outcome, Via};
 use waiting::{Waiting, WaitingRoom};
 
-/// What waits to be judged.
+/// Deliveries that wait to be verified.
 #[derive(Debug, Default)]
 pub(crate) struct Inbound {
     room: WaitingRoom,
@@ -166,7 +167,7 @@ enum Patience {
     EndsAt(u64),
 }
 
-/// Judges one delivery, and tells the relay when it is done with.
+/// Processes one delivery, and acknowledges it once it is stored or dropped.
 fn take(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -227,13 +228,13 @@ fn log_deferred(cx: &mut Ctx<'_, '_>, device: MachineId, env: &Value) {
     cx.log(LogEvent::InboundDeferred { device, r#type: type_word(kind) });
 }
 
-/// A type as our own word.
+/// Returns a fixed name for a type, safe to log.
 fn type_word(kind: Option<&str>) -> &'static str {
     kind.and_then(messaging_core::envelope::EnvelopeType::parse)
         .map_or("other", messaging_core::envelope::EnvelopeType::as_str)
 }
 
-/// The type of an envelope as our own word.
+/// Returns a fixed name for an envelope's type, safe to log.
 fn word_of(envelope: &Envelope) -> &'static str {
     envelope.kind().as_str()
 }

@@ -1,4 +1,4 @@
-//! Keys that wait for a place in a team, and the file they lie in until they have it.
+//! Reads and writes the keys that wait for admission to a team.
 //! Spec: §8.2 "Admitting a machine without a ticket", "Founding keys", §3
 
 use std::fmt;

@@ -1,8 +1,9 @@
-//! The daemon's tables: every SQL statement of this crate stands here, one file per table.
+//! The daemon's tables and their SQL, one file per table. Only `realm::repair` has statements of
+//! its own.
 //! Spec: §8.8
 //!
-//! A row type holds what its table's text columns mean; a text that is none of our values reads as a damaged store.
-//! JSON columns hold wire JSON.
+//! A value that does not parse as its column's type means a damaged store. JSON columns hold wire
+//! JSON.
 
 pub(crate) mod agent_history;
 pub(crate) mod archive;

@@ -1,7 +1,7 @@
-//! What a session exchanged with other agents, as clients see it: mail both ways, and tasks once.
+//! Lists a session's mail in both directions, and each of its tasks once.
 //! Spec: §8.2 "conv.read", "Your agents"
 //!
-//! Looking changes no stage and tells nobody.
+//! Reading the history changes no stage and sends no receipt.
 
 use messaging_core::ids::{PersonId, SessionName};
 use messaging_core::peer_text::PeerText;
@@ -21,7 +21,7 @@ pub(crate) fn page(
     part: Part<'_>,
     limit: usize,
 ) -> Result<(Vec<ConvEntry>, bool), StoreError> {
-    // One more than asked for says whether there are more.
+    // One extra row shows whether there is another page.
     let mut found = agent_history::entries(view, session, peer, part, limit + 1)?;
     let more = found.len() > limit;
     found.truncate(limit);

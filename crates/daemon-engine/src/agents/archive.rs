@@ -1,9 +1,8 @@
-//! A person's correspondence as a whole: mail is found by its words; mail and lines are read out once, from the first to the
-//! last.
+//! Searches the person's mail, and exports mail and chat in order.
 //! Spec: §8.2, docs/decisions/0013-a-senders-copy.md
 //!
-//! One call looks at a bounded number of messages, so that the daemon does other things in between; the caller goes on
-//! from the cursor.
+//! One call scans a limited number of messages, so that the daemon stays responsive. The caller
+//! continues from the cursor.
 
 use messaging_core::b64;
 use messaging_core::ids::Ulid;
@@ -23,7 +22,7 @@ use crate::people::chats::{self, Names};
 use crate::store::archive::{self, ALL, Cursor, Filter, MAIL, Table};
 use crate::store::{channels, inbox, lines, sent, sent_text};
 
-/// What a call is about; none when that can be nothing, as with a channel that is not held.
+/// Builds the filter of a call. `None` means that nothing can match, as for an unknown channel.
 pub(crate) fn filter<'a>(
     view: &View<'_>,
     with: Option<&'a Target>,
@@ -108,7 +107,7 @@ pub(crate) fn page(
     Ok(HeldPage { entries, cursor: if full { cursor(from.as_ref()) } else { None } })
 }
 
-/// What stands at a place, whole; none when it was swept meanwhile.
+/// Loads the whole entry at a cursor; `None` if retention has deleted it.
 fn held(view: &View<'_>, names: &mut Names, place: &Cursor) -> Result<Option<Held>, StoreError> {
     if place.table == Table::Lines {
         let Some(row) = lines::get(view, &place.id)? else { return Ok(None) };
@@ -130,7 +129,7 @@ fn whole(view: &View<'_>, place: &Cursor) -> Result<Option<HeldMail>, StoreError
     Ok(Some(mail))
 }
 
-/// A message and what it says, if that is kept; none when it was swept meanwhile.
+/// Loads a message and, if stored, its content; `None` if retention has deleted it.
 fn load(view: &View<'_>, place: &Cursor) -> Result<Option<(HeldMail, Option<Value>)>, StoreError> {
     match place.table {
         Table::Inbox => {
@@ -224,9 +223,9 @@ const STEP: usize = 200;
 const LOOKS: usize = 2_000;
 /// Bytes of text that one search looks at, before the message that goes past it.
 const LOOK_BYTES: usize = 8 << 20;
-/// Bytes of one page: a line less what stands around it.
+/// Bytes of one page: an IPC line less its framing.
 const PAGE_BYTES: usize = LINE_BYTES - 1_048_576;
-/// How much of a text an excerpt shows before what was found.
+/// Characters that an excerpt shows before the match.
 const BEFORE_CHARS: usize = 40;
 
 #[cfg(test)]

@@ -88,7 +88,7 @@ pub(crate) fn line_filed(
     Ok(())
 }
 
-/// Records that somebody refused a chat message, for the agent that wrote it.
+/// Records a refused chat message as news for the agent that wrote it.
 pub(crate) fn line_refused(cx: &mut Ctx<'_, '_>, line: &LineRow) -> Result<(), StoreError> {
     let Some(agent) = &line.agent else { return Ok(()) };
     let Some(session) = sessions::by_name(cx.tx, agent)? else { return Ok(()) };
@@ -220,7 +220,7 @@ fn failed_send(row: &SentRow) -> NewsEntry {
     NewsEntry::Undelivered { id: row.id, to, task_id: row.task_id, code }
 }
 
-/// How far a person's own words are trusted now.
+/// Returns the current trust class of a person's own messages.
 fn class_of(
     engine: &DaemonEngine,
     view: &View<'_>,

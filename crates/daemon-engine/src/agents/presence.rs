@@ -1,4 +1,4 @@
-//! Presence: what this machine tells of its sessions, and what the others told.
+//! Publishes this device's sessions, and stores those of other devices.
 //! Spec: §6.5
 
 use messaging_core::bounded::{List, Str};
@@ -31,17 +31,17 @@ pub(crate) struct Presence {
     changed: bool,
     last_sent: Option<Mono>,
     linked: bool,
-    /// A window of the person is visible here, as the host says. Nobody said so yet after a start.
+    /// Whether the host reports a visible window of the person. False after a start.
     attached: bool,
 }
 
 impl Presence {
-    /// Something that presence tells has changed.
+    /// Schedules a new presence, because its content has changed.
     pub(crate) fn changed(&mut self) {
         self.changed = true;
     }
 
-    /// The host says whether a window of the person is visible.
+    /// Records whether the host shows a window of the person.
     pub(crate) fn attach(&mut self, attached: bool) {
         self.changed |= self.attached != attached;
         self.attached = attached;
@@ -116,26 +116,26 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
         anchor,
         payload: &payload,
     };
-    // What was fitted always has the right size; one that had not would not be sent.
+    // A fitted presence always has a valid size; an invalid one is not sent.
     if let Ok(envelope) = seal::presence(&request, &ready.keys.identity.signing) {
         engine.link.send(cx, text::presence(envelope.text.as_str()));
     }
     Ok(())
 }
 
-/// Whether no window of the person is visible here. Without a host nobody could say. Spec: §6.5
+/// Whether the host reports no visible window of the person. False without a host. Spec: §6.5
 pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
     engine.has_host() && !engine.presence.attached
 }
 
-/// What this machine can do.
+/// Lists the protocol features of this device.
 fn features() -> Features {
     List::first(PresenceFeature::new(TASKS).into_iter().collect())
 }
 
 type PresenceFeature = Str<1, FEATURE_CHARS>;
 
-/// What a session looks like from outside.
+/// Describes a session for presence.
 pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> PresenceSession {
     let kept = row.kept_at.is_some();
     let reach = waiters.reach(row.id);
@@ -159,9 +159,10 @@ pub(crate) fn published(config: &Config, waiters: &Waiters, row: SessionRow) -> 
     }
 }
 
-/// Takes a presence that another machine sent. The last one counts; one with another label than the realm's is ignored.
+/// Stores another device's presence. The latest wins; one whose label differs from the realm's is
+/// ignored.
 ///
-/// Errors inside: `too_large`.
+/// The inner error is `too_large`.
 pub(crate) fn received(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

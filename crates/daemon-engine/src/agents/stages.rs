@@ -1,4 +1,4 @@
-//! How far what this machine sent has come: stages move forward only, each with its time.
+//! Tracks the delivery stages of sent mail. Stages only move forward, each with its time.
 //! Spec: §8.4
 
 use messaging_core::code::Code;
@@ -59,10 +59,9 @@ pub(crate) fn advance(
     requester::delivery(engine, cx, &row)
 }
 
-/// Ends what the relay took and nobody received in time, and what waited for a person who did not answer in time.
+/// Expires mail that was not delivered, or not approved, in time.
 ///
-/// Whoever has only just come back may still hear otherwise: nothing is concluded before the relay had a while to deliver
-/// what it holds.
+/// After a reconnect it first gives the relay time to deliver queued receipts.
 pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if !engine.link.has_listened(cx.mono(), LISTEN_MS) {
         return Ok(());
@@ -73,9 +72,9 @@ pub(crate) fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     chats::expire(engine, cx)
 }
 
-/// Applies a receipt that `from` signed. One about something that was not sent to that machine is nobody's business.
+/// Applies a receipt that `from` signed, and ignores one for mail that was not sent to that device.
 ///
-/// Spec: §5 "Counterpart binding". Returns whether it was about something sent there.
+/// Spec: §5 "Counterpart binding". Returns whether the receipt matched.
 pub(crate) fn receipt(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -130,5 +129,5 @@ pub(crate) fn replied(
 
 /// How long a relay has to deliver what it holds, ms.
 const LISTEN_MS: u64 = 60_000;
-/// How many are ended in one turn.
+/// The most rows that expire in one turn.
 const AT_ONCE: usize = 500;

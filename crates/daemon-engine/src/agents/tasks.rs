@@ -1,9 +1,9 @@
-//! Tasks: what each side remembers of work that one agent asked another to do, and how the two stay the same.
+//! Keeps the requester's and the executor's record of a task in step.
 //! Spec: §6.1 to §6.3, §6.2
 //!
-//! Only the executor changes a task's state. Its machine writes the change and the envelopes that tell of it in one turn; the
-//! requester's machine follows. Envelopes may arrive twice or out of order, so each change bears the time of its envelope,
-//! which rises with every change of a task: what is older than what stands is taken for a straggler.
+//! Only the executor changes a task's state. Its device stores the change and the update envelopes
+//! in one turn. Envelopes may arrive twice or out of order, so each change has a rising timestamp,
+//! and older ones are ignored.
 
 mod artifacts;
 pub(crate) mod endings;
@@ -35,7 +35,7 @@ pub(crate) fn submitted(at: Ms) -> Value {
     json!({"state": TaskState::Submitted.as_str(), "timestamp": Timestamp::of(at).as_str()})
 }
 
-/// A status with a text of this daemon's, or with what its executor says.
+/// Builds a task status with a text from this daemon or from the executor.
 fn status(state: TaskState, message: Option<Value>, at: Ms) -> Value {
     let mut status = Map::new();
     status.insert("state".into(), state.as_str().into());
@@ -60,15 +60,17 @@ fn own_status(cx: &mut Ctx<'_, '_>, row: &TaskRow, state: TaskState, text: &str,
     status(state, Some(message), at)
 }
 
-/// The time of a task's next change: now, and later than its last one, so that what is sent of it stays in order.
+/// Returns the time for a task's next change: now, but later than its last change, so that updates
+/// stay in order.
 ///
-/// A clock that was set back so far that nobody would take what bears the old time does not hold a task up: then now it is.
+/// If the clock was set back so far that peers would refuse the later time, it returns now.
 fn next_change(row: &TaskRow, now: Ms) -> Ms {
     let after = row.updated_at.plus(1);
     if after > now && after.since(now) <= AHEAD_MS { after } else { now }
 }
 
-/// What a new record weighs. The request counts twice: records show it alone and as the first of the history.
+/// Returns the size of a new record. The request counts twice, because it is also the first history
+/// entry.
 pub(crate) fn weight(contents: &Contents, status: &Value) -> u64 {
     let request = length(&contents.request);
     let follow_ups: u64 = contents.follow_ups.iter().map(length).sum();
@@ -81,15 +83,13 @@ fn length(value: &Value) -> u64 {
 
 /// The length of a title, UTF-16 units.
 const TITLE_UNITS: usize = 120;
-/// How far ahead of the clock a task's changes may run, ms: what other machines put up with, and a minute for how theirs
-/// differ.
+/// How far task updates may be dated ahead, in ms: the clock skew that peers accept, less a minute.
 const AHEAD_MS: u64 = CLOCK_SKEW_MS - 60_000;
 /// Most artifacts of a task.
 const MOST_ARTIFACTS: usize = 64;
 /// Most messages of a task, its request among them.
 const MOST_MESSAGES: usize = 100;
-/// The most that a record on the executor's side may weigh: a record and a change fit one line to a client, or nobody could
-/// read it.
+/// The size limit of the executor's record. A record and one change must fit one IPC line.
 const EXECUTOR_BYTES: u64 = 3 * 1_048_576;
-/// The same on the requester's side, which takes what the executor's side could hold.
+/// The size limit of the requester's record, which must hold whatever the executor's can.
 const REQUESTER_BYTES: u64 = (LINE_BYTES - 3 * 262_144) as u64;

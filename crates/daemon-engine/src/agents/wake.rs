@@ -1,12 +1,11 @@
-//! Waking an agent's client when mail comes and no connection holds its session.
+//! Wakes an agent's client when mail arrives and no connection holds its session.
 //! Spec: §8.6, §12 "Wake bridge"
 //!
-//! What is decided here: for which mail, whom to call, how many at once, when again. The call itself is a wish
-//! ([`Out::Wake`]), its end an input ([`In::Woken`](crate::In::Woken)). All of it is memory: what a restart forgets waits
-//! for the client's next catch-up.
+//! This module decides for which mail, whom to call, how many at once, and when to retry. The call
+//! is an effect ([`Out::Wake`]), and its result an input ([`In::Woken`](crate::In::Woken)). The
+//! state is in memory; after a restart, mail waits for the client's next read.
 //!
-//! There are two ways to a client: the host that its session named, and a command that the machine's person named for the
-//! session in `config.json`. The person's word goes first.
+//! A command in `config.json` takes precedence over the host that the session named.
 
 mod opencode;
 
@@ -33,7 +32,7 @@ pub use crate::config::WakeCommand;
 pub use crate::turn::input::{WakeEnd, WakeHost, WakeId};
 pub use opencode::{REGISTRATION_BYTES, Registration, wake_body, wake_path};
 
-/// What waits to be told to clients that are away.
+/// Pending wake-ups for clients that are not connected.
 #[derive(Debug, Default)]
 pub(crate) struct Wakes {
     /// Items of turns that are not committed yet.
@@ -42,7 +41,7 @@ pub(crate) struct Wakes {
     last_call: u64,
 }
 
-/// What waits for one session.
+/// The pending wake-ups of one session.
 #[derive(Debug, Default)]
 struct Line {
     ids: VecDeque<Ulid>,
@@ -90,7 +89,8 @@ impl Line {
         self.call.as_ref().is_some_and(|made| made.id == call && made.is_under_way())
     }
 
-    /// Somebody is there, or nobody can be called any more. A call that is under way ends by itself.
+    /// Drops pending wake-ups, because a client connected or none can be called. A running call
+    /// ends by itself.
     fn forget_what_waits(&mut self) {
         self.ids.clear();
         match &mut self.call {
@@ -139,8 +139,8 @@ impl Line {
     }
 }
 
-/// An item was stored. If it asks for a wake and nobody is there to hear of it, its client is called once this turn is on
-/// disk. Nothing of a person whose lines are muted wakes anybody.
+/// Schedules a wake-up, after the commit, for an item that asks for one and has no connected
+/// client. Muted senders wake nobody.
 pub(crate) fn arrived(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -186,7 +186,7 @@ pub(crate) fn ended(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, call: WakeI
     }
 }
 
-/// After a turn: what was committed joins what waits, and calls that are due are wished for.
+/// Queues the committed wake-ups after a turn, and emits the calls that are due.
 pub(crate) fn settle(
     engine: &mut DaemonEngine,
     rows: &View<'_>,
@@ -198,7 +198,7 @@ pub(crate) fn settle(
     if committed {
         for (session, id) in fresh {
             let line = engine.wakes.lines.entry(session).or_default();
-            // What finds no room here waits for the client's catch-up.
+            // Items that do not fit wait until the client next reads its inbox.
             if line.ids.len() < MAX_WAITING {
                 line.ids.push_back(id);
             }
@@ -236,7 +236,7 @@ pub(crate) fn settle(
     engine.wakes.lines.retain(|_, line| !line.is_over(now.mono));
 }
 
-/// Whether a wake hint from any sender has an effect on the session: what its presence says.
+/// Whether a wake hint has an effect on the session, as presence reports it.
 pub(crate) fn can_wake(config: &Config, row: &SessionRow) -> bool {
     let is_push = row.tier == Tier::Push;
     match row.kept_at {
@@ -251,7 +251,7 @@ fn has_command(config: &Config, row: &SessionRow) -> bool {
     !row.is_cli() && config.wake_commands.contains_key(&row.name)
 }
 
-/// Whom to call for a session: the command that the person named for it, else the host that it named itself.
+/// Returns the command configured for the session, else the host that the session named.
 fn host_of(engine: &DaemonEngine, row: &SessionRow) -> Option<WakeHost> {
     let config = &engine.config;
     if let Some(command) = config.wake_commands.get(&row.name) {
@@ -277,5 +277,5 @@ const MAX_IDS: usize = 16;
 const MAX_WAITING: usize = 1_000;
 /// Before the second, third and fourth try. Spec: §8.6
 const RETRIES_MS: [u64; 3] = [1_000, 2_000, 4_000];
-/// After a command: a client takes its time to start, and must not be started twice meanwhile.
+/// The pause after a command, so that a client that starts slowly is not started twice.
 const COMMAND_REST_MS: u64 = 60_000;

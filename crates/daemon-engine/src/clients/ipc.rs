@@ -1,8 +1,8 @@
-//! The clients that are connected, the session keys each of them holds, and how they are answered.
+//! Tracks connected clients and the session keys that they hold, and sends their answers.
 //! Spec: §8.2
 //!
-//! All of it is memory: a key works on a connection because that connection registered it. After a failed write a
-//! connection may hold a session that is not in the store; such a key is then held by nobody.
+//! The state is in memory: a key works on the connection that registered it. After a failed write a
+//! connection may hold a session that is not stored; that key is then invalid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,8 +27,9 @@ use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
 #[derive(Debug, Default)]
 pub(crate) struct Ipc {
     connections: BTreeMap<ConnId, Connection>,
-    /// The programs that run agents: those that started a client which holds an agent's session. They stay when the client is
-    /// gone, since the agent's shell does too; a process that ended is nobody's ancestor any more.
+    /// The harness processes: parents of clients that hold an agent's session. An entry outlives
+    /// the client, as the agent's shell does. A dead process is no ancestor, so stale entries are
+    /// harmless.
     hosts: BTreeSet<ProcessId>,
 }
 
@@ -41,18 +42,18 @@ struct Connection {
     lineage: Lineage,
     /// By the hash of the key.
     held: BTreeMap<String, Held>,
-    /// Whether it is told of notices, and then with their lines or without.
+    /// The subscription to notifications, if any.
     notices: Option<Following>,
-    /// Whether it is told of changes of conversations.
+    /// Whether it subscribes to conversation changes.
     conv: bool,
     /// Whether it hears of what the person's agents exchange.
     agents: bool,
 }
 
-/// Whether somebody who hears of notices hears the start of the lines too.
+/// Whether a subscriber also gets the start of each chat message.
 type Lines = bool;
 
-/// How a connection is told of notices.
+/// A connection's subscription to notifications.
 #[derive(Clone, Copy, Debug)]
 struct Following {
     lines: Lines,
@@ -69,7 +70,7 @@ struct Held {
     has_lapsed: bool,
 }
 
-/// Whom to answer. A call that waits keeps it; a client that is gone is answered into nothing.
+/// The address of an answer. A waiting call keeps it; the answer to a closed connection is dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Reply {
     pub(crate) conn: ConnId,
@@ -146,7 +147,7 @@ impl Ipc {
         }
     }
 
-    /// The tickets of a session are over: nobody holds it until somebody registers it again.
+    /// Releases a session whose tickets have expired, until it is registered again.
     pub(crate) fn lapse(&mut self, row: &SessionRow) {
         self.mark_lapsed(row, true);
     }
@@ -177,7 +178,7 @@ impl Ipc {
         })
     }
 
-    /// Takes a session's key from every connection.
+    /// Removes a session's key from every connection.
     pub(crate) fn release(&mut self, row: &SessionRow) {
         for connection in self.connections.values_mut() {
             connection.held.remove(&row.key_hash);
@@ -202,7 +203,7 @@ impl Ipc {
         }
     }
 
-    /// Who hears of notices, and whether with their lines.
+    /// Lists the subscribers to notifications, and whether each wants chat text.
     pub(crate) fn notice_followers(&self, now: Now) -> impl Iterator<Item = (ConnId, Lines)> {
         self.connections.iter().filter_map(move |(conn, connection)| {
             let following = connection.notices?;
@@ -218,7 +219,7 @@ impl Ipc {
         }
     }
 
-    /// Who hears of changes of conversations.
+    /// Lists the subscribers to conversation changes.
     pub(crate) fn conv_followers(&self) -> impl Iterator<Item = ConnId> {
         self.connections.iter().filter(|(_, connection)| connection.conv).map(|(conn, _)| *conn)
     }
@@ -230,12 +231,12 @@ impl Ipc {
         }
     }
 
-    /// Who hears of that.
+    /// Lists the subscribers to agents' traffic.
     pub(crate) fn agent_followers(&self) -> impl Iterator<Item = ConnId> {
         self.connections.iter().filter(|(_, connection)| connection.agents).map(|(conn, _)| *conn)
     }
 
-    /// Who asked for events of any kind.
+    /// Lists the connections with any subscription.
     pub(crate) fn followers(&self) -> impl Iterator<Item = ConnId> {
         let asked = |connection: &Connection| {
             let is_told = connection.conv || connection.agents || connection.notices.is_some();
@@ -244,7 +245,7 @@ impl Ipc {
         self.connections.iter().filter(move |(_, it)| asked(it)).map(|(conn, _)| *conn)
     }
 
-    /// Who hears of the session's events, each with the key it registered.
+    /// Lists the subscribers to a session's events, each with the key that it registered.
     pub(crate) fn subscribers(
         &self,
         session: SessionId,
@@ -257,7 +258,7 @@ impl Ipc {
     }
 }
 
-/// A client connected.
+/// Records a new connection.
 pub(crate) fn opened(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -277,7 +278,7 @@ pub(crate) fn opened(
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }
 
-/// A client is gone: sessions that nobody else holds are kept.
+/// Forgets a connection. Sessions that no other connection holds become kept.
 pub(crate) fn closed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! Events of a session, to the connections that asked for them and still hold its key, and of the person's conversations.
+//! Sends session and conversation events to the connections that subscribed to them.
 //! Spec: §8.2 "events.subscribe"
 
 use messaging_core::ids::SessionName;
@@ -80,7 +80,7 @@ pub(crate) fn task(
     Ok(())
 }
 
-/// Tells those who watch the person's agents that one of them sent or received something.
+/// Tells the subscribers to agents' traffic that an agent sent or received something.
 pub(crate) fn agent(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
     for conn in engine.ipc.agent_followers() {
         let line = Event::Agent { agent: agent.clone() }.line();

@@ -1,4 +1,4 @@
-//! Rows as clients see them.
+//! Converts stored rows to IPC results.
 //! Spec: §8.2
 
 use messaging_core::a2a::Message;

@@ -1,4 +1,4 @@
-//! Files what was opened: each kind by its own rules, the sender's binding to earlier traffic first.
+//! Stores a decrypted payload by the rules of its type, after checking its link to earlier traffic.
 //! Spec: §5 "Counterpart binding", §6.4, §6.6, §6.9 "Enforcement", §8.3
 
 use messaging_core::a2a::Message;
@@ -114,7 +114,7 @@ fn file_kind(
                 sync::receive(engine, cx, envelope, grants)?;
                 Ok(Ok(()))
             }
-            // Whatever becomes of them, cards are answered with nothing.
+            // Cards never get a receipt.
             Some(Meaning::Card(card)) => cards::receive(engine, cx, envelope, card).map(Ok),
             Some(Meaning::CardWanted) => cards::wanted(engine, cx, envelope).map(Ok),
             Some(Meaning::Request { .. }) => {
@@ -149,7 +149,7 @@ pub(super) struct Arrived<'a> {
     pub(super) envelope: &'a Envelope,
     /// The envelope as it arrived.
     pub(super) wire: &'a Value,
-    /// What was sealed in it.
+    /// The decrypted payload.
     pub(super) raw: &'a Value,
     pub(super) payload: &'a MessagePayload,
     pub(super) from: &'a SessionName,
@@ -172,17 +172,17 @@ impl Arrived<'_> {
     }
 }
 
-/// What the person's consent makes of a message to an agent, once the policy let it in.
+/// The consent decision on a message to an agent that passed the policy.
 pub(super) enum Verdict {
-    /// It becomes an item.
+    /// Deliver it to the inbox.
     In(Admitted),
     /// The person is asked first.
     Hold { sender: Device, session: SessionRow },
-    /// It is refused.
+    /// Refuse it.
     Refuse(Code),
 }
 
-/// A message that consent and policy let in, before it is an item.
+/// A message that passed consent and policy, and is not stored yet.
 pub(super) struct Admitted {
     pub(super) sender: Device,
     pub(super) session: SessionRow,
@@ -204,10 +204,10 @@ fn mail(
     }
 }
 
-/// What ties a message to earlier traffic of this machine. Spec: §6.9
+/// The link from a message to this device's earlier traffic. Spec: §6.9
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tie {
-    /// It goes on with a task that this machine runs for its sender.
+    /// A follow-up to a task that this device executes for the sender.
     FollowUp,
     /// Nothing, unless it replies to an envelope that this machine sent to the sender's machine.
     ByReply,
@@ -224,7 +224,7 @@ pub(super) fn admit(
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Verdict::Refuse(engine.realm.stranger()));
     };
-    // Before anything tells which sessions exist.
+    // Checked before any answer can reveal which sessions exist.
     let chain = chain_persons(letter.payload);
     let what = if tie == Tie::FollowUp || replies(cx, letter)? {
         consent::Arrived::Answer { chain: &chain }
@@ -316,7 +316,7 @@ pub(super) fn enter(
     Ok(Ok(Admitted { sender, session, message, text, class }))
 }
 
-/// Whether the sending session is a person's terminal, as far as its machine tells.
+/// Whether the sender's presence shows the session as a person's terminal.
 fn is_terminal(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -328,8 +328,8 @@ fn is_terminal(
     Ok(known.is_some_and(|known| known.is_terminal()))
 }
 
-/// Makes an item of what was let in, and tells its sender, when they are to be told, and its session. A task request brings
-/// the summary of its chain.
+/// Stores an admitted message as an inbox item, sends the receipt if one is due, and notifies the
+/// session. A task request includes its chain summary.
 pub(super) fn keep(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -388,7 +388,7 @@ pub(super) fn keep(
     wake::arrived(engine, cx, &row, &session)
 }
 
-/// The message as it is kept: what the peer wrote, and who it is by the realm, whatever the peer said about that.
+/// Returns the message with its verified sender, replacing any provenance that the peer claimed.
 ///
 /// Spec: §6.6
 fn with_provenance(payload: &Value, sender: &Device, agent: &SessionName) -> Value {

@@ -1,4 +1,5 @@
-//! Lines, posts and channel changes that arrive: the person's consent, the channel's rules, then the transcript.
+//! Receives chat messages and channel changes: checks consent and the channel's rules, then stores
+//! them.
 //! Spec: §6.8 "Receiver rules", "Delivery", §5
 
 use messaging_core::code::Code;
@@ -55,7 +56,7 @@ pub(super) fn take(
             if line.notice && line.person == *from && line.room == RoomKey::Channel(conv.id) {
                 return delivered(engine, cx, envelope);
             }
-            // Somebody filed another line under its id: that must not keep the change away.
+            // Another chat message with this id must not block the change.
             cx.ulid()
         }
         _ => id,
@@ -69,7 +70,7 @@ pub(super) fn take(
         },
     };
     if known.is_some() {
-        // Whoever sends it again changes nothing.
+        // A duplicate changes nothing.
         return delivered(engine, cx, envelope);
     }
     if agent.is_some() && *from != own && !engine.pace.take_agents(from, cx.mono()) {
@@ -112,7 +113,8 @@ fn line_of(
     }
 }
 
-/// One's own lines are outgoing wherever they were written; what an agent writes to its own person is for them.
+/// Own chat messages are outgoing on every device; an agent's message to its own person is
+/// incoming.
 fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Direction {
     let to_oneself = matches!(room, RoomKey::Dm(person) if person == own);
     if from != own || (to_oneself && agent) { Direction::In } else { Direction::Out }

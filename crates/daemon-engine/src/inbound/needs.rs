@@ -1,8 +1,8 @@
-//! What this machine has to learn of its key directory before an envelope can be judged.
+//! Finds the directory lookups that an envelope needs before it can be verified.
 //! Spec: §15.9 "Its view", "The epoch anchor check", §5, §15.6
 //!
-//! An envelope that needs something waits, unacknowledged, while the directory is asked for it. What came of that is remembered for
-//! a moment: without that, one envelope could have this machine ask for ever.
+//! The envelope waits, unacknowledged, during the lookup. The outcome is cached briefly, so that
+//! one envelope cannot cause endless lookups.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use messaging_core::time::Mono;
 
 use crate::realm::Need;
 
-/// What was asked for lately, and how that ended.
+/// Recent directory lookups and their outcomes.
 #[derive(Debug, Default)]
 pub(super) struct Needs {
     asked: BTreeMap<Need, (Mono, Result<(), Code>)>,
@@ -27,17 +27,17 @@ impl Needs {
         self.asked.insert(need, (now, outcome));
     }
 
-    /// How asking for it ended a moment ago; none when it is to be asked for.
+    /// Returns the outcome of a recent lookup; `None` if one is needed.
     pub(super) fn outcome(&self, need: &Need, now: Mono) -> Option<Result<(), Code>> {
         let (at, outcome) = self.asked.get(need)?;
         (now.since(*at) < REMEMBERED_MS).then_some(*outcome)
     }
 }
 
-/// What an envelope needs, by what the verifier said of it.
+/// Returns the lookup that an envelope needs, given the verifier's result.
 ///
-/// Of an envelope whose signature does not hold nothing is asked: a relay must not make this machine ask for whomever it names. The
-/// sender of one from an unknown device cannot be checked before they are read.
+/// A bad signature causes no lookup, so that a relay cannot choose whom this device asks about. An
+/// unknown device's signature cannot be checked before the lookup.
 pub(super) fn of(
     checked: &Checked,
     view: &dyn RealmView,

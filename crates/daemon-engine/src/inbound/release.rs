@@ -1,4 +1,4 @@
-//! An ask that the person let in: it passes the policy as any other would now, and becomes an item or a task.
+//! Delivers an approved request as an item or a task, after checking the policy again.
 //! Spec: §6.9 "Holds"
 
 use messaging_core::code::Code;
@@ -17,16 +17,16 @@ use crate::turn::ctx::Ctx;
 /// An ask as it was held, and how far it may be acted on.
 pub(crate) struct Released {
     pub(crate) envelope: Value,
-    /// What was sealed in it.
+    /// The decrypted payload.
     pub(crate) payload: Value,
-    /// The same, read.
+    /// The payload, parsed.
     pub(crate) message: MessagePayload,
     pub(crate) class: ConsentClass,
 }
 
-/// Lets an ask in. Its sender has heard that it is held, and hears next when an agent takes it.
+/// Delivers an approved request. Its sender's next receipt comes when an agent gets it.
 ///
-/// The refusal is that of the policy, or of a chain that holds no longer; it has written nothing.
+/// The policy, or an expired chain, can still refuse it; nothing is written then.
 pub(crate) fn release(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,4 +1,4 @@
-//! Task requests and what follows them, each bound to the machine that may say it.
+//! Receives task requests and updates, each only from the device that may send it.
 //! Spec: §5 "Counterpart binding", §6.1, §6.2, §6.7
 
 use messaging_core::code::Code;
@@ -45,7 +45,7 @@ pub(super) fn request(
     }
 }
 
-/// Begins a task that was let in, once its chain holds.
+/// Creates the task of an admitted request, after verifying its chain.
 pub(super) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -60,7 +60,7 @@ pub(super) fn begin(
     };
     let (row, contents) = record(cx, letter, &admitted, *id, &chain);
     let grants = letter.raw.get("delegation").cloned().unwrap_or_default();
-    // The item first: whoever hears of the task can read it.
+    // The item comes first, so that a subscriber to the task can read it.
     keep(engine, cx, letter, admitted, Some(chain), tells)?;
     executor::begin(engine, cx, &row, &contents, &grants)?;
     Ok(Ok(()))
@@ -151,7 +151,7 @@ pub(super) fn follow_up(
     Ok(Ok(()))
 }
 
-/// The executor says how a task stands.
+/// Applies a status update from the executor.
 pub(super) fn status(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,9 +1,9 @@
-//! The receiver's order: the first step that fails decides what becomes of an envelope.
+//! Runs the receiver's checks in order. The first that fails decides the outcome.
 //! Spec: §5 "Receiver verification order"
 //!
-//! Up to the signature nothing is answered and nothing is marked: a frame that nobody signed must not make this machine
-//! speak, nor keep out what its real sender sends under the same id. From the addressee on the sender is known: what ends
-//! there is marked as seen, so that it is answered once and never taken later.
+//! Before the signature is verified nothing is answered or marked: an unsigned frame must not make
+//! this device send, nor block the real envelope with its id. After the addressee check the sender
+//! is known, so a refused envelope is marked as seen and answered once.
 
 use messaging_core::code::Code;
 use messaging_core::envelope::{Checked, Envelope, EnvelopeType, Glance, SealedType, signed_head};
@@ -28,7 +28,7 @@ use crate::transport::budgets::Budget;
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
-/// What became of an envelope.
+/// The outcome of verifying an envelope.
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// Stored, answered or dropped: the relay may forget it.
@@ -45,7 +45,7 @@ pub(super) enum Outcome {
     Behind { env: Value, signer: MachineId, seq: u64 },
 }
 
-/// How an envelope came.
+/// The path by which an envelope arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Via {
     Relay,
@@ -77,7 +77,8 @@ fn dropped(is_presence: bool) -> Outcome {
     if is_presence { Outcome::Unacked } else { Outcome::Done }
 }
 
-/// Step 0: a type or version of a later release. It is told so only when its sender is beyond doubt (§5).
+/// Step 0: a type or version from a later release. Only an authenticated sender gets an answer
+/// (§5).
 fn foreign(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -132,7 +133,7 @@ pub(super) fn judge(
             None => return Ok(Outcome::Lacks { env: checked.into_raw(), need }),
             // The relay delivers it again: perhaps the directory answers then.
             Some(Err(_)) => return Ok(Outcome::Unacked),
-            // It answered, and does not reach the tree head: nobody knows of which history that is.
+            // The directory answered but does not reach this tree head, so its history is unknown.
             Some(Ok(()))
                 if matches!(need, Need::Anchor(..))
                     && matches!(relation, Relation::Ahead | Relation::Unsettled) =>
@@ -225,8 +226,9 @@ fn is_about_task(payload: &Payload) -> bool {
     }
 }
 
-/// A device speaks of a task that is not its own. It may have taken the place of another one of its person since they were read
-/// here, and a refusal is for good: so they are read first. Spec: §5 "The successor rule"
+/// Handles a task update from a device that is not the task's peer. It may be the peer's
+/// replacement and a refusal is final, so its person is looked up again first. Spec: §5 "The
+/// successor rule"
 fn no_counterpart(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -237,7 +239,7 @@ fn no_counterpart(
         && engine.realm.devices_of(person).count() > 1
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
-        // Not so when word of a change came after the last read.
+        // Unless a change was announced after the last lookup.
         let is_fresh = directory.client.is_fresh(&person, Freshness::Usual, cx.now);
         let need = Need::Person(person);
         match engine.inbound.needs.outcome(&need, cx.mono()) {
@@ -271,7 +273,8 @@ fn catch_up(
     Some((checked.envelope().from.device, head))
 }
 
-/// What this machine signed and this home never sent comes from another copy of it. What it sends to itself never leaves it.
+/// Detects a duplicate instance: an envelope with this device's signature that this home never
+/// sent. Local mail never leaves the device.
 fn note_twin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -344,7 +347,7 @@ fn over_budget(
     refuse(engine, cx, &checked, Code::RateLimited, count)
 }
 
-/// How a refusal's answer is paid for.
+/// The budget accounting of a refusal's receipt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Count {
     /// By the envelope's own budget, now; without room there is neither an answer nor a mark, so that a sender cannot

@@ -1,4 +1,4 @@
-//! Deliveries that wait to be judged, each in its sender's order, within a bound on what they hold.
+//! Queues deliveries that cannot be verified yet, in each sender's order and within a memory limit.
 //! Spec: §8.3 "deferred", §5
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,7 +16,7 @@ use crate::transport::budgets::Budget;
 pub(super) struct Waiting {
     pub(super) env: Value,
     pub(super) glance: Glance,
-    /// What it counts against the room while it waits.
+    /// Its size, counted against the queue's limit.
     weight: usize,
 }
 
@@ -73,7 +73,8 @@ impl WaitingRoom {
         self.roster.iter().any(|other| other.glance.device == waiting.glance.device)
     }
 
-    /// Keeps a delivery until the roster has more. One that does not fit is let go.
+    /// Queues a delivery until the roster has caught up. If the queue is full, the relay will
+    /// redeliver it.
     pub(super) fn wait_for_roster(&mut self, waiting: Waiting) {
         if let Some(waiting) = self.admit(waiting) {
             self.roster.push_back(waiting);
@@ -161,7 +162,7 @@ impl WaitingRoom {
     }
 }
 
-/// Most bytes that may wait, about, as they stand in memory.
+/// The approximate memory limit of the queue, in bytes.
 const MOST_BYTES: usize = 16 * 1_048_576;
 /// Most deliveries that may wait.
 const MOST_WAITING: usize = 1_024;

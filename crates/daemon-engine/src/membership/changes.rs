@@ -12,7 +12,7 @@ use crate::store::presence;
 use crate::transport::{link, outbox};
 use crate::turn::ctx::Ctx;
 
-/// What follows when a device has come, in every kind of realm.
+/// Applies the effects of a new device.
 pub(crate) fn on_device_added(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -27,7 +27,7 @@ pub(crate) fn on_device_added(
     }
 }
 
-/// What follows when a device is no longer current, in every kind of realm.
+/// Applies the effects of a removed device.
 pub(crate) fn on_device_removed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -44,7 +44,7 @@ pub(crate) fn on_device_removed(
     stop_if_removed(engine, cx)
 }
 
-/// A removed device says nothing any more: its outbox is given up, and its link closed.
+/// Abandons the outbox and closes the link if this device was removed.
 pub(crate) fn stop_if_removed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -1,10 +1,10 @@
-//! Calls that take more than one step: each waits here as a named state, never as a parked future.
+//! Runs calls of several steps, each as an explicit state.
 //! Spec: §4, §8.2, §8.1, §3
 //!
-//! [`guest`] talks to a relay before this machine has a place in a team: founding, joining, claiming, and settling what a
-//! crash or a lost link left open. [`pairing`] makes and drops the keys that wait for a place. [`errands`] are an admin's roster entries, and who is told how they ended.
-//! [`personal`] creates a team without a relay, and [`relocation`] gives a team a relay.
-//! [`recovery`] brings back a device that has lost its database.
+//! [`guest`] creates, joins or claims a team, and settles interrupted attempts. [`pairing`] manages
+//! keys that wait for admission. [`errands`] appends an admin's roster entries. [`personal`]
+//! creates a team without a relay, and [`relocation`] gives a team a relay. [`recovery`] restores a
+//! device that has lost its database.
 
 mod errands;
 mod guest;
@@ -41,7 +41,7 @@ use pairing::Keeping;
 use personal::Creation;
 use relocation::Relocation;
 
-/// What is under way.
+/// The operations in progress.
 #[derive(Debug)]
 pub(crate) struct Flows {
     guest: Option<Guest>,
@@ -49,7 +49,7 @@ pub(crate) struct Flows {
     keeping: Option<Keeping>,
     creation: Option<Creation>,
     relocation: Option<Relocation>,
-    /// The store may hold an unfinished create or join that nobody is settling.
+    /// The store may hold an interrupted create or join.
     look: bool,
 }
 

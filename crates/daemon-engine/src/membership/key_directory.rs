@@ -1,8 +1,8 @@
-//! This home at its key directory: it drives the client of the realm, carries out what that wishes, and tells whoever waits.
+//! Drives the directory client, carries out its effects, and answers the calls that wait for it.
 //! Spec: §15.9
 //!
-//! [`DirectoryClient`] decides what is believed and what this device owes the directory. Here stands what it has no part in: the
-//! link, the store, the keys' file, and the calls of this machine's own clients.
+//! [`DirectoryClient`] decides what to trust and what to send. This module gives it the link, the
+//! store and the key file.
 
 mod acts;
 mod finding;
@@ -51,7 +51,7 @@ pub(crate) use parked::{ParkedCall, check, is_late, may_go_out, park};
 pub(crate) use waking::{arm, disarm};
 pub(crate) use words::NOT_VOUCHED;
 
-/// What this machine's clients wait for, and the keys that are being made.
+/// Calls that wait for the directory, and keys that are being created.
 #[derive(Debug, Default)]
 pub(crate) struct KeyDirectory {
     acts: acts::Acts,
@@ -61,9 +61,10 @@ pub(crate) struct KeyDirectory {
     parked: parked::Waiting,
     replacing: replacing::Waiting,
     waking: waking::Waking,
-    /// The link went while nobody could tell the client.
+    /// The link closed while the client could not be told.
     unlinked: bool,
-    /// What the client wishes for, in its order. A wish may lead to another step: what that wishes for comes after it.
+    /// The client's pending effects, in order. An effect that causes another step queues that
+    /// step's effects last.
     wishes: VecDeque<Effect>,
     /// They are being carried out.
     acting: bool,
@@ -115,7 +116,7 @@ pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     client.into_iter().chain(own.into_iter().flatten()).min()
 }
 
-/// Drives the client one step, and carries out what it wishes. None outside of a directory.
+/// Runs one step of the client and carries out its effects. `None` outside a directory.
 pub(crate) fn drive<R>(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -128,7 +129,7 @@ pub(crate) fn drive<R>(
     Ok(result)
 }
 
-/// Tells a client that was just opened what is not its own to remember, before it says anything.
+/// Gives a newly opened client the state that it does not store itself.
 fn introduce(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let Some(directory) = engine.realm.directory_mut() else { return Ok(()) };
     let has_begun = std::mem::replace(&mut directory.begun, true);
@@ -194,7 +195,7 @@ fn carry_out_one(
     Ok(())
 }
 
-/// The client told something.
+/// Handles an event from the client.
 fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result<(), StoreError> {
     match event {
         Event::Ready => {
@@ -229,7 +230,8 @@ fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, event: Event) -> Result
     }
 }
 
-/// The directory knows this device. What one said whose place it takes is said by this one now, since that one is removed next.
+/// Handles this device's binding. It re-signs its predecessor's grants, because the predecessor is
+/// removed next.
 fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
@@ -240,7 +242,7 @@ fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
     }
 }
 
-/// What is held of a person is another than before.
+/// Applies a change in a person's verified record.
 fn changed(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -250,7 +252,7 @@ fn changed(
     engine.consent.mark_due();
     engine.rotation.changed();
     for device in &old {
-        // What it said and was asked goes on with whichever took its place.
+        // Its tasks and grants pass to its successor.
         if let Some(new) = engine.realm.successor(&device.machine) {
             let label = engine.realm.label_of(&new);
             references::follow(cx.tx, &device.machine, &new, label.as_ref())?;
@@ -258,11 +260,11 @@ fn changed(
         on_device_removed(engine, cx, device)?;
     }
     if !old.is_empty() {
-        // It may be the one whose place this device took.
+        // It may be this device's predecessor.
         outbox::looked_up(engine, cx)?;
     }
     chats::name(engine, cx, &person.into())?;
-    // Whoever is erased may have had no device left by then.
+    // An erased person may have had no devices left.
     chats::drop_gone(engine, cx, &person.into())?;
     for machine in &new {
         on_device_added(engine, cx, machine)?;
@@ -287,9 +289,9 @@ fn read(
     if outcome.is_ok() { outbox::looked_up(engine, cx) } else { Ok(()) }
 }
 
-/// Says what a device is that asks to be let in.
+/// Describes a device that asks to be linked.
 ///
-/// Errors: as for letting it in, but for the digits.
+/// Errors: those of approving it, except for the digits.
 pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
     let client = engine.realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
@@ -309,7 +311,7 @@ pub(crate) fn learn(
     .map(drop)
 }
 
-/// An envelope shows that its sender was told another history.
+/// Reports an envelope whose sender was shown a different history.
 pub(crate) fn report_divergence(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -337,7 +339,7 @@ pub(crate) fn challenged(
     drive(engine, cx, |client, step| client.challenged(step, challenge)).map(drop)
 }
 
-/// The directory said something.
+/// Handles a reply from the directory.
 pub(crate) fn on_reply(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -346,7 +348,7 @@ pub(crate) fn on_reply(
     drive(engine, cx, |client, step| client.heard(step, reply)).map(drop)
 }
 
-/// The relay refused something. Says whether that was the client's.
+/// Handles a nack. Returns whether it was for the client.
 pub(crate) fn refused(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -404,7 +406,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     parked::run_due(engine, cx)
 }
 
-/// Takes up what the last process left half done.
+/// Resumes what the previous process left unfinished.
 pub(crate) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     keys::resume(engine, cx)
 }

@@ -1,8 +1,8 @@
-//! The person's conversations: lines are filed, numbered and told of here, whoever wrote them.
+//! Stores and numbers the person's chat messages, and notifies subscribers.
 //! Spec: §6.8 "Transcript", "Order and read state"
 //!
-//! `post` writes a line of this machine and its copies, `delivery` follows the copies, `channels` changes channels, `view`
-//! shows lines and rooms; what others send comes in through `inbound`.
+//! `post` writes a message and its copies, `delivery` tracks the copies, `channels` changes
+//! channels, and `view` builds results. Incoming messages arrive through `inbound`.
 
 mod channels;
 mod delivery;
@@ -52,18 +52,18 @@ pub(crate) struct NewLine {
     pub(crate) truncated: bool,
     pub(crate) state: Option<LineState>,
     pub(crate) at: Ms,
-    /// Whether the person is not told of it.
+    /// Whether to skip the notification.
     pub(crate) silent: bool,
 }
 
-/// Files a line at the end of its room, and tells of it.
+/// Appends a chat message to its conversation, and notifies subscribers.
 pub(crate) fn file(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     new: NewLine,
 ) -> Result<LineRow, StoreError> {
     let seq = lines::next_seq(cx.tx)?;
-    // A line of somebody whose lines are muted is filed, and silent: it makes no notice, as it makes no sound. Spec: §6.9
+    // A muted sender's message is stored without a notification. Spec: §6.9
     let tells = new.direction == Direction::In && !new.notice && !new.silent;
     let row = LineRow {
         id: new.id,
@@ -98,7 +98,7 @@ pub(crate) fn file(
     Ok(row)
 }
 
-/// Tells the followers of the conversations of a line's latest change.
+/// Sends a chat message's latest change to the subscribers.
 fn changed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreError> {
     if let Some(event) = event(&mut Names::default(), cx, row)? {
         subscriptions::conv(engine, cx, &event);

@@ -1,9 +1,11 @@
-//! The person's consent: what arrives is delivered, held or refused as they said, and how they say it.
+//! Decides whether incoming mail is delivered, held for approval or refused, by the person's
+//! grants.
 //! Spec: §6.9
 //!
-//! [`judge`] decides for one envelope, by the grants this machine holds. [`holds`] keeps what waits for the person, [`requests`]
-//! who asks to write to them, and [`answers`] carries out what they answer; [`grants`] is what they set; [`signers`] signs anew what a removed device of theirs had
-//! said; [`sync`] tells their other devices and [`cards`] the others. [`sentences`] says what an act will mean before it is done.
+//! [`judge`] decides for one envelope. [`holds`] and [`requests`] store what waits for approval,
+//! and [`answers`] applies the person's answer. [`grants`] sets permissions, [`signers`] re-signs
+//! those of a removed device, [`sync`] sends them to the person's other devices, and [`cards`] to
+//! contacts. [`sentences`] writes the previews.
 
 pub(crate) mod answers;
 pub(crate) mod cards;
@@ -27,12 +29,13 @@ use messaging_store::{StoreError, View};
 use crate::engine::DaemonEngine;
 use crate::store::grants as rows;
 
-/// What memory holds of consent.
+/// The in-memory state of consent.
 #[derive(Debug)]
 pub(crate) struct Consent {
-    /// Who signed the grants, and who was sent them, has to be looked at.
+    /// The grants' signers and their synchronisation must be checked.
     due: bool,
-    /// A device of the person is gone: what the others hold may differ, and each tells the rest everything.
+    /// One of the person's devices was removed. The others may disagree, so each sends all its
+    /// grants.
     parted: bool,
 }
 
@@ -55,10 +58,10 @@ impl Consent {
     }
 }
 
-/// What becomes of something that `from` sent, by what this machine holds now.
+/// Decides whether to deliver, hold or refuse something from `from`, by the current grants.
 ///
-/// An answer, a line, a change or an ask: which one it is, the caller has found out. Cost: two reads, and one more for
-/// each channel with a grant. A sender of this very person costs none.
+/// The caller has classified it. Cost: two reads, and one more for each channel with a grant; none
+/// for the own person.
 pub(crate) fn judge(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -66,7 +69,7 @@ pub(crate) fn judge(
     what: &Arrived<'_>,
     now: Ms,
 ) -> Result<Decision, StoreError> {
-    // An envelope is judged by a member only; somebody who has no person here accepts what anybody may send.
+    // Only a member verifies envelopes. Without a person, the defaults apply.
     let own = engine.own().map(|(_, person)| person);
     let (relation, policy) = match &own {
         Some(own) => policy(engine, view, own, from, now)?,
@@ -79,7 +82,7 @@ pub(crate) fn judge(
     Ok(decide(what, &Sender { relation, policy, person: from.as_str(), receiver }))
 }
 
-/// Whether the person has blocked somebody.
+/// Whether the person has blocked a sender.
 pub(crate) fn is_blocked(
     engine: &DaemonEngine,
     cx: &crate::turn::ctx::Ctx<'_, '_>,
@@ -90,7 +93,7 @@ pub(crate) fn is_blocked(
     Ok(policy.chat == messaging_core::consent::EffectiveChat::Blocked)
 }
 
-/// How `from` stands to this person, and what they may send.
+/// Returns the relation of `from` to this person, and the sender's permissions.
 pub(crate) fn policy(
     engine: &DaemonEngine,
     view: &View<'_>,

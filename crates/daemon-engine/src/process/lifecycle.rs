@@ -1,4 +1,5 @@
-//! Start and stop: what is put in order before the first call, and what is waited for before the last word.
+//! Starts and stops the engine: prepares the store before the first call, and drains before the
+//! exit.
 //! Spec: §8.1, §3
 
 use messaging_core::time::Mono;
@@ -135,7 +136,7 @@ pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
         snapshot::release(engine, cx);
         if engine.realm.directory().is_some() {
             key_directory::login::cancel(engine, cx)?;
-            // Nobody tells the others there that this machine is gone: it says so itself.
+            // A directory does not announce a disconnect, so the device does.
             sessions::keep_all(cx)?;
             presence::say(engine, cx)?;
         }
@@ -144,7 +145,7 @@ pub(crate) fn stop(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
     Ok(())
 }
 
-/// The last word.
+/// Emits the final effect of the process.
 pub(crate) fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     link::hang_up(engine, cx);
     engine.lifecycle.stage = Stage::Stopped;

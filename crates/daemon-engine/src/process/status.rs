@@ -1,7 +1,7 @@
-//! What the daemon says of itself, in full and in one glance.
+//! Builds the daemon's status and health reports.
 //! Spec: §8.2 `daemon.status`, `daemon.health`, §8.9
 //!
-//! Words about the relay are our own, never text that came from it.
+//! They never contain text from the relay.
 
 use messaging_core::keys::fingerprint;
 use messaging_core::realm::RealmKind as Kind;
@@ -25,7 +25,7 @@ use crate::store::{LAYOUT, inbox, outbox};
 use crate::transport::link::LinkState;
 use crate::turn::ctx::Ctx;
 
-/// What `daemon.health` needs to know of the store and the clock, so that it never waits for either.
+/// Caches what `daemon.health` needs, so that it never waits for the store.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct HealthCache {
     outbox: bool,

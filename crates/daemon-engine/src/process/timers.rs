@@ -1,4 +1,4 @@
-//! What the clock alone brings: expiry each minute, retention each six hours.
+//! Runs periodic work: expiry every minute, and retention every six hours.
 //! Spec: §2, §8.5
 
 use messaging_core::time::Mono;
@@ -20,15 +20,15 @@ use crate::turn::ctx::Ctx;
 pub(crate) struct Timers {
     minute: Mono,
     retention: Mono,
-    /// When what takes several turns goes on: marks, and lines of channels that were left.
+    /// The next step of work that spans turns: marks, and deleting channels that were left.
     leavings: Option<Mono>,
     /// A sweep was left out because the clock could not be trusted.
     postponed: bool,
     /// Rows were deleted, and the log of the store still holds them.
     swept: bool,
-    /// The log could not be emptied, because somebody reads from it: the next minute tries again.
+    /// A reader blocked the checkpoint, so it is retried next minute.
     unfolded: bool,
-    /// A large log was told.
+    /// The warning about a large log was written.
     told_large: bool,
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
             engine.timers.retention = now.plus(SLICE_MS);
         }
         if swept.rows > 0 {
-            // What is deleted leaves the log with the last slice.
+            // The last slice is followed by a checkpoint.
             engine.timers.swept |= !swept.more;
             cx.log(LogEvent::SweepDone { rows: swept.rows as u64 });
         }
@@ -121,13 +121,13 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     endings::time_out(engine, cx)
 }
 
-/// Moves the store's log into its file after a sweep, so that what was deleted is gone from the log too. Nobody waits for
-/// whoever reads from the log; the next minute tries again.
+/// Checkpoints the write-ahead log after a sweep, so that deleted data leaves the log too. If a
+/// reader blocks it, it is retried next minute.
 pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
     timers.unfolded = !rows.fold_log().unwrap_or(false);
 }
 
-/// A log that grew is emptied as soon as nobody reads from it, and told when it is very large.
+/// Checkpoints a large log once no reader holds it, and warns of a very large one.
 fn watch_log(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let bytes = cx.tx.log_bytes();
     engine.timers.swept |= engine.timers.unfolded || bytes > LARGE_LOG;
@@ -145,6 +145,6 @@ const STEP_MS: u64 = 1_000;
 const SLICE_MS: u64 = 50;
 /// More than it is without a reader: 64 MiB.
 const LARGE_LOG: u64 = 64 << 20;
-/// Somebody has been reading for long: 512 MiB.
+/// The log size that indicates a stuck reader: 512 MiB.
 const VERY_LARGE_LOG: u64 = 512 << 20;
 const RETENTION_MS: u64 = 6 * 3_600_000;

@@ -1,8 +1,7 @@
-//! A key directory: the persons whom this home has verified there, and who of them was heard of lately.
+//! Holds the verified persons of a key directory, and which devices are online.
 //! Spec: §15.8, §15.9
 //!
-//! What is believed, and what this device does at the directory, is [`DirectoryClient`]'s. It is driven by
-//! [`key_directory`](crate::membership::key_directory).
+//! [`DirectoryClient`] does the verification; `membership::key_directory` drives it.
 
 mod history;
 
@@ -34,7 +33,7 @@ pub(crate) struct Directory {
     pub(crate) unsaved: bool,
 }
 
-/// What only a directory has. Of a team, or of no realm, there is nothing of it.
+/// Operations of a directory realm. They do nothing in other realms.
 impl Realm {
     /// The realm of a directory, as stored.
     pub(crate) fn of_directory(view: &View<'_>, pins: Pins, now: Ms) -> Result<Self, StoreError> {
@@ -71,7 +70,7 @@ impl Realm {
         }
     }
 
-    /// Takes in what the directory holds of a person now. Returns the devices that came, and those that went.
+    /// Applies a person's current record. Returns the added and the removed devices.
     pub(crate) fn see(&mut self, person: &HostedPerson) -> (Vec<MachineId>, Vec<Device>) {
         let Authority::Directory(directory) = &self.authority else {
             return (Vec::new(), Vec::new());
@@ -98,7 +97,7 @@ impl Realm {
     }
 }
 
-/// What every kind of realm answers.
+/// The questions that every kind of realm answers.
 impl Directory {
     /// A presence of a device came.
     pub(crate) fn hear(&mut self, device: MachineId, now: Mono) {
@@ -106,7 +105,7 @@ impl Directory {
         self.heard.insert(device, now);
     }
 
-    /// Forgets who was not heard of for too long to count as connected.
+    /// Forgets devices whose last presence is too old to count as online.
     pub(crate) fn forget_silent(&mut self, now: Mono) {
         self.heard.retain(|_, at| now.since(*at) <= ONLINE_MS);
     }
@@ -125,12 +124,12 @@ impl Directory {
         held.into_iter().flat_map(move |held| devices(held.log.person(), held))
     }
 
-    /// What is held of a person who was not erased.
+    /// Returns the verified record of a person who was not erased.
     pub(crate) fn verified(&self, person: &HostedPerson) -> Option<&VerifiedPerson> {
         self.client.view()?.person(person)
     }
 
-    /// Whether the directory showed two histories: nothing new is taken from it.
+    /// Whether the directory showed two histories. Nothing new is accepted from it then.
     pub(crate) fn has_contradicted_itself(&self) -> bool {
         self.client.alarm().is_some_and(|alarm| alarm.kind == AlarmKind::Directory)
     }
@@ -140,23 +139,23 @@ impl Directory {
         matches!(self.client.binding(), BindingState::Bound(seat) if seat.vouch == Some(Vouch::Jelly))
     }
 
-    /// Whether somebody ever had a device here, and was not erased.
+    /// Whether a person has ever had a device and was not erased.
     pub(super) fn knows(&self, person: &PersonId) -> bool {
         self.held(person).is_some_and(|held| held.log.head().is_some())
     }
 
-    /// Everybody of whom that is known.
+    /// Lists the known persons.
     pub(super) fn people(&self) -> impl Iterator<Item = PersonId> {
         let persons = self.client.view().into_iter().flat_map(|view| view.persons());
         persons.filter(|(_, held)| held.log.head().is_some()).map(|(person, _)| person.into())
     }
 
-    /// Whether it was found out who a person is: also that they are nobody, or were erased.
+    /// Whether a person was looked up, even if they turned out absent or erased.
     pub(crate) fn has_read(&self, person: &HostedPerson) -> bool {
         self.verified(person).is_some() || self.client.is_erased(person)
     }
 
-    /// Whether somebody was erased, as the directory proved.
+    /// Whether the directory proved that a person was erased.
     pub(super) fn is_erased(&self, person: &PersonId) -> bool {
         HostedPerson::parse(person.as_str()).is_ok_and(|person| self.client.is_erased(&person))
     }
@@ -166,7 +165,8 @@ impl Directory {
         self.client.person().cloned()
     }
 
-    /// Whether the directory has this home's device, or the one whose place it takes: its key may not be committed yet.
+    /// Whether the directory lists this home's device, or its predecessor while the new key is
+    /// uncommitted.
     pub(super) fn names(&self, machine: &MachineId) -> bool {
         let is_own = self.client.device() == Some(machine);
         let is_known = match self.client.binding() {
@@ -178,7 +178,7 @@ impl Directory {
         is_own && is_known
     }
 
-    /// Whether a device was somebody's and is not any more.
+    /// Whether a device was removed.
     pub(super) fn was_removed(&self, machine: &MachineId) -> bool {
         if let (BindingState::Removed { .. }, Some(own)) =
             (self.client.binding(), self.client.device())
@@ -196,7 +196,7 @@ impl Directory {
         email_org(email, self.client.pins().org_domains.iter().map(String::as_str))
     }
 
-    /// How a person is called, by the newest token of their log.
+    /// Returns a person's names from the newest token in their log.
     pub(super) fn profile(&self, person: &PersonId) -> Profile {
         let Some(told) = self.held(person).and_then(|held| held.log.profile()) else {
             return Profile::default();
@@ -246,14 +246,14 @@ pub(crate) const ONLINE_MS: u64 = 150_000;
 /// Something to learn.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Need {
-    /// Who the devices of a person are: the sender is none that is known here, or may have taken another's place.
+    /// A person's devices: the sender is unknown here, or may have replaced another device.
     Person(HostedPerson),
-    /// How a tree head that the sender adopted stands to the one adopted here.
+    /// The relation of the sender's tree head to this device's.
     Anchor(u64, Hash),
 }
 
-/// Something went to a person, or came from them: of very many persons, those of the latest dealings are watched and remembered.
-/// The client looks at whom it watches with its next step.
+/// Records an exchange with a person. With very many persons, the client watches and caches the
+/// most recent ones, from its next step on.
 pub(crate) fn note_contact(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, person: &PersonId) {
     if let Some(directory) = engine.realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())

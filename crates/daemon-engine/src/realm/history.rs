@@ -1,4 +1,4 @@
-//! The devices of persons as a realm's history tells them: when one came, when and how it went.
+//! Describes when and how each device joined and left the realm.
 //! Spec: §8.2 "Devices", "Device alerts"
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ pub(crate) struct DeviceSpan {
     pub(crate) machine: MachineId,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
-    /// What it is, where the realm says so.
+    /// The kind of device, if the realm records it.
     pub(crate) kind: Option<DeviceKind>,
     pub(crate) vouch: Vouch,
     pub(crate) via: Option<Via>,
@@ -22,13 +22,13 @@ pub(crate) struct DeviceSpan {
     pub(crate) approver: Option<Label>,
     /// When it came.
     pub(crate) since: Ms,
-    /// Whether it founded the realm: then nobody added it.
+    /// Whether it created the realm.
     pub(crate) founder: bool,
     /// When and how it went.
     pub(crate) removed: Option<Removal>,
 }
 
-/// Something that the person of this home is told of their devices.
+/// A change of the own person's devices, for a notification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
     /// Its place in the history.
@@ -36,14 +36,14 @@ pub(crate) struct Event {
     pub(crate) change: Change,
 }
 
-/// What happened to a device.
+/// The kinds of change to a device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
-    /// It came or went. Whether it is current, and how it is removed, is seen when it is shown.
+    /// It was added or removed. Its current state is looked up when it is shown.
     Device(NoticeDevice),
     /// Another one took the place of the one with this label.
     Replaced(Label, NoticeDevice),
-    /// It may decide something else than before.
+    /// Its role changed.
     Role(Label, Role),
 }
 

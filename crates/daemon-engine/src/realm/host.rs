@@ -1,9 +1,8 @@
-//! A supervising host: it runs the daemon in the person's place, grants the calls that are the person's, and names the
-//! sessions that its agents may register.
+//! Supports a supervising host, which authorises the person's calls and names its agents' sessions.
 //! Spec: §8.11
 //!
-//! What admits a call is a row: a grant is spent in the same transaction as the call that it admits, so neither a crash nor a
-//! failed write lets it count twice, or not at all.
+//! A grant is spent in the same transaction as the call that it admits, so it counts exactly once
+//! despite crashes and failed writes.
 
 mod grants;
 mod tickets;
@@ -23,11 +22,11 @@ pub(crate) use tickets::{LAPSED, check_key, predecessor};
 /// The host of a daemon, as its start names it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Host {
-    /// What its grants and tickets are verified with.
+    /// The key that verifies its grants and tickets.
     pub action_key: ActionKey,
-    /// This device's label, whatever a call says.
+    /// This device's label, which overrides a call's.
     pub label: Label,
-    /// This device's kind, whatever a call says.
+    /// This device's kind, which overrides a call's.
     pub kind: DeviceKind,
 }
 

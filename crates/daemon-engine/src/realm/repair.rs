@@ -1,8 +1,8 @@
-//! What was saved of a damaged store is made a home's store again.
+//! Makes the rows salvaged from a damaged store consistent again.
 //! Spec: §8.8; the repair is ours
 //!
-//! Rows are saved one by one, so what only holds of many rows together is looked at here: the roster has to verify, the
-//! search index has to match the lines, numbers have to go on from the highest.
+//! Rows are salvaged one by one, so this restores the rules that span rows: the roster verifies,
+//! the search index matches the messages, and counters continue from the highest value.
 
 use messaging_core::ids::MachineId;
 use messaging_core::json;
@@ -65,7 +65,7 @@ fn longest(store: &Store) -> Result<(Roster, u64), StoreError> {
     Ok((roster, count))
 }
 
-/// A change of a conversation that was told under a number is not told under it again.
+/// Advances the change counters, so that no number is used twice.
 fn numbers(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     let highest = "SELECT max(coalesce(max(seq), 0), coalesce(max(change_seq), 0)) FROM lines";
     let highest: i64 = tx.row(highest, (), |row| row.get(0))?.unwrap_or_default();

@@ -1,8 +1,7 @@
-//! A team: the roster as this machine has verified it, what members and the relay say beside it, and what is wrong with them.
+//! Holds a team's verified roster, its online members and its alarms.
 //! Spec: §4, §5 "Roster head check"
 //!
-//! The roster in memory is the one in the store: an entry is applied and stored in one step, and after a failed write both
-//! are read again.
+//! An entry is applied and stored in one step. After a failed write the roster is reloaded.
 
 mod divergence;
 mod entries;
@@ -54,7 +53,7 @@ impl From<&Member> for Device {
     }
 }
 
-/// What only a team has. Of another realm, or of none, there is nothing of it.
+/// Operations of a team realm. They do nothing in other realms.
 impl Realm {
     /// The verified roster.
     pub(crate) fn team(&self) -> Option<&Roster> {
@@ -71,14 +70,14 @@ impl Realm {
         self.as_team().map_or(&[], |team| &team.divergence)
     }
 
-    /// Takes the relay's list of who is connected.
+    /// Stores the relay's list of connected members.
     pub(crate) fn set_online(&mut self, online: impl IntoIterator<Item = MachineId>) {
         if let Some(team) = self.as_team_mut() {
             team.online = online.into_iter().collect();
         }
     }
 
-    /// Takes the relay's word that a member came or went.
+    /// Records that a member connected or disconnected.
     pub(crate) fn peer(&mut self, machine: MachineId, online: bool) {
         let Some(team) = self.as_team_mut() else { return };
         if online && team.roster.member(&machine).is_some() {
@@ -98,8 +97,8 @@ impl Realm {
         }
     }
 
-    /// Whether the relay was asked in vain a moment ago for entries that this member says there are. Without that, a member
-    /// could have this machine ask as often as it sends.
+    /// Whether entries that this member claims were just requested in vain. This stops a member
+    /// from causing a request with every message.
     pub(crate) fn just_asked_for(&self, signer: &MachineId, now: Mono) -> bool {
         let ahead = self.as_team().and_then(|team| team.ahead.get(signer));
         ahead.is_some_and(|ahead| now.since(ahead.at) < ASK_AGAIN_MS)
@@ -120,7 +119,7 @@ impl Realm {
     }
 }
 
-/// What every kind of realm answers.
+/// The questions that every kind of realm answers.
 impl Team {
     /// The team as stored; none before there is one.
     pub(super) fn load(view: &View<'_>) -> Result<Option<Self>, StoreError> {
@@ -184,5 +183,6 @@ fn stored(view: &View<'_>) -> Result<Roster, StoreError> {
     Roster::from_entries(&entries).map_err(|_| StoreError::Corrupt)
 }
 
-/// Before the same member's word makes this machine ask for entries again; a relay redelivers after ten seconds.
+/// The pause before one member can cause another request for entries. A relay redelivers after ten
+/// seconds.
 const ASK_AGAIN_MS: u64 = 5_000;

@@ -1,7 +1,8 @@
-//! What one machine may send here in a minute, counted before anything is opened.
+//! Limits the envelopes that one device may send here per minute, before decryption.
 //! Spec: §8.3 "Rate limit"
 //!
-//! Mail between this daemon's own sessions is counted per sending session instead. In memory only: a restart starts them full.
+//! Local mail is counted per sending session. The budgets are in memory, and are full after a
+//! restart.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ pub(crate) enum Budget {
 }
 
 impl Budget {
-    /// What an envelope counts against; only its header is read.
+    /// Returns the budget of an envelope, from its header alone.
     pub(crate) fn of(envelope: &Envelope) -> Self {
         let Some(sealed) = envelope.sealed() else { return Self::Presence };
         match sealed.kind {
@@ -42,7 +43,7 @@ impl Budget {
         }
     }
 
-    /// The budget of the answers that say that an envelope of this budget cannot be taken.
+    /// Returns the budget for refusals of envelopes of this budget.
     pub(crate) fn refusals(self) -> Option<Self> {
         match self {
             Self::Mail => Some(Self::MailRefusals),

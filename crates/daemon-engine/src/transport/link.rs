@@ -1,8 +1,8 @@
-//! The conversation with the relay: dial, challenge, hello, welcome, the roster first, then everything else.
+//! Runs the relay connection: connect, challenge, hello, welcome, roster sync, then mail.
 //! Spec: §7 "Connecting", "Paging", "Welcome, client side", §4
 //!
-//! One link at a time. It serves this machine as a member, or a guest who has no place in a team yet (founding, joining):
-//! then [`flows`](crate::membership::flows) own the frames after the challenge.
+//! There is one link at a time. For a device that is not a member yet, [`flows`] handles the frames
+//! after the challenge.
 
 mod backfill;
 mod errors;
@@ -41,14 +41,14 @@ use twin::{TWIN_WAIT_MS, Twin};
 pub(crate) struct Link {
     id: LinkId,
     phase: Phase,
-    /// Whom the link serves as a guest; none for the member's own link.
+    /// The relay of a guest connection; `None` for a member's own link.
     guest: Option<RelayUrl>,
     /// Tries since the last welcome that lasted.
     tries: u32,
     /// Never dial before: the store could not hold what would come.
     rest_until: Mono,
     sync: Option<roster::Sync>,
-    /// What the relay lacks of this machine's roster.
+    /// The roster entries that the relay is missing.
     lack: Option<backfill::Lack>,
     last_req: u64,
     /// When `phase` last changed between connected, connecting and offline.
@@ -64,7 +64,7 @@ pub(crate) struct Link {
     pace: pace::Pace,
 }
 
-/// Where the conversation stands.
+/// The state of the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     /// There is nothing to dial.
@@ -92,7 +92,7 @@ pub(crate) struct LastError {
     pub(crate) at: Ms,
 }
 
-/// What a client of this daemon is told about the link.
+/// The link's state as clients see it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LinkState {
     Connected,
@@ -123,7 +123,7 @@ impl Default for Link {
 }
 
 impl Link {
-    /// What the link is, and since when. A try that fails begins no new absence.
+    /// Returns the link's state and its start time. A failed retry does not reset that time.
     pub(crate) fn state(&self) -> (LinkState, Ms) {
         let state = match self.phase {
             Phase::Off | Phase::Waiting { .. } => LinkState::Offline,
@@ -179,8 +179,8 @@ impl Link {
         self.twin.since(now)
     }
 
-    /// This machine's own word came back, and this home never said it: another copy did. The link is kept; should the other
-    /// one take it, it is given way at once.
+    /// Records proof of a duplicate instance. The link stays, but yields at once if the other
+    /// instance takes it.
     pub(crate) fn heard_twin(&mut self, cx: &mut Ctx<'_, '_>) {
         self.twin.heard(cx.mono(), cx.wall());
         self.report(cx, twin::TWIN);
@@ -262,7 +262,8 @@ impl Link {
         self.become_phase(cx, Phase::Dialing { by: cx.mono().plus(CONNECT_MS) });
     }
 
-    /// The store failed: whatever the link was told last may not have happened. Everything starts again from the store.
+    /// Drops the link after a store failure, because its last frames may not have been sent. It
+    /// restarts from the stored state.
     pub(crate) fn drop_for_store(&mut self, until: Mono, now: Ms) -> Option<LinkId> {
         self.rest_until = until;
         self.sync = None;
@@ -279,7 +280,7 @@ impl Link {
     }
 }
 
-/// Where this home's own link leads; none while there is nothing to say there.
+/// Returns the relay to connect to; `None` while no connection is needed.
 fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
     let has_business = match engine.realm.directory() {
         Some(directory) => directory.client.wants() != Visit::Nothing,
@@ -321,8 +322,8 @@ pub(crate) fn join_realm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     settle(engine, cx);
 }
 
-/// Dials at once: the machine woke. A link that was up when it fell asleep is as good as dead, and only silence would tell.
-/// A guest's conversation is left to its own time.
+/// Reconnects at once after the computer wakes, because a connection from before the sleep is
+/// probably dead. A guest connection keeps its own timeout.
 pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.link.guest.is_some() {
         return;
@@ -336,7 +337,7 @@ pub(crate) fn redial_now(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// Ends guest talk, or the present link, without a word about it.
+/// Ends the guest conversation or the current link, without reporting an error.
 pub(crate) fn hang_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if !matches!(engine.link.phase, Phase::Off | Phase::Waiting { .. }) {
         cx.emit(Out::LinkClose { link: engine.link.id });
@@ -358,7 +359,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     let now = cx.mono();
     match engine.link.phase {
         Phase::Off => settle(engine, cx),
-        // There is nothing to say any more.
+        // No connection is needed any more.
         Phase::Visiting | Phase::Welcomed { .. }
             if engine.realm.directory().is_some() && place(engine).is_none() =>
         {
@@ -456,7 +457,7 @@ pub(crate) fn give_up(
     fail(engine, cx, words, Wait::Usual)
 }
 
-/// What the link carried is in doubt, and the next try is set.
+/// Marks in-flight envelopes as unconfirmed, and schedules the next try.
 fn lost(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, wait: Wait) -> Result<(), StoreError> {
     if let Phase::Welcomed { at, .. } = engine.link.phase
         && cx.mono().since(at) >= STABLE_MS
@@ -501,7 +502,8 @@ fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
 
 /// For the shell to connect.
 const CONNECT_MS: u64 = 30_000;
-/// For the relay to say its next word before the welcome; its own limit for a hello is 10 s.
+/// The timeout for each of the relay's frames before the welcome. Its own limit for a hello is 10
+/// s.
 const GREETING_MS: u64 = 15_000;
 /// A welcome that lasted this long starts the backoff afresh.
 const STABLE_MS: u64 = 30_000;

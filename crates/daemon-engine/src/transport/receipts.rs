@@ -1,4 +1,4 @@
-//! This machine's word on what it received: stored, handed over, read, or refused.
+//! Sends receipts for incoming mail: delivered, handed to an agent, read or refused.
 //! Spec: §6.4, §8.4
 
 use messaging_core::code::Code;
@@ -46,8 +46,8 @@ pub(crate) fn advance(
     Ok(true)
 }
 
-/// Tells a sender that its envelope is refused; while the outbox is full, it is not told: a member that stopped the sends
-/// must not fill the disk with answers.
+/// Sends a refusal receipt, unless the outbox is full: a member who blocks sending must not fill
+/// the disk with receipts.
 pub(crate) fn reject(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -61,7 +61,7 @@ pub(crate) fn reject(
     send(engine, cx, to, &Receipt::rejected(id, code))
 }
 
-/// Queues a receipt; to this very machine it is applied at once. A machine that is no member any more is told nothing.
+/// Queues a receipt, or applies a local one at once. A removed device gets none.
 pub(crate) fn send(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -83,6 +83,6 @@ pub(crate) fn send(
         payload: &payload,
         at: cx.wall(),
     };
-    // A member whose key nobody can seal to, or a removal meanwhile, leaves the sender without an answer, and nothing else.
+    // An unusable key or a removal only leaves the sender without a receipt.
     split_refusal(outbound::post(engine, cx, &letter)).map(drop)
 }

@@ -1,4 +1,4 @@
-//! Which calls were taken and are not answered for good: an answer whose turn was lost is none.
+//! Tracks unanswered calls. An answer counts only once its turn is committed.
 //! Spec: §8.2
 
 use std::collections::BTreeSet;
@@ -21,7 +21,7 @@ pub(crate) struct Calls {
 }
 
 impl Calls {
-    /// A client asked.
+    /// Records a request as open, so that it is answered `internal` if its turn is lost.
     pub(crate) fn taken(&mut self, key: CallKey) {
         self.open.insert(key);
     }
@@ -32,7 +32,7 @@ impl Calls {
         self.answered.retain(|(held, _)| *held != conn);
     }
 
-    /// Answers were wished for, by an input that was handled.
+    /// Marks calls as answered, pending the commit.
     pub(crate) fn answered(&mut self, keys: Vec<CallKey>) {
         for key in keys {
             if self.open.remove(&key) {
@@ -41,7 +41,7 @@ impl Calls {
         }
     }
 
-    /// The call's own input failed. Whether it still has to be told.
+    /// Forgets a call whose own input failed. Returns whether it still needs an answer.
     pub(crate) fn failed(&mut self, key: &CallKey) -> bool {
         self.open.remove(key) | self.answered.remove(key)
     }

@@ -6,7 +6,7 @@
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::time::{Mono, Now};
 
-/// What is known of the wall clock.
+/// The state of the wall clock check.
 #[derive(Debug)]
 pub(crate) struct Clock {
     /// Both clocks when the wall clock was last taken as right.

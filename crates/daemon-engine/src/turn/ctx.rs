@@ -1,4 +1,4 @@
-//! What every function of the engine is lent: the turn, and a place for its wishes.
+//! The context that every engine function gets: the turn's clocks, store and effects.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{Email, HostedPerson, Ulid};
@@ -14,7 +14,7 @@ use crate::store::sessions::SessionId;
 use crate::turn::calls::CallKey;
 use crate::turn::input::Out;
 
-/// One input's turn.
+/// The context of one input's turn.
 pub(crate) struct Ctx<'w, 't> {
     /// The clocks, read once.
     pub(crate) now: Now,
@@ -43,7 +43,7 @@ impl<'w, 't> Ctx<'w, 't> {
         self.now.mono
     }
 
-    /// Wishes for something once this turn is on disk.
+    /// Emits an effect once this turn is committed.
     pub(crate) fn emit(&mut self, out: Out) {
         self.out.push(out);
     }
@@ -85,11 +85,11 @@ impl<'w, 't> Ctx<'w, 't> {
 /// A refusal undoes nothing, so a step checks everything before its first write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Halt {
-    /// Nothing was done; the caller is told.
+    /// Nothing was done; the caller gets the refusal.
     Refused(Refusal),
     /// Nothing was done: more has to be known of a person first. The call is made again then.
     NeedsLookup(Vec<HostedPerson>, Freshness),
-    /// Nothing was done: the directory has to say first whom it finds. The call is made again then.
+    /// Nothing was done. The call is retried after a directory search.
     NeedsSearch(Query),
     /// Nothing was done: this home's first keys are being written. The call is made again then.
     NeedsKeys,
@@ -130,7 +130,7 @@ pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>
     match step {
         Ok(value) => Ok(Ok(value)),
         Err(Halt::Refused(refusal)) => Ok(Err(refusal)),
-        // Whoever does not wait takes what is known.
+        // A caller that cannot wait gets a refusal.
         Err(Halt::NeedsKeys) => Ok(Err(Refusal::code(Code::NoIdentity))),
         Err(Halt::NeedsLookup(..) | Halt::NeedsSearch(_)) => {
             Ok(Err(Refusal::code(Code::DirectoryUnavailable)))
@@ -139,7 +139,7 @@ pub(crate) fn split_refusal<T>(step: CallResult<T>) -> Result<Result<T, Refusal>
     }
 }
 
-/// What the directory is asked to find persons by.
+/// A directory search.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Query {
     /// Their whole address.
@@ -149,7 +149,7 @@ pub(crate) enum Query {
 }
 
 impl std::fmt::Debug for Query {
-    // Somebody's name or address.
+    // The query is a name or an address.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {
             Self::Email(_) => "Email",

@@ -1,4 +1,4 @@
-//! What the engine does while its store fails: it forgets what it is unsure of, rests, and tries again.
+//! Tracks store failures: the engine reloads its caches, backs off and retries.
 //! Spec: §7 "Store failures" (the relay's rules, followed here)
 
 use messaging_core::time::Mono;
@@ -9,7 +9,7 @@ use messaging_store::StoreError;
 pub(crate) struct StoreHealth {
     /// Memory may differ from the store.
     stale: bool,
-    /// Something in the store cannot be read. That does not mend itself.
+    /// Something in the store cannot be read. This needs a repair.
     damaged: bool,
     failing: Option<Failing>,
 }

@@ -33,7 +33,7 @@ pub(crate) fn item(
     news::offer(cx.tx, item.session, &row)
 }
 
-/// Takes the entries with these ids off the news, unless they are newer than `as_of`.
+/// Removes these entries from the news, unless they are newer than `as_of`.
 pub(crate) fn entries(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

@@ -40,12 +40,12 @@ struct Waiter {
     retry: Option<Mono>,
 }
 
-/// Whose mail would wake a session now.
+/// The senders whose mail would wake a session now.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reach {
     /// Its own person's, and that of trusted persons.
     pub(crate) trusted: bool,
-    /// That of guarded persons, in a peer turn.
+    /// Guarded persons, in a peer turn.
     pub(crate) guarded: bool,
 }
 
@@ -81,7 +81,7 @@ impl Waiters {
         self.by_session.contains_key(&session)
     }
 
-    /// Whose mail would wake the session now.
+    /// Returns the senders whose mail would wake the session now.
     pub(crate) fn reach(&self, session: SessionId) -> Reach {
         self.by_session.get(&session).map(|waiter| waiter.reach).unwrap_or_default()
     }
@@ -168,7 +168,7 @@ fn outcome(
     Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
 }
 
-/// The persons who are not guarded and ended a task of the session, or did not take its mail.
+/// Lists the unguarded persons who ended a task of the session or refused its mail.
 fn trusted_causes(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,

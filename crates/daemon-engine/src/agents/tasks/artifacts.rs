@@ -1,4 +1,4 @@
-//! The artifacts of a task, kept as the pieces they came in, so that a piece that comes late still finds its place.
+//! Stores a task's artifacts as pieces, so that a late piece still finds its position.
 //! Spec: §6.2
 
 use messaging_core::time::Ms;
@@ -21,7 +21,7 @@ pub(super) fn put(pieces: &mut Vec<Piece>, piece: Piece) {
     }
 }
 
-/// When a piece counts as sent that follows all others, whatever became of the clock.
+/// Returns a time after all stored pieces, even if the clock went back.
 pub(super) fn next(pieces: &[Piece], at: Ms) -> Ms {
     pieces.last().map_or(at, |last| at.max(last.ts.plus(1)))
 }
@@ -47,7 +47,7 @@ pub(super) fn count(pieces: &[Piece]) -> usize {
     ids.len()
 }
 
-/// What the pieces weigh, bytes of JSON.
+/// Returns the size of the pieces, in bytes of JSON.
 pub(super) fn weight(pieces: &[Piece]) -> u64 {
     pieces.iter().map(|piece| super::length(&piece.artifact).saturating_add(PIECE_BYTES)).sum()
 }
@@ -63,7 +63,7 @@ fn extend(artifact: &mut Value, more: &Value) {
     }
 }
 
-/// What a piece weighs beside its artifact.
+/// The overhead of one piece, in bytes.
 const PIECE_BYTES: u64 = 64;
 
 #[cfg(test)]

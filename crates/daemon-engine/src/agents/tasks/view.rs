@@ -1,4 +1,4 @@
-//! Tasks as clients see them.
+//! Converts tasks to IPC results.
 //! Spec: §8.2, §6.1 `followUps`
 
 use messaging_core::limits::TASK_FOLLOW_UPS;

@@ -1,4 +1,4 @@
-//! What an OpenCode service wrote about itself, and the words of the call to it.
+//! Parses an OpenCode service's registration, and builds the request that wakes it.
 //! Spec: §8.6
 
 use messaging_core::b64;
@@ -45,7 +45,7 @@ impl Registration {
         self.pid == i64::from(pid)
     }
 
-    /// The host as it stands in the address: `127.0.0.1`, `[::1]` or `localhost`.
+    /// The host part of the address: `127.0.0.1`, `[::1]` or `localhost`.
     #[must_use]
     pub fn host(&self) -> &'static str {
         self.host

@@ -1,4 +1,4 @@
-//! An admin's roster entries: who asked, what they are told when the entry is in, and what must follow it.
+//! Appends an admin's roster entries, answers their callers, and does the follow-up work.
 //! Spec: §4, §8.2
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ use crate::turn::ctx::{Ctx, split_refusal};
 pub(crate) enum AppendPurpose {
     /// An invite was opened; its ticket goes to the caller.
     Invite { reply: Reply, ticket: InviteTicket },
-    /// An invite was taken back.
+    /// An invite was revoked.
     Revoke { reply: Reply },
     /// A machine was admitted without a ticket.
     Add { reply: Reply, machine: MachineId },
@@ -37,9 +37,9 @@ pub(crate) enum AppendPurpose {
     Role { reply: Reply, machine: MachineId },
     /// A machine was removed.
     Remove { reply: Reply, result: MachineRemoved },
-    /// This machine's new encryption key is published; [`rotation`] is told.
+    /// Publishes this device's new encryption key; the outcome goes to [`rotation`].
     Rotate,
-    /// An invite of a former admin is taken back, which nobody asked for by a call.
+    /// Revokes a former admin's invite. No caller waits.
     Tidy,
 }
 
@@ -61,7 +61,7 @@ impl AppendPurpose {
     }
 }
 
-/// The entries that somebody waits for.
+/// The entries in progress, with their purposes.
 #[derive(Debug)]
 pub(super) struct Errands {
     waiting: BTreeMap<AppendTicket, AppendPurpose>,
@@ -96,7 +96,7 @@ impl Errands {
         self.waiting.values().any(|errand| matches!(errand, AppendPurpose::Rotate))
     }
 
-    /// Whether somebody waits for an entry.
+    /// Whether an entry is in progress.
     pub(super) fn has(&self, ticket: AppendTicket) -> bool {
         self.waiting.contains_key(&ticket)
     }
@@ -107,7 +107,7 @@ impl Errands {
     }
 }
 
-/// Appends an entry; whoever the errand names is told how it ended.
+/// Appends an entry. The purpose says who gets the outcome.
 pub(crate) fn append(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -185,7 +185,7 @@ pub(crate) fn roster_changed(
     Ok(())
 }
 
-/// Takes back what former admins left open, as soon as the relay is there.
+/// Revokes former admins' open invites once the relay is connected.
 pub(super) fn tidy(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if !engine.flows.errands.untidy || !engine.link.takes_mail() {
         return;

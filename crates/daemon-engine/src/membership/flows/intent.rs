@@ -1,4 +1,4 @@
-//! What a create or join is about to do, stored before it is done: a machine that dies in between finds it at its next start.
+//! Records a create or join before it starts, so that it can resume after a crash.
 //! Spec: §8.9, §3
 
 use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use crate::store::kv;
 use crate::turn::ctx::Ctx;
 
-/// The place that this machine is about to take. It holds no secret: the invite's stays in the caller's ticket.
+/// The membership that this device is about to get. It holds no secret; the invite's stays in the
+/// caller's ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Intent {
     pub(super) relay: RelayUrl,
@@ -39,7 +40,7 @@ impl Intent {
         kv::delete(cx.tx, kv::INTENT)
     }
 
-    /// What the configuration must say once the place is taken.
+    /// Returns the settings to write after joining.
     pub(super) fn config(&self) -> kv::IdentityConfig {
         kv::IdentityConfig {
             relay: Some(self.relay.clone()),

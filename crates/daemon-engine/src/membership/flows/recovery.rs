@@ -43,7 +43,7 @@ pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
     })
 }
 
-/// Tells the person what the recovery could not bring back.
+/// Notifies the person of the data that recovery could not restore.
 pub(super) fn announce(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let text = "This device was recovered from the relay. Its earlier mail, tasks and permissions, blocks included, were in \
                 the lost database. Check `messaging grant list`.";

@@ -1,9 +1,7 @@
-//! Persons whom a call needs to know: who was never read is read first, who is named by an address is looked for, and the call is
-//! made again.
+//! Looks up or searches for the persons that a call needs, then retries the call.
 //! Spec: §15.10 "Resolution", §8.2, §3, §15.9
 //!
-//! Whom the directory finds is its own word. Who they are is what their log says, so nobody is shown or written to before that
-//! was verified.
+//! Search results are unverified. A person is shown or written to only after their log is verified.
 
 use messaging_core::consent::Subject;
 use messaging_core::ids::{Email, HostedPerson, PersonId};
@@ -31,7 +29,7 @@ pub(crate) fn meet(engine: &DaemonEngine, person: &PersonId) -> CallResult<()> {
     }
 }
 
-/// The same for several persons; who of them cannot be read stays unknown.
+/// Looks up several persons. Those who cannot be read stay unknown.
 ///
 /// Errors: [`Halt::NeedsLookup`] until they were read for this call.
 fn meet_all<'p>(
@@ -45,7 +43,7 @@ fn meet_all<'p>(
     if unread.is_empty() { Ok(()) } else { Err(Halt::NeedsLookup(unread, fresh)) }
 }
 
-/// Who of these persons was never read.
+/// Lists the persons among these who were never looked up.
 fn unread<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
@@ -55,7 +53,7 @@ fn unread<'p>(
     hosted.filter(|person| !directory.has_read(person)).collect()
 }
 
-/// Reads persons whom somebody else named, and watches them; nobody waits for that. Spec: §6.8, C6.8-22
+/// Looks up and watches persons in the background. Spec: §6.8
 pub(crate) fn look_up<'p>(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -68,7 +66,7 @@ pub(crate) fn look_up<'p>(
     drive(engine, cx, |client, step| client.read(step, unread, Freshness::Usual)).map(drop)
 }
 
-/// The directory can be asked again: whoever is in a channel and could not be read before is read now.
+/// Retries the lookups of channel members after the directory comes back.
 pub(super) fn look_up_members(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -81,21 +79,22 @@ fn members(view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     Ok(channels::all(view)?.into_iter().flat_map(|held| held.record.persons).collect())
 }
 
-/// Whom the directory finds, each of them read; who cannot be read is left out.
+/// Searches the directory and verifies each result. Persons who cannot be read are left out.
 ///
-/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until that was done for this call. A question that the directory refuses, or does not
-/// answer, refuses the call.
+/// Errors: [`Halt::NeedsSearch`] and [`Halt::NeedsLookup`] until that was done for this call; the
+/// directory's refusal or timeout.
 pub(crate) fn find(engine: &DaemonEngine, query: Query) -> CallResult<Vec<PersonId>> {
     let Some(found) = &engine.key_directory.parked.learned.found else {
         return Err(Halt::NeedsSearch(query));
     };
-    // Whoever is found by their address is about to be written to.
+    // A search by email address usually precedes a message.
     let is_first = matches!(query, Query::Email(_));
     meet_all(engine, found, if is_first { Freshness::First } else { Freshness::Usual })?;
     Ok(found.iter().filter(|person| engine.realm.knows(person)).cloned().collect())
 }
 
-/// Who has this address, as it was verified: the directory cannot put somebody else in their place.
+/// Finds the verified owner of an email address, so that the directory cannot substitute another
+/// person.
 ///
 /// Errors: as [`find`].
 pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<PersonId>> {
@@ -115,9 +114,10 @@ pub(crate) fn addressed(engine: &DaemonEngine, email: &Email) -> CallResult<Vec<
     Ok(found)
 }
 
-/// Tells the directory whether others find this person by their address, as the person's own grant says now. Spec: §6.9, §15.9
+/// Tells the directory whether this person's grant lets others find them by email address. Spec:
+/// §6.9, §15.9
 ///
-/// A grant that keeps out holds also between the removal of the device that signed it and its next signature.
+/// A restricting grant also applies between its signer's removal and its next signature.
 pub(crate) fn say_discoverable(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -125,12 +125,12 @@ pub(crate) fn say_discoverable(
     let Some(own) = engine.realm.directory().and_then(Directory::own) else { return Ok(()) };
     let grant = grants::get(cx.tx, &Subject::Person((&own).into()))?;
     let wanted = grant.is_none_or(|grant| grant.discoverable != Some(false));
-    // It is said when it changed, and on each connection. Nobody waits for it.
+    // Sent on each change and each connection, in the background.
     let act = Act::Discoverable(wanted);
     drive(engine, cx, |client, step| client.begin(step, act)).map(drop)
 }
 
-/// Puts a call aside until the directory said whom it finds.
+/// Parks a call until a directory search ends.
 pub(crate) fn park_to_find(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

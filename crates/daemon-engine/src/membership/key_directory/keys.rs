@@ -1,9 +1,8 @@
-//! The keys of a home of a directory: they are made at its first start, since a device has to have some before anybody can vouch
-//! for it, and new ones when they are replaced.
+//! Creates the keys of a directory home, at its first start and on replacement.
 //! Spec: §8.9, §15.9, §3
 //!
-//! Keys count once their file is written. Whose place they take was recorded before that: a process that finds others than the
-//! store knows takes them for the new ones.
+//! Keys count once their file is written. Their predecessor is recorded before that, so a process
+//! that finds unknown keys treats them as the new ones.
 
 use messaging_core::code::Code;
 use messaging_core::time::Mono;
@@ -47,8 +46,8 @@ pub(crate) fn park(engine: &mut DaemonEngine, call: ParkedCall) {
     engine.key_directory.making.waiting.push(call);
 }
 
-/// Whether this home is to have other keys than it has: there never were any, or they are being replaced. Those that are missing
-/// are an alarm, and nobody's to replace but the person's.
+/// Whether this home needs new keys: it has never had any, or they are being replaced. Lost keys
+/// raise an alarm, and only the person replaces them.
 pub(crate) fn are_due(engine: &DaemonEngine) -> bool {
     engine.realm.directory().is_some()
         && (engine.home.machine.is_none() || engine.realm.awaits_keys())
@@ -65,7 +64,7 @@ pub(crate) fn check(engine: &DaemonEngine) -> CallResult<()> {
     rotation::refuse_alarmed(engine)
 }
 
-/// Takes in keys that are on the disk and that the store does not name: the last process died before that, or a write failed.
+/// Adopts saved keys that the store does not name yet, after a crash or a failed write.
 pub(super) fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let known = engine.home.machine.as_ref();
     let found = engine.home.keys.as_ref().filter(|keys| known != Some(keys.machine()));
@@ -125,7 +124,7 @@ fn settle(
     keys: IdentityFile,
 ) -> Result<(), StoreError> {
     let machine = *keys.machine();
-    // Whatever fails from here on: these are the ones on the disk.
+    // These keys are on disk, even if a later step fails.
     engine.home.keys = Some(keys);
     kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
     if let Some(realm) = engine.realm.id() {
@@ -135,7 +134,7 @@ fn settle(
     if let Some(old) = old {
         references::follow(cx.tx, &old, &machine, None)?;
         super::succession::begin(engine, cx, old)?;
-        // What the old keys sealed, nobody takes from these.
+        // Peers would refuse envelopes that the old keys signed.
         outbox::abandon(engine, cx)?;
         rotation::replaced(engine, cx);
     }

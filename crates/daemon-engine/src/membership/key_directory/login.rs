@@ -1,7 +1,8 @@
-//! A person signs in through the browser: who is shown the code, who waits for a change, and who hears of it.
+//! Runs a browser sign-in, and answers the calls that wait for its code or its result.
 //! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 //!
-//! The sign-in itself is the client's, and lives in memory. Its code is told in results alone: no event and no log line has it.
+//! The sign-in lives in the client's memory. Its code appears only in results, never in events or
+//! logs.
 
 use messaging_core::code::Code;
 use messaging_core::directory::DeviceKind;
@@ -24,7 +25,7 @@ use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
-/// Who asked for a sign-in, and is shown its code as soon as there is one.
+/// The caller of a sign-in, who gets its code once there is one.
 #[derive(Debug)]
 pub(crate) enum Asker {
     /// `device.login`.
@@ -67,9 +68,9 @@ impl Waiting {
     }
 }
 
-/// Has the person sign in; whoever asked is shown the code, or told why there is none.
+/// Starts a sign-in. The caller gets the code or an error.
 ///
-/// Errors: what is refused before the account service is asked.
+/// Errors: refusals before the account service is contacted.
 pub(crate) fn begin(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -89,9 +90,9 @@ pub(crate) fn cancel(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     Ok(())
 }
 
-/// Where the last sign-in stands; none when the call waits for a change.
+/// Returns the state of the last sign-in; `None` if the call waits for a change.
 ///
-/// Only of one that its person has not approved yet there is anything to wait for.
+/// A call waits only while the person has not approved the sign-in.
 pub(crate) fn look(
     engine: &mut DaemonEngine,
     cx: &Ctx<'_, '_>,

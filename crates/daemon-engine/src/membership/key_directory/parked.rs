@@ -1,7 +1,7 @@
-//! Calls that have to know somebody better first: put aside as they came, and made again once they were read.
+//! Parks calls that need a directory lookup, and retries them afterwards.
 //! Spec: §15.9 "Freshness", §11
 //!
-//! So no handler has a second half: it asks [`check`] before it writes anything, and the second time it is told what there is.
+//! A handler calls [`check`] before it writes anything, so it needs no continuation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,20 +32,21 @@ pub(crate) struct ParkedCall {
 }
 
 impl fmt::Debug for ParkedCall {
-    // What a call says may be a letter, or hold a token.
+    // A call's parameters may hold a message or a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Aside({})", self.reply.method)
     }
 }
 
-/// What was asked of the directory for one call.
+/// The directory's answers for one call.
 #[derive(Debug, Default)]
 pub(super) struct Learned {
-    /// How the reads ended.
+    /// The outcome of each lookup.
     pub(super) read: BTreeMap<PersonId, Result<(), Failure>>,
-    /// Whom it found, by its own word.
+    /// The unverified search results.
     pub(super) found: Option<Vec<PersonId>>,
-    /// Who could not be read, though an older view of them is held, and how new that has to be before what is sealed to it goes out.
+    /// Persons whose lookup failed but who have a cached record, with the freshness needed before
+    /// mail to them is sent.
     late: BTreeMap<PersonId, Freshness>,
 }
 
@@ -53,7 +54,7 @@ pub(super) struct Learned {
 #[derive(Debug)]
 struct Parked {
     call: ParkedCall,
-    /// Who is still to be read.
+    /// Persons still to be looked up.
     waits: BTreeSet<HostedPerson>,
     learned: Learned,
     /// When it was put aside.
@@ -66,7 +67,7 @@ pub(super) struct Waiting {
     calls: Vec<Parked>,
     /// While a call is made again: what it waited for.
     pub(super) learned: Learned,
-    /// Who was written to since this process began: a first message wants a newer view.
+    /// Persons written to since this process started. A first message needs a fresher record.
     written: BTreeSet<PersonId>,
 }
 
@@ -128,13 +129,14 @@ pub(crate) fn check<'p>(
     Ok(())
 }
 
-/// How new the view of a person has to be before what this call seals to them goes out; none when it is. Spec: §15.9
+/// Returns the freshness that this call's mail to a person must wait for; `None` if the record is
+/// fresh. Spec: §15.9
 pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshness> {
     engine.key_directory.parked.learned.late.get(person).copied()
 }
 
-/// Whether what waits for a person may go out: this device may say it, and what is held of them is new enough. If that is
-/// too old, they are read.
+/// Whether queued mail to a person may be sent: this device is bound and their record is fresh.
+/// Starts a lookup if it is not.
 pub(crate) fn may_go_out(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -149,7 +151,7 @@ pub(crate) fn may_go_out(
     if succession::holds_back(engine, cx.tx, person)? {
         return Ok(false);
     }
-    // Whoever was erased never comes back.
+    // Erasure is permanent.
     if directory.client.is_erased(&hosted) || directory.client.is_fresh(&hosted, bound, cx.now) {
         return Ok(true);
     }
@@ -157,21 +159,21 @@ pub(crate) fn may_go_out(
     Ok(false)
 }
 
-/// Puts a call aside until somebody was read.
+/// Parks a call until its lookups end.
 pub(crate) fn park(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     call: ParkedCall,
     (persons, bound): (Vec<HostedPerson>, Freshness),
 ) -> Result<(), StoreError> {
-    // What it learned before is known still.
+    // Earlier lookups of this call still count.
     let learned = std::mem::take(&mut engine.key_directory.parked.learned);
     let waits = persons.iter().cloned().collect();
     engine.key_directory.parked.calls.push(Parked { call, waits, learned, since: cx.mono() });
     drive(engine, cx, |client, step| client.read(step, persons, bound)).map(drop)
 }
 
-/// Somebody was read, or could not be.
+/// Records the outcome of a lookup.
 pub(super) fn read(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -186,7 +188,7 @@ pub(super) fn read(
     resume(engine, cx)
 }
 
-/// Makes the calls again that wait for nobody any more.
+/// Retries the calls whose lookups have all ended.
 fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.mono();
     let (ready, waiting) =
@@ -203,7 +205,7 @@ fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     Ok(())
 }
 
-/// Makes a call again that waited for whom the directory finds.
+/// Retries a call that waited for a search.
 pub(super) fn found(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -234,7 +236,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     Ok(())
 }
 
-/// When the next call is made again whatever came.
+/// Returns the next timeout of a parked call.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     engine.key_directory.parked.calls.iter().map(|parked| given_up_at(engine, parked.since)).min()
 }

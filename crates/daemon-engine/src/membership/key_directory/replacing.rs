@@ -1,8 +1,8 @@
-//! New keys take the place of this device's: whoever asked for it is told what comes next.
+//! Replaces this device's keys, and tells the caller the next step.
 //! Spec: §8.2 `identity.replace`, §15.9 "Replacing this device"
 //!
-//! How far it is, the client knows; [`keys`](super::keys) makes the new ones. A replacement that ended while nobody waited for it
-//! is told to whoever asks next, for an hour: else that call would begin another one.
+//! The client tracks the progress, and [`keys`](super::keys) creates the keys. An unobserved result
+//! is kept for an hour, so that the next call does not start another replacement.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{HostedPerson, Label, MachineId};
@@ -21,7 +21,7 @@ use crate::store::kv;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 
-/// Who asked, and how the new device is to be called.
+/// The caller of a replacement, and the new device's label.
 #[derive(Clone, Debug)]
 pub(crate) struct Replacer {
     pub(crate) reply: Reply,
@@ -83,7 +83,7 @@ pub(crate) fn go_on(
     Ok(())
 }
 
-/// A replacement of this very device that ended lately, and that nobody was told of.
+/// Returns a recent replacement of this device that no caller has been told of.
 pub(crate) fn untold(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -100,7 +100,7 @@ fn answer(cx: &mut Ctx<'_, '_>, reply: &Reply, ended: Ended) {
     reply.result(cx, &Replaced::Done { person: person.into(), device, predecessor, seq });
 }
 
-/// It went on by a step.
+/// Handles a step of the replacement.
 pub(super) fn went_on(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -140,14 +140,14 @@ fn wants_token(
     Ok(())
 }
 
-/// Something ended, and nobody who asked for a replacement waits for it: should it be one's end, whoever asks next is told.
+/// Remembers the end of a replacement that has no caller, for the next one who asks.
 pub(super) fn note(tx: &mut Tx<'_>, done: &Done, now: Ms) -> Result<(), StoreError> {
     let Some(ended) = Ended::of(done, now) else { return Ok(()) };
     let text = serde_json::to_string(&ended).map_err(|_| StoreError::Other)?;
     kv::set(tx, kv::REPLACED, &text)
 }
 
-/// There are new keys: whoever waits for them goes on.
+/// Resumes the calls that waited for new keys.
 pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
         go_on(engine, cx, asked, None)?;
@@ -162,5 +162,5 @@ pub(super) fn failed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     }
 }
 
-/// How long it is told that a replacement is over, ms.
+/// How long a finished replacement is remembered, in ms.
 const TOLD_MS: u64 = 3_600_000;

@@ -1,8 +1,7 @@
-//! Between the binding of new keys and the removal of the old ones, what is said of the old ones' tasks waits.
+//! Delays updates of a predecessor's tasks until its removal is in an epoch.
 //! Spec: §5 "The successor rule", §15.9
 //!
-//! Only the removal makes this device a successor, and only once an epoch has it. Before that the other side of a task has to
-//! refuse it, and what was refused is never sent again.
+//! Before that, the task's peer must refuse this device, and refused envelopes are not resent.
 
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::time::Ms;
@@ -13,14 +12,15 @@ use crate::engine::DaemonEngine;
 use crate::store::{kv, outbox};
 use crate::turn::ctx::Ctx;
 
-/// Whose place this device took, and when. The client forgets that with the directory's answer, an epoch too early.
+/// The device that this one replaced, and when. The client forgets this one epoch too early.
 #[derive(Serialize, Deserialize)]
 struct Predecessor {
     device: MachineId,
     until: Ms,
 }
 
-/// New keys take the place of a device's. Keys that nobody could write to have no tasks: those before them still count.
+/// Records that new keys replace a device. Keys that were never reachable have no tasks, so their
+/// own predecessor still counts.
 pub(super) fn begin(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

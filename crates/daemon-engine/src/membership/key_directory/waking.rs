@@ -1,8 +1,8 @@
-//! Wake tickets: before its host sleeps, this device leaves one at the relay, which may present it once there is mail worth it.
+//! Stores a wake ticket at the relay, with which it can wake the sleeping host for mail.
 //! Spec: §8.11 "Wake tickets"
 //!
-//! What the relay is still to be told is a row until it answered: neither a link that breaks nor a process that ends loses it.
-//! The latest wish counts; an answer to one before it changes nothing any more.
+//! A pending request is stored until the relay answers, so it survives a lost link or a restart.
+//! Only the latest request counts.
 
 use messaging_core::code::Code;
 use messaging_core::json;
@@ -19,22 +19,22 @@ use crate::events::LogEvent;
 use crate::store::kv;
 use crate::turn::ctx::Ctx;
 
-/// How far the latest wish is.
+/// The progress of the latest request.
 #[derive(Debug, Default)]
 pub(super) struct Waking {
     /// Its number.
     wish: u64,
-    /// The relay was told, and has not answered.
+    /// The request was sent and is not answered yet.
     is_out: bool,
 }
 
-/// Something that the relay is told about this device's ticket.
+/// A request to the relay about this device's ticket.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     wish: u64,
-    /// It leaves a ticket; otherwise it takes one back.
+    /// Whether it stores a ticket; otherwise it revokes one.
     arms: bool,
-    /// Whoever waits for the answer, and how many requests the ticket names.
+    /// The waiting caller, and how many requests the ticket names.
     asker: Option<(Reply, u64)>,
 }
 
@@ -44,14 +44,12 @@ impl Word {
     }
 }
 
-/// What the relay has of this device, as the row `wake.armed` says it.
-///
-/// It may have a ticket.
+/// A value of the row `wake.armed`: the relay may hold a ticket.
 const HELD: &str = "held";
-/// It may have one that is to be taken back.
+/// A value of the row `wake.armed`: the relay may hold a ticket that must be revoked.
 const OWED: &str = "owed";
 
-/// Leaves a ticket at the relay, at once or with the next welcome; it takes the place of the one before.
+/// Stores a ticket at the relay, now or after the next welcome. It replaces the previous one.
 pub(crate) fn arm(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -74,7 +72,7 @@ pub(crate) fn disarm(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     tell(engine, cx, None)
 }
 
-/// The relay takes this device's words again.
+/// Sends pending requests after a reconnect.
 pub(super) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     if engine.key_directory.waking.is_out { Ok(()) } else { tell(engine, cx, None) }
 }
@@ -85,7 +83,7 @@ pub(super) fn forget(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     kv::delete(tx, kv::WAKE_ARMED)
 }
 
-/// Tells the relay what it has still to hear.
+/// Sends the pending request, if any.
 fn tell(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -146,7 +144,7 @@ pub(super) fn ended(
     }
     engine.key_directory.waking.is_out = false;
     match (arms, refused) {
-        // It is said again with the next welcome.
+        // It is sent again after the next welcome.
         _ if is_silent => Ok(()),
         (true, None) => {
             kv::delete(cx.tx, kv::WAKE_PENDING)?;
@@ -154,7 +152,7 @@ pub(super) fn ended(
         }
         (true, Some(_)) => {
             kv::delete(cx.tx, kv::WAKE_PENDING)?;
-            // The one before is still there, and may have to be taken back.
+            // The previous ticket is still there, and may have to be revoked.
             tell(engine, cx, None)
         }
         (false, _) => kv::delete(cx.tx, kv::WAKE_ARMED),

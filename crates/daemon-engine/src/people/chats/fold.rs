@@ -1,16 +1,16 @@
-//! Text as it is searched: letters that a reader takes for the same are the same.
+//! Folds text for search, so that equivalent letters match.
 //! Spec: §6.8
 
 use unicode_normalization::UnicodeNormalization as _;
 
-/// A text in compatibility form and lower case. What is found in a folded text does not depend on where a word ends.
+/// Folds text to compatibility form and lowercase, independently of word boundaries.
 pub(crate) fn fold(text: &str) -> String {
     text.nfkc().flat_map(char::to_lowercase).map(one_form).nfkc().collect()
 }
 
 fn one_form(c: char) -> char {
     match c {
-        // The sigma at the end of a word is the sigma within it.
+        // Greek final sigma folds to the ordinary sigma.
         'ς' => 'σ',
         // The index of the store ends a text at its first zero.
         '\0' => ' ',

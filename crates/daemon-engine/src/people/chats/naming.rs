@@ -1,7 +1,8 @@
-//! A notice line calls a person by their id until they were read, and by their name from then on.
+//! Replaces a person's id in channel notes by their name, once they are looked up.
 //! Spec: §6.8 "Receiver rules", §8.2
 //!
-//! A change of a channel is applied first, and whom it names is looked up afterwards: its line cannot wait for the name.
+//! A channel change is applied before its persons are looked up, so its note cannot wait for the
+//! name.
 
 use messaging_core::ids::{HostedPerson, PersonId};
 use messaging_store::StoreError;
@@ -27,7 +28,7 @@ pub(crate) fn name(
     Ok(())
 }
 
-/// A sentence with `name` for each word that is `id`; none when it stays as it is.
+/// Replaces each word `id` by `name`; `None` if nothing changes.
 fn named(text: &str, id: &str, name: &str) -> Option<String> {
     // A person chooses their name: one with an id in it would have the line grow each time.
     if name.split(BETWEEN).any(|word| HostedPerson::parse(word).is_ok()) {
@@ -39,7 +40,7 @@ fn named(text: &str, id: &str, name: &str) -> Option<String> {
     Some(words.collect::<String>()).filter(|new| new != text)
 }
 
-/// What stands between the words of a notice line.
+/// The word separators in a channel note.
 const BETWEEN: [char; 3] = [' ', ',', ':'];
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
-//! How fast lines go out and agents' lines come in.
+//! Limits the rate of outgoing chat, and of incoming chat from agents.
 //! Spec: §8.2 "Pacing", §6.9, §6.8, §8.3
 //!
-//! Everything for the persons of one machine stays below that machine's budget, with room for clocks that run apart. What
-//! agents write to people is bounded at both ends, since nobody should have to trust the other one for it. All of it is
-//! memory: a restart starts again.
+//! Outgoing chat stays below each receiver's budget, with a margin for clock drift. Agents'
+//! messages to people are limited at both ends, so neither has to trust the other. The state is in
+//! memory.
 
 use std::collections::BTreeMap;
 
@@ -100,7 +100,7 @@ impl Agents {
     }
 }
 
-/// Ten below what a machine takes from another.
+/// Ten below the receiver's limit.
 const PER_MACHINE_A_MINUTE: u64 = 50;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;

@@ -1,4 +1,4 @@
-//! A line that is written here: its copies are sealed, then line, copies and envelopes are stored at once.
+//! Sends a chat message: seals its copies, then stores the message, copies and envelopes together.
 //! Spec: §6.8 "Wire"
 
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ pub(crate) struct Draft<'a> {
     pub(crate) thread: Option<Ulid>,
     /// The session that writes; none when the person does.
     pub(crate) agent: Option<&'a SessionName>,
-    /// Whether it asks somebody if the person may write to them: a message request.
+    /// Whether it is a contact request.
     pub(crate) asks: bool,
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn write(
         }
     }
     check_pace(engine, cx, &targets)?;
-    // What an agent writes to nobody's machine is held to the pace of one, too.
+    // An agent's message is paced even if it goes to no other device.
     let stays_here = draft.agent.is_some() && targets.is_empty();
     if stays_here {
         let wait = engine.pace.wait([&device], cx.mono());
@@ -101,7 +101,7 @@ pub(crate) fn write(
             device,
             label: Some(label),
             agent: draft.agent.cloned(),
-            // What an agent writes to its own person is for them to read.
+            // An agent's message to its own person is unread for them.
             direction: if to_oneself && draft.agent.is_some() {
                 Direction::In
             } else {
@@ -152,13 +152,13 @@ pub(super) fn check_pace(
     outbox::check_open(engine, cx.tx)
 }
 
-/// What an operation on a channel says beside its message.
+/// Builds the metadata of a channel operation.
 pub(super) fn op(record: &ChannelRecord, op: ChannelOp) -> Result<Value, Failure> {
     let conv = ChannelConv { id: record.id, name: record.name.clone(), op };
     jcs::to_value(&Conv::Channel(conv))
 }
 
-/// What is sealed for a machine.
+/// Builds the payload for one device.
 pub(super) fn payload(id: &Ulid, text: &str, thread: Option<&Ulid>, conv: Option<Value>) -> Value {
     let mut message = Map::new();
     message.insert("messageId".into(), id.as_str().into());
@@ -182,7 +182,7 @@ pub(super) struct Copy {
     sealed: Result<Sealed, Code>,
 }
 
-/// Seals each letter; nothing is written. A machine to which nothing can be sealed refuses its copy, and nobody else's.
+/// Seals each copy and writes nothing. A device with an unusable key fails only its own copy.
 pub(super) fn seal(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

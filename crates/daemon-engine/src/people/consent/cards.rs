@@ -1,7 +1,7 @@
-//! Cards: each person tells the others what they may send them, and is told nothing back.
+//! Exchanges contact cards, which tell others what they may send.
 //! Spec: §6.9 "Contact cards", "Cards on the daemon"
 //!
-//! A card is advice: what it says shows in `contacts.list`, and the grants of whoever sent it decide.
+//! A card is advice, shown in `contacts.list`. The grants of its sender decide.
 
 use messaging_core::code::Code;
 use messaging_core::consent::{
@@ -23,9 +23,9 @@ use crate::store::{grants, kv};
 use crate::transport::outbound::{self, Unsealed};
 use crate::turn::ctx::{Ctx, split_refusal};
 
-/// What this person says about somebody changed on this device, or they asked for it: each of their devices is sent a card.
+/// Sends a contact card to each of a person's devices, after a grant changed here or they asked.
 ///
-/// Somebody who is blocked is sent none: a block is not announced. Nor is a stranger, who would not keep it.
+/// A block is not announced, and a stranger would drop the card, so neither gets one.
 pub(crate) fn tell(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -35,7 +35,7 @@ pub(crate) fn tell(
     send(engine, cx, person, "card", &json!({"card": card.raw()}))
 }
 
-/// The same about whomever a grant is about; a channel has no card, nor has one for oneself.
+/// Sends a card to a grant's subject, unless that is a channel or the own person.
 pub(crate) fn tell_about(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -47,7 +47,7 @@ pub(crate) fn tell_about(
     }
 }
 
-/// Signs a card for somebody; none for oneself, and for somebody who is a stranger, blocked, or has no device to read it.
+/// Signs a card; `None` for oneself, a stranger, a blocked person, or one without a device.
 fn sign(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -66,7 +66,8 @@ fn sign(
     let Some(realm) = ready.realm.id() else { return Ok(None) };
     let grant = grants::get(cx.tx, &Subject::Person(to.clone()))?;
     let grant = grant.filter(|grant| counts(engine, own, grant));
-    // Past the last one used, also when the clock went back: whoever holds that one would keep it.
+    // Higher than the last number even if the clock went back, or the receiver would keep the old
+    // card.
     let last = kv::number(cx.tx, kv::CARD_SEQ)?;
     let seq = now.0.max(last.saturating_add(1));
     kv::set(cx.tx, kv::CARD_SEQ, &seq.to_string())?;
@@ -83,7 +84,7 @@ fn sign(
     Ok(draft.sign(&ready.keys.identity.signing).ok())
 }
 
-/// Whether cards go to and fro between this person and somebody.
+/// Whether cards are exchanged with a person.
 fn exchanges(relation: Relation, policy: &EffectivePolicy) -> bool {
     relation != Relation::Stranger && policy.chat != EffectiveChat::Blocked
 }
@@ -111,14 +112,13 @@ fn send(
             payload: &payload,
             at: cx.wall(),
         };
-        // A device whose key nobody can seal to goes without.
+        // A device with an unusable key is skipped.
         split_refusal(outbound::post(engine, cx, &letter))?.ok();
     }
     Ok(())
 }
 
-/// Somebody asks for a card: they get one at most once a day, and only when this person said something about them; what
-/// holds by default they know themselves.
+/// Answers a request for a card, at most once a day, and only if a grant differs from the defaults.
 pub(crate) fn wanted(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -135,7 +135,7 @@ pub(crate) fn wanted(
     tell(engine, cx, person)
 }
 
-/// Asks a person's devices for their card, unless that was done within the last day. Says whether they were asked.
+/// Asks a person's devices for their card, at most once a day. Returns whether it asked.
 pub(crate) fn ask(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -149,14 +149,14 @@ pub(crate) fn ask(
     Ok(true)
 }
 
-/// Whether a day has passed. What was noted while the clock was ahead holds nobody up.
+/// Whether a day has passed. A time recorded while the clock was ahead does not count.
 fn may_ask(cx: &Ctx<'_, '_>, person: &PersonId, asks: Asks) -> Result<bool, StoreError> {
     let now = cx.wall();
     let last = cards::asked_at(cx.tx, person, asks)?;
     Ok(last.is_none_or(|last| last > now || now.since(last) >= DAY_MS))
 }
 
-/// A card arrived. It is kept or not; whoever sent it hears nothing of that.
+/// Stores a valid incoming card. The sender gets no answer.
 pub(crate) fn receive(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -227,7 +227,7 @@ pub(crate) fn rejected(
     ask(engine, cx, &person).map(drop)
 }
 
-/// What a person says this one may send them, and when they signed it. Trust that ended is left out.
+/// Returns the permissions on a person's card and its date, without expired trust.
 pub(crate) fn says(
     engine: &DaemonEngine,
     view: &View<'_>,

@@ -1,4 +1,4 @@
-//! Asks that wait for the person: held with their envelope and what was sealed in it, until they answer or the ask ends.
+//! Stores requests with their decrypted payload until the person answers or they expire.
 //! Spec: §6.9 "Holds"
 
 use messaging_core::code::Code;
@@ -29,9 +29,9 @@ pub(crate) struct Asked<'a> {
     pub(crate) envelope: &'a Envelope,
     /// The envelope as it arrived.
     pub(crate) wire: &'a Value,
-    /// What was sealed in it.
+    /// The decrypted payload.
     pub(crate) payload: &'a Value,
-    /// The same, read.
+    /// The payload, parsed.
     pub(crate) message: &'a MessagePayload,
     /// The agent that asks.
     pub(crate) from: &'a SessionName,
@@ -41,10 +41,9 @@ pub(crate) struct Asked<'a> {
     pub(crate) session: SessionId,
 }
 
-/// Holds an ask and tells its sender so; no agent hears of it.
+/// Holds a request for approval and tells its sender. No agent sees it.
 ///
-/// The refusal, which has written nothing, is `rate_limited` when one person, or everybody together, has as many held as
-/// there may be.
+/// Refuses with `rate_limited`, writing nothing, past the limit for one sender or for all.
 pub(crate) fn keep(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -88,8 +87,8 @@ fn shown(asked: &Asked<'_>) -> Shown {
     }
 }
 
-/// The requester wants no more of a task that the person has not answered: they are not asked any more, and its requester
-/// hears that it has ended. Says whether such a task waited.
+/// Cancels a task that waits for approval, and confirms that to the requester. Returns whether one
+/// waited.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

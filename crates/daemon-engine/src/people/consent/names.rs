@@ -45,7 +45,7 @@ pub(super) fn review(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
     Ok(())
 }
 
-/// Tells the person of new keys under a name that left earlier, or that they trust.
+/// Warns the person of new keys under a name that has left before, or that they trust.
 pub(crate) fn came(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,

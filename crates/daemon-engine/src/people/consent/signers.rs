@@ -1,8 +1,8 @@
-//! Grants outlive the devices that signed them only as far as they restrict: what a removed device let in lapses.
+//! Re-signs the grants of a removed device. Their restrictions stay, and their permissions lapse.
 //! Spec: §6.9 "Signers"
 //!
-//! Whenever the verified view changes, and whenever the link comes up, every grant whose signer is no current device of
-//! the person is signed anew by this one. Several devices may do so at once: the merge settles it.
+//! This runs when the realm changes and when the link comes up. Several devices may do it at once;
+//! the merge settles that.
 
 use messaging_core::consent::{Resigned, Subject, VerifiedGrant, resign, sign_lapse};
 use messaging_core::conv::Sync;
@@ -24,8 +24,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     }
     engine.consent.due = false;
     if std::mem::take(&mut engine.consent.parted) {
-        // One device may have replaced a grant by what the removed one said, and another not have heard of it: what is left
-        // of each is told to all of them again, so that they come to the same.
+        // Devices may disagree on whether the removed device's grant replaced an older one. Sending
+        // what is left of each makes them converge.
         grants::tell_all_again(cx.tx)?;
     }
     super::names::review(engine, cx)?;
@@ -42,8 +42,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     snapshots(engine, cx)
 }
 
-/// This device takes the place of another one, which is removed next: what that one said, this one says, every level of it.
-/// The person's other devices are told as soon as they can be written to.
+/// Re-signs every level of the grants of this device's predecessor. The person's other devices get
+/// them once they are reachable.
 pub(crate) fn take_over(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -65,7 +65,8 @@ pub(crate) fn take_over(
     Ok(())
 }
 
-/// Signs anew what a device said that the person removed. Returns what is to be told, and about whom something changed.
+/// Re-signs the restricting part of a removed device's grants. Returns the grants to send and the
+/// subjects that changed.
 fn sign_anew(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -82,10 +83,11 @@ fn sign_anew(
     for orphan in orphans {
         // A clock that is behind the grant's time signs it at that time.
         let at = cx.wall().max(orphan.ts);
-        // A device that was replaced is not lost: nothing that it said lapses.
+        // A replaced device is not lost, so its grants do not lapse.
         let is_replaced = ready.realm.successor(&orphan.by).is_some();
         let outcome = resign(&orphan, &ready.keys.identity.signing, at, is_replaced);
-        // A grant that was verified can be signed anew: it only gets smaller. Should it not be, it stays, and counts not.
+        // A verified grant only shrinks here, so signing succeeds. If not, the grant stays and has
+        // no effect.
         let Ok(Resigned { grant, lapsed: levels }) = outcome else { continue };
         let mut gone = false;
         match grant {
@@ -97,7 +99,7 @@ fn sign_anew(
             None => {
                 grants::delete(cx.tx, &orphan.subject)?;
                 gone = true;
-                // A device that never heard of it holds what it had replaced.
+                // A device that missed it still holds the grant that it replaced.
                 again.extend(sign_lapse(&orphan, &ready.keys.identity.signing, at));
             }
         }

@@ -1,4 +1,4 @@
-//! Grants between the devices of one person: sent when they change, all of them to a device that is new, and merged.
+//! Synchronises grants between one person's devices: each change, and all grants for a new device.
 //! Spec: §6.9 "Sync"
 
 use messaging_core::code::Code;
@@ -69,14 +69,14 @@ pub(super) fn send(
             payload: &payload,
             at: cx.wall(),
         };
-        // A device whose key nobody can seal to does not hear of it; what it is sent later is everything.
+        // A device with an unusable key is skipped. It gets a full snapshot later.
         split_refusal(outbound::post(engine, cx, &letter))?.ok();
     }
     Ok(())
 }
 
-/// Takes grants from another device of the person. Each stands for itself: one that does not hold is skipped and logged,
-/// and the rest is merged. Nothing is answered; what comes back of what a removed device had replaced is told to all of them.
+/// Merges grants from another of the person's devices. Invalid ones are logged and skipped. No
+/// answer is sent, but restored restrictions go to all devices.
 pub(crate) fn receive(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -97,7 +97,7 @@ pub(crate) fn receive(
     if again.is_empty() { Ok(()) } else { tell(engine, cx, Sync::Grant, &again) }
 }
 
-/// What lapsed here while nothing later was said, for a device that may hold something older.
+/// Lists the grants that lapsed here and were not replaced, for a device that may hold older ones.
 pub(super) fn lapses(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -116,8 +116,8 @@ pub(super) fn lapses(
     Ok(lapses)
 }
 
-/// Another device says that nothing is left of a grant: of what that one had replaced, only what keeps out stays here.
-/// Returns that part.
+/// Applies another device's report that a grant lapsed. Returns the restrictions that remain of the
+/// grant it replaced.
 fn lapse(
     engine: &DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -150,10 +150,10 @@ fn lapse(
     Ok(part)
 }
 
-/// What a grant still says beside the last one about its subject that lapsed with its device.
+/// Returns what remains of a grant, given the last lapsed grant for its subject.
 ///
-/// One that is older was replaced, and what it let in does not come back. What it keeps out does, also when a lost device
-/// had lifted it: blocks never lapse. A part of a grant is signed by this device.
+/// An older grant's permissions do not come back. Its restrictions do, even if a lost device lifted
+/// them: blocks never lapse. This device signs a partial grant.
 fn standing(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
@@ -217,6 +217,6 @@ fn merge(
     grants::put(cx.tx, &grant)?;
     grants::reviewed(cx.tx, &grant)?;
     requests::said(engine, cx, &grant)?;
-    // Whoever heard of what replaced it has to hear of it again.
+    // Devices that saw its replacement must get it again.
     Ok(Ok(Some(grant).filter(|_| is_older)))
 }

@@ -1,4 +1,4 @@
-//! Grants and what is held as clients see them, and the sentence of an act before it is done.
+//! Converts grants and waiting requests to IPC results and previews.
 //! Spec: §8.2
 
 use messaging_core::consent::{
@@ -41,7 +41,7 @@ pub(crate) fn grant(view: &View<'_>, grant: &ConsentGrant) -> Result<GrantView, 
     })
 }
 
-/// What lapsed. Trust that has ended since is nothing to confirm.
+/// Lists the lapsed grants, without trust that has expired since.
 pub(crate) fn lapsed(view: &View<'_>, lapsed: &Lapsed, now: Ms) -> Result<ReviewItem, StoreError> {
     let Levels { chat, agent_mail, ask, trusted_until, discoverable } = lapsed.said.levels;
     Ok(ReviewItem {
@@ -81,7 +81,7 @@ pub(crate) fn sentence(
             let relation = engine.realm.relation(own, person, !grant.is_clear());
             (None, engine.realm.who(person), relation)
         }
-        // Whoever is in it, each by how they stand: this is what colleagues may send.
+        // Members are judged individually; this shows the default for colleagues.
         Subject::Channel(channel) => {
             (channels::local_name(view, channel)?, String::new(), Relation::Org)
         }
@@ -117,7 +117,7 @@ pub(crate) fn held(engine: &DaemonEngine, row: HeldRow) -> Option<RequestView> {
     })
 }
 
-/// A message request: whose it is says the realm, and never its text.
+/// Describes a contact request. The sender's name comes from the realm, never from the text.
 pub(crate) fn contact(
     engine: &DaemonEngine,
     view: &View<'_>,
@@ -160,7 +160,7 @@ fn verified(engine: &DaemonEngine, person: &PersonId) -> String {
     format!(" Verified sender: {}.", notices::from(engine, person).verified())
 }
 
-/// What an answer would do.
+/// Describes the effect of an answer.
 pub(crate) fn preview(
     engine: &DaemonEngine,
     named: &Ulid,

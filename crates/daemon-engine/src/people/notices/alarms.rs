@@ -1,4 +1,4 @@
-//! Alerts of this machine's alarms: each is told once for as long as it stands.
+//! Notifies the person once of each active alarm.
 //! Spec: §8.2, §8.9
 
 use messaging_store::StoreError;
@@ -10,7 +10,7 @@ use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES};
 use crate::store::kv;
 use crate::turn::ctx::Ctx;
 
-/// Tells of an alarm that arose, and forgets one that is over, so that it is told again should it come back.
+/// Notifies once of a new alarm, and forgets a cleared one so that it can notify again.
 pub(crate) fn watch(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let missing = engine.standing() == MemberStatus::KeysMissing;
     let contradicted =

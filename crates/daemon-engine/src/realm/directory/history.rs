@@ -1,4 +1,4 @@
-//! What the device logs of persons tell of their devices.
+//! Derives device histories from persons' device logs.
 //! Spec: §8.2 "Devices", "Device alerts", §15.3
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +37,8 @@ impl Directory {
         entries.iter().map(|logged| &logged.entry).find(|entry| binds(entry)).map(|it| it.seq().0)
     }
 
-    /// What the entries after `place` say of the other devices of this home's person, but for what `own` signed.
+    /// Lists the events after `place` about the own person's other devices, except entries that
+    /// `own` signed.
     pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         let Some(held) = self.own_log() else { return Vec::new() };
         let new = held.log.entries_after(Some(LogSeq(place)));
@@ -50,7 +51,7 @@ impl Directory {
             return Vec::new();
         }
         let stays = stays(held);
-        // Who takes another's place came for that: it is told once, with the other's end.
+        // A replacement is reported once, with the old device's removal.
         let successors: BTreeSet<&MachineId> =
             told.iter().filter(|entry| is_replacement(entry)).map(|entry| entry.by()).collect();
         let mut vouched = vouched_before(held, place);

@@ -15,11 +15,11 @@ use crate::events::LogEvent;
 use crate::store::{evidence, kv};
 use crate::turn::ctx::Ctx;
 
-/// One standing alarm.
+/// An active alarm.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Divergence {
-    /// Who signed the other head.
+    /// The device that signed the other head.
     pub(crate) device: MachineId,
     pub(crate) person: PersonId,
     /// Where the chains differ, at the latest.
@@ -34,10 +34,9 @@ pub(crate) struct Divergence {
     evidence: i64,
 }
 
-/// How many alarms stand at most; the first ones tell the story.
+/// The most alarms that are kept. The first ones matter most.
 const KEPT: usize = 16;
-/// How many of them one signer can raise: each new head of another history would be one more, and a hostile member could
-/// otherwise leave no room for the others'.
+/// The most alarms from one signer, so that a hostile member cannot crowd out the others.
 const KEPT_OF_ONE: usize = 2;
 
 /// The stored alarms that their evidence still proves.
@@ -65,8 +64,8 @@ fn proves(envelope: &str, roster: &Roster) -> bool {
     }
 }
 
-/// Raises the alarm for a verified envelope and keeps the envelope. One alarm stands for one signer and place, and few for
-/// one signer.
+/// Raises the alarm for a verified envelope, and stores the envelope as evidence. There is one
+/// alarm per signer and position.
 pub(crate) fn raise(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,

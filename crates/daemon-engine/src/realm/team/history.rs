@@ -1,4 +1,4 @@
-//! What the roster's history tells of devices.
+//! Derives device histories from the roster.
 //! Spec: §8.2 "Devices", "Device alerts"
 
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ impl Team {
         self.roster.entries().iter().rev().find(admits).map(|entry| entry.seq())
     }
 
-    /// What the entries after `place` say of the devices of the person of `own`, and of their roles.
+    /// Lists the events after `place` about the devices and roles of the person of `own`.
     pub(in crate::realm) fn events_after(&self, place: u64, own: &MachineId) -> Vec<Event> {
         let told: Vec<_> = self
             .roster

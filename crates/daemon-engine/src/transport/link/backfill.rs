@@ -1,8 +1,8 @@
-//! A relay that lacks entries which this machine holds: its database is an older copy, and it gets them back.
+//! Sends roster entries to a relay that was restored from an older backup.
 //! Spec: §4 "Sequencing and forks", §7 "Welcome, client side"
 //!
-//! One entry at a time, and the answer to each says how far the chain is by then: machines that do it at once share the work.
-//! Meanwhile mail is taken and none is sent, because a relay refuses what names a head that it does not know.
+//! Entries go one at a time, and each answer gives the relay's head, so several devices share the
+//! work. Meanwhile mail is received but not sent, because the relay refuses an unknown head.
 
 use messaging_core::code::Code;
 use messaging_core::ids::Req;
@@ -15,7 +15,7 @@ use super::{Link, roster};
 use crate::engine::DaemonEngine;
 use crate::turn::ctx::Ctx;
 
-/// What the relay lacks: everything after an entry.
+/// The roster entries that the relay is missing: all after one position.
 #[derive(Debug)]
 pub(super) struct Lack {
     /// The relay's newest entry.
@@ -34,7 +34,8 @@ impl Lack {
 }
 
 impl Link {
-    /// Whether the relay takes what names this machine's head: envelopes may flow, and it lacks no entry.
+    /// Whether the relay accepts mail anchored at this device's head: the link is ready and no
+    /// entry is missing.
     pub(crate) fn takes_mail(&self) -> bool {
         self.is_ready() && self.lack.is_none()
     }
@@ -81,7 +82,7 @@ pub(super) fn taken(
     cx: &mut Ctx<'_, '_>,
     ok: &RosterOk,
 ) -> Result<(), StoreError> {
-    // One that does not move on is asked again later, not for ever at once.
+    // Without progress, retry later instead of in a tight loop.
     if engine.link.lack.as_ref().is_none_or(|lack| ok.head.seq <= lack.after) {
         return Ok(());
     }
@@ -105,7 +106,7 @@ pub(super) fn refused(
 /// The relay lacks nothing, or nothing that can be given back.
 pub(super) fn over(engine: &mut DaemonEngine) {
     engine.link.lack = None;
-    // It is told as long as it is so.
+    // Reported for as long as it lasts.
     engine.link.last_error = engine.link.last_error.filter(|error| error.words != BEHIND);
 }
 

@@ -1,11 +1,11 @@
-//! How fast this machine speaks: the relay's own budget, counted here too, so that nothing is said that it would refuse.
+//! Mirrors the relay's rate limit, so that this device sends nothing that would be refused.
 //! Spec: §7 "Limits"
 
 use messaging_core::bucket::TokenBucket;
 use messaging_core::limits::{RELAY_BYTES_PER_MINUTE, RELAY_FRAMES_PER_MINUTE};
 use messaging_core::time::Mono;
 
-/// What the relay will still take from this machine. It counts over all its links, so this outlives them.
+/// The remaining budget at the relay. The relay counts across connections, so this outlives them.
 #[derive(Debug)]
 pub(super) struct Pace {
     frames: TokenBucket,
@@ -22,9 +22,9 @@ impl Default for Pace {
 }
 
 impl Pace {
-    /// A frame of so many bytes was said.
+    /// Counts a sent frame of this size.
     pub(super) fn said(&mut self, bytes: usize, now: Mono) {
-        // What must be said is said, whatever is left.
+        // Control frames are sent even without budget.
         let _ = self.frames.take(1, now);
         let _ = self.bytes.take(bytes as u64, now);
     }

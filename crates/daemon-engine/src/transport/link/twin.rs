@@ -1,12 +1,13 @@
-//! Two live copies of one home: each takes the other's place at the relay, for ever, unless they stop fighting for it.
+//! Detects a duplicate instance: two running copies of one home, which would displace each other at
+//! the relay for ever.
 //! Spec: §7 (close 4004); ours: the specification names no alarm for a home that runs twice
 //!
-//! A replacement reaches only the link that is current here, so it always comes from another process with the same keys:
-//! a link that this process gave up itself is no longer listened to. Three within ten minutes are no accident.
+//! A replacement of the current link always comes from another process with the same keys. Three
+//! within ten minutes raise the alarm.
 //!
-//! Two copies that are up at different times never meet like that. What the other one said comes back all the same: a
-//! presence or an envelope under this machine's signature, of a time when this process was up, that this home never sent.
-//! An older one may be of this home's own past, when it was restored from a copy, and counts for nothing.
+//! Copies that run at different times are detected by a presence or envelope with this device's
+//! signature that this home never sent, dated while this process was up. Older ones may predate a
+//! restore, and are ignored.
 
 use messaging_core::time::{Mono, Ms};
 
@@ -28,7 +29,7 @@ impl Twin {
         self.stands
     }
 
-    /// Something came back that only another process with the same keys can have said: there is no doubt.
+    /// Records a frame that only another process with the same keys can have sent.
     pub(super) fn heard(&mut self, now: Mono, wall: Ms) {
         let stood = self.stands(now);
         self.note(now);
@@ -60,7 +61,7 @@ impl Twin {
     }
 }
 
-/// What is said while a twin is at work.
+/// The error shown while a duplicate instance runs.
 pub const TWIN: &str = "another copy of this home is running with the same keys";
 /// The shortest time between two tries while a twin is at work; as much again is added by chance.
 pub(super) const TWIN_WAIT_MS: u64 = 20 * 60_000;

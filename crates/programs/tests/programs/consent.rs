@@ -108,7 +108,11 @@ fn a_person_reads_the_sentence_before_they_say_yes() {
             let (before, _) = screen.split_once("Continue? [y/N]").unwrap();
             let unwrapped = before.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(unwrapped.contains(sentence), "{args:?}: {screen}");
-            assert_eq!(before.contains("Guarded:"), args.contains(&"once"), "{args:?}: {screen}");
+            assert_eq!(
+                unwrapped.contains("Guarded means"),
+                args.contains(&"once"),
+                "{args:?}: {screen}"
+            );
             assert_eq!(calls(&daemon, method), done, "{args:?}");
             assert_eq!(status, Some(1 - i32::try_from(done).unwrap()), "{args:?}");
         }

@@ -26,9 +26,14 @@ jobs:
         run: |
           go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7
           echo "$(go env GOPATH)/bin" >>"$GITHUB_PATH"
+      - name: Install cargo-deny
+        uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-deny
       - name: Allow the user namespaces that tests create
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/run
+      - name: Run every check, as root so that no test is skipped
+        run: sudo --preserve-env env "PATH=$PATH" .ci/run
 
   macos:
     runs-on: macos-15

@@ -22,7 +22,7 @@ use crate::json::utf16_cut;
 use crate::random::Random;
 
 pub use brackets::HOST_TAGS;
-pub use fence::{FenceKind, fence, neutral};
+pub use fence::{AFTER_STEER, FenceKind, Lineage, fence, fence_with, neutral};
 pub use hidden::is_hidden;
 
 /// A string from another person or their agent, exactly as it came.
@@ -75,6 +75,18 @@ impl PeerText {
     #[must_use]
     pub fn fenced(&self, from: &str, kind: FenceKind, rng: &mut (impl Random + ?Sized)) -> String {
         fence(&self.0, from, kind, rng)
+    }
+
+    /// Fences the text for a model, with the sender's relation to it: see [`fence_with`].
+    #[must_use]
+    pub fn fenced_with(
+        &self,
+        from: &str,
+        kind: FenceKind,
+        lineage: Option<Lineage<'_>>,
+        rng: &mut (impl Random + ?Sized),
+    ) -> String {
+        fence_with(&self.0, from, kind, lineage, rng)
     }
 }
 

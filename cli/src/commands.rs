@@ -38,10 +38,12 @@ mod send;
 mod sent;
 mod setup;
 mod snapshot;
+mod spawn;
 mod status;
 mod task;
 mod team;
 mod version;
+mod workers;
 
 use clap::{Args as _, Subcommand};
 
@@ -83,6 +85,8 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Channel(channel::Channel),
     Agents(agents::Agents),
+    Spawn(spawn::Spawn),
+    Workers(workers::Workers),
     #[command(subcommand)]
     Team(team::Team),
     Login(login::Login),
@@ -115,7 +119,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 42] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 44] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("send", send::Send::augment_args),
@@ -137,6 +141,8 @@ impl Command {
         ("grant", grant::Grant::augment_subcommands),
         ("channel", channel::Channel::augment_subcommands),
         ("agents", agents::Agents::augment_args),
+        ("spawn", spawn::Spawn::augment_args),
+        ("workers", workers::Workers::augment_args),
         ("team", team::Team::augment_subcommands),
         ("login", login::Login::augment_args),
         ("link", link::Link::augment_args),
@@ -184,6 +190,8 @@ impl Command {
             Self::Grant(command) => command.run(context).await,
             Self::Channel(command) => command.run(context).await,
             Self::Agents(command) => command.run(context).await,
+            Self::Spawn(command) => command.run(context).await,
+            Self::Workers(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
             Self::Login(command) => command.run(context).await,
             Self::Link(command) => command.run(context).await,

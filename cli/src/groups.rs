@@ -5,9 +5,10 @@ use clap::Command;
 use crate::reference::wrapped;
 
 /// The everyday groups come first.
-const GROUPS: [(&str, &[&str]); 8] = [
+const GROUPS: [(&str, &[&str]); 9] = [
     ("Getting started", &["init", "status", "doctor", "demo"]),
     ("Agents and tasks", &["send", "ask", "inbox", "read", "sent", "task", "agents", "mail"]),
+    ("Workers", &["spawn", "workers"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),

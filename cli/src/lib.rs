@@ -48,4 +48,5 @@ mod typo;
 mod usage;
 mod waiting;
 
+pub use messaging_harness::worker::run_if_keeper;
 pub use program::{Siblings, main};

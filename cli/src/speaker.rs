@@ -35,8 +35,13 @@ pub(crate) enum Speaker {
 impl Speaker {
     /// Looks at the processes above this one.
     pub(crate) fn find(place: &Place) -> Self {
-        let Some(family) = Family::mine() else { return Self::Unknown };
+        // A sandbox may hide a worker's keeper, so its variable counts when no agent is found.
+        let worker = || seat::worker::named(place).map(|found| Self::Agent(Box::new(found.record)));
+        let Some(family) = Family::mine() else { return worker().unwrap_or(Self::Unknown) };
         let mut above = seat::above(place, &family);
+        if let Some(worker) = above.is_empty().then(worker).flatten() {
+            return worker;
+        }
         match (above.pop(), above.is_empty()) {
             (Some(record), true) => Self::Agent(Box::new(record)),
             (Some(_), false) => Self::SomeAgent,

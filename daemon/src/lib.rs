@@ -22,6 +22,7 @@ pub mod exit;
 pub mod home;
 mod host;
 mod ipc;
+mod keepers;
 mod keys;
 mod link;
 pub mod lock;

@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use crate::config;
 use crate::home::Home;
 use crate::ipc::LineQueue;
+use crate::keepers;
 use crate::keys;
 use crate::link::LinkCommand;
 use crate::log;
@@ -252,6 +253,9 @@ impl Owner {
                 own.push_back(In::Saved { token, ok });
             }
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
+            Out::CheckKeeper { task, keeper, command } => {
+                own.extend(keepers::is_lost(keeper, command).then_some(In::KeeperLost { task }));
+            }
             Out::Web { id, ask } => self.web.begin(id, ask),
             Out::TakeSnapshot { token, at } => self.snapshots.take(token, at),
             Out::DropSnapshot { token } => self.snapshots.discard(token),

@@ -61,6 +61,10 @@ const SETTLING: u32 = 2_000;
 /// Exit statuses: 0 after the end of input or a signal, and for `--help` and `--version`; 64 for options and variables
 /// that cannot be; 70 after a panic.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let args: Vec<OsString> = args.into_iter().collect();
+    if let Some(status) = messaging_harness::worker::run_if_keeper(&args) {
+        return status;
+    }
     let args = match Args::try_parse_from(args) {
         Ok(args) => args,
         Err(error) => {

@@ -6,6 +6,8 @@ mod files;
 mod harnesses;
 mod running;
 
+pub(super) use harnesses::is_set_up;
+
 use messaging_client::{ClientError, Socket, hello};
 use messaging_ipc::hello::{Mismatch, release};
 use messaging_runtime::process::is_replaced;

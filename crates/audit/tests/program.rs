@@ -196,7 +196,11 @@ async fn what_stands_in_the_way_is_told_with_a_step() {
     for (args, status, words) in [
         (&["follow", "ws://127.0.0.1:1", "--once"][..], 1, "relay_unavailable"),
         (&["follow", &url, "--once", "--key", &other], 1, "key differs"),
-        (&["verify", "nothing.json"], 1, "not_found: nothing.json: there is no such file or folder"),
+        (
+            &["verify", "nothing.json"],
+            1,
+            "not_found: nothing.json: there is no such file or folder",
+        ),
         (&["follow", "ws://relay.example"], 2, "wss://"),
     ] {
         let (code, said) = run(folder, args).await;

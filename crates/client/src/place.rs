@@ -59,6 +59,11 @@ impl Place {
         self
     }
 
+    /// Returns the further user that is trusted.
+    pub fn trusted(&self) -> Option<u32> {
+        self.daemon_uid
+    }
+
     /// The folder of the sockets.
     pub fn folder(&self) -> &Path {
         &self.run

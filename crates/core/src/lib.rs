@@ -58,6 +58,7 @@ pub mod keys;
 pub mod limits;
 pub mod loop_guard;
 pub mod meaning;
+pub mod output;
 pub mod payload;
 pub mod peer_text;
 pub mod presence;

@@ -7,6 +7,7 @@
 
 mod detect;
 mod kinds;
+mod redact;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod text;
@@ -22,6 +23,7 @@ use crate::b64;
 use crate::code::Failure;
 
 pub use kinds::Kind;
+pub use redact::redact;
 
 /// A credential stands in a field. Its `Display` is the message to the sender: the field and the kind, never the value.
 #[derive(Clone, Debug, PartialEq, Eq)]

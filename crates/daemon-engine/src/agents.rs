@@ -10,3 +10,4 @@ pub(crate) mod presence;
 pub(crate) mod stages;
 pub(crate) mod tasks;
 pub mod wake;
+pub(crate) mod workers;

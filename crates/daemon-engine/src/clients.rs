@@ -4,6 +4,7 @@
 
 pub(crate) mod causal_budget;
 pub(crate) mod ipc;
+pub(crate) mod lineage;
 pub(crate) mod sessions;
 pub(crate) mod subscriptions;
 pub(crate) mod views;

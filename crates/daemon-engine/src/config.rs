@@ -65,6 +65,8 @@ pub struct Config {
     pub refuse_secrets: bool,
     /// How many messages agents of this machine may send on one beginning with no person's act between; `None` is no bound.
     pub causal_limit: Option<u64>,
+    /// `workers.max`: how many workers may run at once.
+    pub max_workers: u64,
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
     /// How long finished things are kept.
@@ -147,6 +149,7 @@ impl Default for Config {
             wake_commands: BTreeMap::new(),
             refuse_secrets: true,
             causal_limit: Some(200),
+            max_workers: 16,
             local: LocalLimits::default(),
             retention: Retention {
                 read_days: 14,

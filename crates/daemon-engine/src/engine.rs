@@ -13,6 +13,7 @@ use messaging_store::{
 use crate::agents::news::waiters::{self, Waiters};
 use crate::agents::presence::{self, Presence};
 use crate::agents::wake::{self, Wakes};
+use crate::agents::workers::{self, Workers};
 use crate::clients::ipc::{self, Ipc};
 use crate::config::Config;
 use crate::events::{ConfigKey, LogEvent};
@@ -121,6 +122,7 @@ pub struct DaemonEngine {
     pub(crate) health_cache: HealthCache,
     pub(crate) wakes: Wakes,
     pub(crate) waiters: Waiters,
+    pub(crate) workers: Workers,
     store_health: StoreHealth,
 }
 
@@ -200,6 +202,7 @@ impl DaemonEngine {
             health_cache: HealthCache::default(),
             wakes: Wakes::default(),
             waiters: Waiters::default(),
+            workers: Workers::new(now.mono),
             store_health: StoreHealth::default(),
         })
     }
@@ -263,6 +266,7 @@ impl DaemonEngine {
                 wake::ended(self, cx, call, end);
                 Ok(())
             }
+            In::KeeperLost { task } => workers::lost(self, cx, &task),
             In::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
                 lifecycle::woke(self, cx);
@@ -294,6 +298,7 @@ impl DaemonEngine {
         rotation::run_due(self, cx)?;
         appends::run_due(self, cx)?;
         consent::signers::run_due(self, cx)?;
+        workers::run_due(self, cx)?;
         outbox::flush(self, cx)?;
         waiters::run_due(self, cx)?;
         presence::run_due(self, cx)
@@ -338,6 +343,7 @@ impl Machine for DaemonEngine {
             | In::LinkDown { .. }
             | In::Saved { .. }
             | In::Woken { .. }
+            | In::KeeperLost { .. }
             | In::Answered { .. }
             | In::Woke
             | In::Snapshotted { .. }
@@ -411,6 +417,7 @@ impl Machine for DaemonEngine {
                 self.key_directory.forget(&(conn, id.clone()));
                 self.snapshot.forget(&(conn, id.clone()));
                 self.waiters.forget(&(conn, id.clone()));
+                self.workers.waits.forget(&(conn, id.clone()));
                 flows::call_failed(self, &(conn, id));
             }
             Ticket::Opened(conn) => out.push(Out::IpcClose { conn }),
@@ -431,6 +438,7 @@ impl Machine for DaemonEngine {
                 || self.rotation.works_on(call)
                 || self.snapshot.works_on(call)
                 || self.waiters.works_on(call)
+                || self.workers.waits.works_on(call)
                 || self.key_directory.works_on(call)
         };
         for (conn, id) in self.calls.orphans(works_on) {
@@ -490,6 +498,7 @@ impl Machine for DaemonEngine {
             self.appends.deadline(),
             self.wakes.deadline(),
             self.waiters.deadline(),
+            self.workers.deadline(),
             self.outbox.deadline().filter(|_| sends),
             self.presence.deadline().filter(|_| sends),
         ];

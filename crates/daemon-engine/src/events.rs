@@ -221,6 +221,10 @@ log_events! {
     SessionRegistered "session.registered" Info { name: SessionName, agent: ClientKind }
     /// A session lost its last connection, or said goodbye.
     SessionKept "session.kept" Info { name: SessionName, agent: ClientKind }
+    /// A worker was created.
+    WorkerSpawned "worker.spawned" Info { name: SessionName }
+    /// A worker's result was stored.
+    WorkerEnded "worker.ended" Info { name: SessionName }
     /// A new key took a kept name over.
     SessionTakenOver "session.taken_over" Info { name: SessionName, agent: ClientKind }
     /// A kept session reached its end.

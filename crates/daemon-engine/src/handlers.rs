@@ -38,6 +38,7 @@ mod team;
 #[cfg(test)]
 mod tests;
 mod wake;
+mod worker;
 
 use messaging_core::code::Code;
 use messaging_core::secrets::Found;

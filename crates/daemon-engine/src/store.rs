@@ -37,5 +37,6 @@ pub(crate) mod spent;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
+pub(crate) mod workers;
 
 pub use schema::LAYOUT;

@@ -33,3 +33,4 @@ mod start;
 mod status;
 mod tasks;
 mod wake;
+mod workers;

@@ -271,6 +271,7 @@ impl Hook<'_> {
             limit: Count::clamped(LOOK),
             peer_turns: self.harness == Harness::Opencode && self.options.waiter.is_some(),
             peer: self.event.peer.clone(),
+            at_stop: false,
         };
         session.daemon.call::<NewsList>(&list).ok()
     }
@@ -285,7 +286,7 @@ impl Hook<'_> {
         print: impl FnOnce(&Value) -> bool,
         rng: &mut impl Random,
     ) -> Option<u64> {
-        let (event, NewsPage { mut entries, items, mark, has_waiter }) = (&self.event, page);
+        let (event, NewsPage { mut entries, items, mark, has_waiter, .. }) = (&self.event, page);
         let (address, unread) = (session.registered.address.clone(), session.registered.unread);
         let mut texts = Vec::new();
         let mut pushed = Vec::new();

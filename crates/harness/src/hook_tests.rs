@@ -99,6 +99,7 @@ impl Scene {
             cwd: None,
             channels: Vec::new(),
             beside: None,
+            is_worker: false,
         };
         vec![Found { record, shown: self.shown() }]
     }

@@ -22,4 +22,5 @@ pub mod shown;
 mod testing;
 pub mod turn;
 pub mod wake;
+pub mod worker;
 pub mod workspace;

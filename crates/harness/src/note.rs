@@ -108,6 +108,7 @@ pub fn write(
         NewsEntry::Item { item: InboxItem { consent, ..(*item).clone() }, from_terminal: false }
     });
     let task = |task: &TaskListItem| NewsEntry::Task {
+        worker: None,
         task: task.clone(),
         consent: class(&task.peer.person),
     };
@@ -183,7 +184,7 @@ struct Row {
 fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
     match entry {
         NewsEntry::Item { item, from_terminal } => item_row(item, *from_terminal, rng),
-        NewsEntry::Task { task, consent } => {
+        NewsEntry::Task { task, consent, .. } => {
             let (id, peer, state) = (task.id, address(&task.peer), word(task.status.state));
             let head = match task.role {
                 TaskRole::Requester => {

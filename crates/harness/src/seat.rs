@@ -6,6 +6,7 @@
 //! with its key; one that stands beside another has a seat of its own. See `docs/decisions/0027-a-seat-for-each-session.md`.
 
 pub mod conversations;
+pub mod worker;
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -63,6 +64,9 @@ pub struct Record {
     /// The key of the server's first seat, in a further seat for another conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
+    /// Whether the session is a worker's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_worker: bool,
 }
 
 impl Record {
@@ -149,8 +153,18 @@ impl Seat {
         // A path that is no text cannot be written down.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
         let (server, tier) = (family.me, SessionTier::Pull);
-        let mut record =
-            Record { key, server, agent, name, tier, ticket_file, cwd, channels, beside: None };
+        let mut record = Record {
+            key,
+            server,
+            agent,
+            name,
+            tier,
+            ticket_file,
+            cwd,
+            channels,
+            beside: None,
+            is_worker: false,
+        };
         let paths = || (1..=SEATS).map(|number| path_of(folder, &scope, host, number));
         let first = |path: PathBuf| Some((read(&path).filter(|it| it.beside.is_none())?, path));
         let own = paths().filter_map(first).find(|(found, _)| found.server == server);

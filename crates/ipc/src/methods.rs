@@ -147,6 +147,24 @@ macro_rules! for_each_method {
                 $crate::params::news::SettleNews => $crate::results::Done, news::settle, "ours, §11";
             NewsWait "news.wait" [Agent] Local Free Grant Any Anyone
                 $crate::params::news::WaitForNews => $crate::results::news::Waited, news::wait, "ours, §11";
+            WorkerSpawn "worker.spawn" [Agent] Local Free Grant Any Device
+                $crate::params::worker::Spawn => $crate::results::worker::Spawned, worker::spawn, "ours, §11";
+            WorkerStart "worker.start" [Agent] Local Free Grant Any Anyone
+                $crate::params::worker::Start => $crate::results::worker::OneWorker, worker::start, "ours, §11";
+            WorkerWatch "worker.watch" [Agent] Local Free Grant Any Anyone
+                $crate::params::worker::Watch => $crate::results::Done, worker::watch, "ours, §11";
+            WorkerReport "worker.report" [Agent] Local Free Grant Any Anyone
+                $crate::params::worker::Report => $crate::results::Done, worker::report, "ours, §11";
+            WorkerList "worker.list" [Agent] Local Key Grant Any Kept
+                $crate::params::worker::ListWorkers => $crate::results::worker::Workers, worker::list, "ours, §11";
+            WorkerWait "worker.wait" [Agent] Local Key Grant Any Kept
+                $crate::params::worker::WaitForWorkers => $crate::results::worker::WaitedWorkers, worker::wait, "ours, §11";
+            WorkerStop "worker.stop" [Agent] Local Key Grant Any Kept
+                $crate::params::worker::StopWorkers => $crate::results::worker::Workers, worker::stop, "ours, §11";
+            WorkerAwaitNews "worker.awaitNews" [Agent] Local Key Grant Any Anyone
+                $crate::params::worker::AwaitNews => $crate::results::worker::WorkerNews, worker::await_news, "ours, §11";
+            WorkerScope "worker.scope" [Human] Local Free Grant Any Kept
+                $crate::params::worker::SetScope => $crate::results::worker::OneWorker, worker::set_scope, "ours, §11";
             MailSearch "mail.search" [Human] View Free Grant Any Kept
                 $crate::params::archive::SearchMail => $crate::results::archive::MailHits, mail::search, "ours";
             MailExport "mail.export" [Human] View Free Grant Any Kept
@@ -422,6 +440,15 @@ mod tests {
                 "news.ack",
                 "news.settle",
                 "news.wait",
+                "worker.spawn",
+                "worker.start",
+                "worker.watch",
+                "worker.report",
+                "worker.list",
+                "worker.wait",
+                "worker.stop",
+                "worker.awaitNews",
+                "worker.scope",
                 "mail.search",
                 "mail.export",
                 "agents.message",

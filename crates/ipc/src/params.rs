@@ -20,6 +20,7 @@ pub mod people;
 pub mod session;
 pub mod task;
 pub mod team;
+pub mod worker;
 
 use messaging_core::json::{self, Misshape};
 use schemars::JsonSchema;

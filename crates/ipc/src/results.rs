@@ -17,6 +17,7 @@ pub mod request;
 pub mod session;
 pub mod task;
 pub mod team;
+pub mod worker;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -12,6 +12,7 @@ mod target;
 pub use bounded::{Count, Printable, True};
 pub use key::{Email, Metadata, Sas, Secret, SessionKey};
 pub use messaging_core::bounded::{List, Str};
+pub(crate) use nullable::or_null;
 pub use nullable::{Nullable, OrNull};
 pub use target::{Conversation, Room, Target};
 

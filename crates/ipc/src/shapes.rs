@@ -16,6 +16,7 @@ mod notice;
 mod peer;
 mod task;
 mod team;
+mod worker;
 
 pub use a2a::{A2aObject, Content, Part, TaskStatus};
 pub use chat::{ChatLine, ConversationKind, ConversationView, Direction, LineState};
@@ -40,3 +41,6 @@ pub use peer::{
 };
 pub use task::{FollowUp, TaskDelivery, TaskListItem, TaskRecord, TaskRole};
 pub use team::{InviteView, Member};
+pub use worker::{
+    EndReason, Kinship, REPLY_EXTENSION, Worker, WorkerResult, WorkerScope, WorkerState,
+};

@@ -54,7 +54,21 @@ fn example(method: Method) -> Value {
             json!({"key": key, "unanswered": true, "limit": 1, "before": {"at": 1, "id": ULID}})
         }
         ContactsFind => json!({"query": "bo", "limit": 25, "local": true}),
-        NewsList => json!({"key": key, "limit": 100, "peerTurns": true, "peer": "bob"}),
+        NewsList => {
+            json!({"key": key, "limit": 100, "peerTurns": true, "peer": "bob", "atStop": true})
+        }
+        WorkerSpawn => {
+            json!({"key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t", "prompt": "p",
+            "scope": "own", "harness": "codex", "cwd": "/src", "branch": "b", "noPush": true, "idempotencyKey": "i"})
+        }
+        WorkerStart | WorkerWatch => json!({"keeperKey": key}),
+        WorkerReport => json!({"keeperKey": key, "output": "o", "cut": true,
+            "end": {"reason": "signaled", "exit": 137, "signal": 9, "stderr": "e"}}),
+        WorkerList => json!({"key": key, "all": true}),
+        WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),
+        WorkerStop => json!({"key": key, "names": ["w"], "all": true}),
+        WorkerAwaitNews => json!({"key": key, "waitMs": 1}),
+        WorkerScope => json!({"name": "w", "scope": "none"}),
         NewsAck => json!({"key": key, "ids": [ULID], "read": [ULID], "pointers": [], "asOf": 1}),
         NewsSettle => json!({"key": key, "sent": true, "upTo": 1, "peer": "bob"}),
         NewsWait => json!({"key": key, "peerTurns": true}),

@@ -45,7 +45,11 @@ impl Program {
 
 /// Runs the program that the arguments name, `built_as` when they name none. `args` begins with the program's name.
 pub fn main(built_as: Program, args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let (program, args) = choose(built_as, args.into_iter().collect());
+    let args: Vec<OsString> = args.into_iter().collect();
+    if let Some(status) = messaging_cli::run_if_keeper(&args) {
+        return status;
+    }
+    let (program, args) = choose(built_as, args);
     match program {
         Program::CommandLine => {
             fatal::exit_on_panic(Logger::stderr(Level::Error), "cli.fatal");

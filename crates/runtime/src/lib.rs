@@ -5,7 +5,7 @@
 //!
 //! [`clock`] reads time, [`entropy`] random bytes, [`log`] writes JSON lines, [`fatal`] ends the process when it can no
 //! longer trust itself, [`stop`] hears that it should end, [`files`] asks for room for sockets, [`process`] tells what this one
-//! uses, [`family`] who started whom; [`lock`] keeps others off a file; [`variables`] reads the environment.
+//! uses, [`family`] who started whom, [`group`] controls process groups; [`lock`] keeps others off a file; [`variables`] reads the environment.
 #![forbid(unsafe_code)]
 
 pub mod clock;
@@ -13,6 +13,7 @@ pub mod entropy;
 pub mod family;
 pub mod fatal;
 pub mod files;
+pub mod group;
 pub mod lock;
 pub mod log;
 pub mod process;

@@ -101,8 +101,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// agent was last told. Then takes all that the result shows off the daemon's news.
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(Session { key, .. }) = self.link().session().await else { return };
-        let list =
-            ListNews { key: key.clone(), limit: Count::clamped(20), peer_turns: false, peer: None };
+        let list = ListNews {
+            key: key.clone(),
+            limit: Count::clamped(20),
+            peer_turns: false,
+            peer: None,
+            at_stop: false,
+        };
         // A result is worth giving without its news.
         let Ok(page) = self.ask::<NewsList>(&list).await else { return };
         let mut ids = std::mem::take(&mut self.state().changes.shown);

@@ -110,6 +110,7 @@ fn lineage(stream: &UnixStream) -> Lineage {
     let Some(family) = pid.and_then(Family::of) else { return Lineage::default() };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
     Lineage {
+        process: Some(id(family.me)),
         host: family.agents_host().map(id),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
     }

@@ -75,7 +75,7 @@ fn the_version_needs_no_home() {
     let version = env!("CARGO_PKG_VERSION");
     let (code, stdout, _) = run(messagingd(&["--version"]).env_remove("HOME"));
     assert_eq!(code, Some(0));
-    let line = format!("messagingd {version} (store schema 3, protocol messaging/1)\n");
+    let line = format!("messagingd {version} (store schema 4, protocol messaging/1)\n");
     assert!(stdout.ends_with(&line), "{stdout}");
     let (code, stdout, _) = run(messagingd(&["--version", "--json"]).env_remove("HOME"));
     assert_eq!(code, Some(0));

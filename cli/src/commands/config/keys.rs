@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 22] = [
+const SETTINGS: [(&str, &str, &str); 23] = [
     ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
@@ -19,6 +19,7 @@ const SETTINGS: [(&str, &str, &str); 22] = [
     ("outbound.causalLimit", "200", "a number up to 100000, or 0 for no limit"),
     ("local.perMinute", "240", "a number up to 1000000, or 0 for no limit"),
     ("local.pairLimit", "60", "a number up to 1000000, or 0 for no limit"),
+    ("workers.max", "16", "a number up to 100, or 0 to forbid workers"),
     ("retention.readDays", "14", DAYS),
     ("retention.orphanedDays", "14", DAYS),
     ("retention.sentDays", "30", "a number of days from 8 to 365"),

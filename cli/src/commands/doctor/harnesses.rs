@@ -45,6 +45,15 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
     checks
 }
 
+/// Whether a harness has our hooks, for the user or for a folder.
+pub(in crate::commands) fn is_set_up(context: &Context, harness: &str, folder: &Path) -> bool {
+    let (Ok(places), Ok(harness)) = (places(context), Harness::from_str(harness, false)) else {
+        return false;
+    };
+    let has_hooks = |scope| matches!(Installed::read(harness, &scope, &places), Ok(Some(found)) if found.has_hooks);
+    scopes(&folder.canonicalize().unwrap_or_default(), &places).into_iter().any(has_hooks)
+}
+
 /// The user's scope, the current folder, and its repository's top folder.
 fn scopes(here: &Path, places: &Places) -> Vec<Scope> {
     let top = here.ancestors().find(|folder| folder.join(".git").exists());

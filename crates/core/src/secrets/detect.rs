@@ -30,6 +30,12 @@ pub(super) fn find(text: &[u8]) -> Option<Kind> {
     found
 }
 
+/// Returns the kind of the credential that starts `text`, which follows the byte `before`.
+pub(super) fn at(before: Option<u8>, text: &[u8]) -> Option<Kind> {
+    let mut detectors = starting_with(*text.first()?).iter();
+    detectors.find(|detector| detector.fits(before, text)).map(|detector| detector.kind)
+}
+
 /// Whether `text` holds a credential of this very kind.
 #[cfg(test)]
 pub(super) fn holds(kind: Kind, text: &[u8]) -> bool {

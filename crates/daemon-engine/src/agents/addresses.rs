@@ -11,6 +11,7 @@ use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, View};
 
 use crate::agents::presence;
+use crate::clients::lineage::Counterpart;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
 use crate::realm::{self, Device, Recipient};
@@ -229,6 +230,19 @@ pub(crate) fn listed_at<'e>(
     let mut known = named(engine, view, &to.person, name)?;
     known.retain(|known| known.device.machine == to.device);
     Ok(known.pop())
+}
+
+/// Classifies a session on another device, for the check of a scope.
+pub(crate) fn remote(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    other: &Recipient,
+) -> Result<Counterpart<'static>, StoreError> {
+    if engine.own().is_none_or(|(_, own)| own != other.person) {
+        return Ok(Counterpart::Other);
+    }
+    let is_terminal = listed_at(engine, view, other)?.is_some_and(|known| known.is_terminal());
+    Ok(if is_terminal { Counterpart::Person } else { Counterpart::Own })
 }
 
 /// The error for a label that matches several of a person's devices.

@@ -15,12 +15,12 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::TaskRole;
+use messaging_ipc::shapes::{TaskRole, WorkerScope};
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
-use crate::agents::addresses;
 use crate::agents::tasks::view as task_view;
+use crate::agents::{addresses, workers};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::{chats, consent};
@@ -80,8 +80,12 @@ pub(crate) fn line_filed(
     let RoomKey::Channel(id) = &line.room else { return Ok(()) };
     let Some(channel) = channels::local_name(cx.tx, id)? else { return Ok(()) };
     let author = line.agent.as_ref().filter(|_| engine.is_me(&line.device));
+    let is_own_person =
+        line.agent.is_none() && engine.own().is_some_and(|(_, own)| own == line.person);
     for session in sessions::in_channel(cx.tx, &channel)? {
-        if author != Some(&session.name) {
+        let may_hear =
+            is_own_person || session.tree.scope.is_none_or(|scope| scope == WorkerScope::Team);
+        if author != Some(&session.name) && may_hear {
             news::add(cx.tx, session.id, Kind::Line, line.id)?;
         }
     }
@@ -110,6 +114,7 @@ pub(crate) fn list(
     }
     entries.sort_by_key(|entry| match entry {
         NewsEntry::Item { from_terminal: true, .. } => 0,
+        NewsEntry::Item { item, .. } if item.steer_key.is_some() => 0,
         NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } => 1,
         NewsEntry::Item { .. } => 2,
         NewsEntry::Line { .. } => 3,
@@ -144,7 +149,7 @@ fn items(
 /// The guarded person in whose peer turn the task of an entry runs.
 fn peer_of(entry: &NewsEntry) -> Option<&PersonId> {
     match entry {
-        NewsEntry::Task { task, consent: ConsentClass::Guarded }
+        NewsEntry::Task { task, consent: ConsentClass::Guarded, .. }
             if task.role == TaskRole::Executor =>
         {
             Some(&task.peer.person)
@@ -174,7 +179,10 @@ fn entry(
             let task = tasks::get(view, &row.id, TaskRole::Requester)?;
             let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
             let consent = class_of(engine, view, &task.peer_person, now)?;
-            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent }))
+            let worker = crate::store::workers::by_task(view, &task.id)?;
+            let worker =
+                worker.map(|row| workers::view(engine, view, row).map(Box::new)).transpose()?;
+            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker }))
         }
         Kind::Executed => {
             let Some(task) = tasks::get(view, &row.id, TaskRole::Executor)? else {
@@ -184,7 +192,7 @@ fn entry(
             let request = inbox::by_id(view, &task.request_id)?;
             let consent = request.and_then(|request| ConsentClass::parse(&request.consent?));
             let consent = consent.unwrap_or(ConsentClass::Guarded);
-            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent }))
+            Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker: None }))
         }
         Kind::Undelivered => match sent::get(view, &row.id)? {
             Some(sent) => Ok(Some(failed_send(&sent))),

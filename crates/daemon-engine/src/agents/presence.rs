@@ -12,6 +12,7 @@ use messaging_core::presence::{
 use messaging_core::seal::{self, PresenceRequest};
 use messaging_core::time::{Mono, Ms};
 use messaging_core::verify::Verified;
+use messaging_ipc::shapes::WorkerScope;
 use messaging_store::StoreError;
 use messaging_wire::text;
 
@@ -86,7 +87,9 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     // A store that was rolled back must not fall silent behind its own past: the clock lifts the number over it.
     let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
     kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
-    let rows = sessions::open(cx.tx)?;
+    let mut rows = sessions::open(cx.tx)?;
+    // The relay never learns the names of workers that other devices cannot reach.
+    rows.retain(|row| row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own));
     let id = cx.ulid();
     let Ok(ready) = engine.ready() else { return Ok(()) };
     let Some((realm, anchor)) = ready.realm.id().zip(ready.realm.anchor()) else {

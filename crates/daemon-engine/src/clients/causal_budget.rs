@@ -146,6 +146,27 @@ pub(crate) fn acted(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), Stor
     causal_budget::set_run(cx.tx, session, &run)
 }
 
+/// Makes a worker's messages count against the chain of the request that started it.
+pub(crate) fn inherit(
+    cx: &mut Ctx<'_, '_>,
+    worker: SessionId,
+    request: &Ulid,
+) -> Result<(), StoreError> {
+    let root = causal_budget::get(cx.tx, request)?.map(|trace| trace.root);
+    let run = causal_budget::run(cx.tx, worker)?;
+    causal_budget::set_run(cx.tx, worker, &Run { root, ..run })
+}
+
+/// Makes a session below a worker use the worker's budget.
+pub(crate) fn share(
+    cx: &mut Ctx<'_, '_>,
+    session: SessionId,
+    worker: SessionId,
+) -> Result<(), StoreError> {
+    let run = causal_budget::run(cx.tx, worker)?;
+    causal_budget::set_run(cx.tx, session, &run)
+}
+
 /// Starts a new causal budget for every local agent, because the person wrote in their own
 /// conversation.
 pub(crate) fn person_spoke(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {

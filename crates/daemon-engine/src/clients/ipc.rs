@@ -112,21 +112,30 @@ impl Ipc {
         Some(self.connections.get(&conn)?.held.get(key_hash)?.session)
     }
 
+    /// Returns a client's process and its ancestors.
+    pub(crate) fn lineage(&self, conn: ConnId) -> Lineage {
+        self.connections.get(&conn).map(|connection| connection.lineage.clone()).unwrap_or_default()
+    }
+
+    /// Records a process whose descendants are not the person.
+    pub(crate) fn add_host(&mut self, host: ProcessId) {
+        self.hosts.insert(host);
+        if self.hosts.len() > HOSTS
+            && let Some(oldest) = self.hosts.iter().copied().min_by_key(|host| host.start)
+        {
+            self.hosts.remove(&oldest);
+        }
+    }
+
     /// Makes a session's key this connection's.
     pub(crate) fn hold(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
+        // On the other socket a person's own program may speak for a session too.
+        let agent =
+            self.connections.get(&conn).filter(|it| it.tier == Tier::Agent && !row.is_cli());
+        if let Some(host) = agent.and_then(|connection| connection.lineage.host) {
+            self.add_host(host);
+        }
         if let Some(connection) = self.connections.get_mut(&conn) {
-            // On the other socket a person's own program may speak for a session too.
-            if let Some(host) = connection.lineage.host
-                && connection.tier == Tier::Agent
-                && !row.is_cli()
-            {
-                self.hosts.insert(host);
-                if self.hosts.len() > HOSTS
-                    && let Some(oldest) = self.hosts.iter().copied().min_by_key(|host| host.start)
-                {
-                    self.hosts.remove(&oldest);
-                }
-            }
             let held = connection.held.entry(row.key_hash.clone()).or_insert(Held {
                 key,
                 session: row.id,

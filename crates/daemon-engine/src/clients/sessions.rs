@@ -7,9 +7,11 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::jcs;
-use messaging_core::presence::{Activity, Tier};
+use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_core::time::Ms;
+use messaging_ipc::error::Refusal;
 use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
@@ -18,7 +20,7 @@ use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::host;
-use crate::store::sessions::{self, SessionId, SessionRow, Tenure};
+use crate::store::sessions::{self, SessionId, SessionRow, Tenure, Tree};
 use crate::store::{inbox, news};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
@@ -44,6 +46,8 @@ pub(crate) struct Wish {
     pub(crate) channels: Option<Vec<ChannelName>>,
     /// Without it, an open session stays as it is.
     pub(crate) hooks: Option<bool>,
+    /// Where a new session belongs, if its client runs below a worker.
+    pub(crate) tree: Tree,
 }
 
 /// The session that a registration gave.
@@ -72,6 +76,13 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         host::check_key(cx, known.as_ref(), &wish.name, tenure)?;
     }
     if let Some(known) = &known {
+        if known.tree.is_worker {
+            if known.closed_at.is_some() {
+                return Err(Halt::refused(Code::UnknownSession, "this worker has ended"));
+            }
+            wish.agent = known.agent.clone();
+        }
+        wish.tree = known.tree;
         wish.folder = wish.folder.or_else(|| known.folder.clone());
         wish.channels = wish.channels.or_else(|| Some(known.channels.clone()));
     }
@@ -82,8 +93,8 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         wish.hooks = wish.hooks.or(Some(open.hooks));
         let since = if open.state == wish.state { open.since } else { now };
         let (id, name) = (open.id, open.name.clone());
-        let wished = open.wished.clone();
-        let mut row = SessionRow { id, since, wished, ..row_of(wish, name, now) };
+        let (wished, title) = (open.wished.clone(), open.title.clone());
+        let mut row = SessionRow { id, since, wished, title, ..row_of(wish, name, now) };
         if let (Some(tenure), Some(held)) = (&mut row.tenure, &open.tenure) {
             // An older ticket does not shorten the session's lifetime.
             tenure.until = tenure.until.max(held.until);
@@ -100,11 +111,8 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         Some(tenure) => (wish.name.clone(), host::predecessor(cx, &wish.name, tenure)?),
         None => name_for(cx.tx, &wish)?,
     };
-    if predecessor.is_none() && sessions::count_open(cx.tx)? >= MAX_SESSIONS {
-        return Err(Halt::refused(
-            Code::RateLimited,
-            "this device has the maximum of 200 sessions",
-        ));
+    if predecessor.is_none() {
+        check_room(cx.tx)?;
     }
     if let Some(old) = &predecessor {
         forget_conversation(cx, old)?;
@@ -120,8 +128,11 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         }
         None => row.id = sessions::insert(cx.tx, &row)?,
     }
-    // Starting a client is a person's action.
-    causal_budget::acted(cx, row.id)?;
+    match row.tree.parent {
+        Some(worker) => causal_budget::share(cx, row.id, worker)?,
+        // Starting a client is a person's action.
+        None => causal_budget::acted(cx, row.id)?,
+    }
     let (name, agent) = (row.name.clone(), row.agent.clone());
     match &predecessor {
         Some(old) => {
@@ -133,6 +144,57 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         None => cx.log(LogEvent::SessionRegistered { name, agent }),
     }
     Ok(Registered { row, taken_over: predecessor.is_some(), changed: true })
+}
+
+fn check_room(view: &View<'_>) -> CallResult<()> {
+    if sessions::count_open(view)? >= MAX_SESSIONS {
+        return Err(Halt::refused(
+            Code::RateLimited,
+            "this device has the maximum of 200 sessions",
+        ));
+    }
+    Ok(())
+}
+
+/// The properties of a new worker's session.
+pub(crate) struct NewWorker {
+    pub(crate) key_hash: String,
+    pub(crate) name: SessionName,
+    pub(crate) agent: ClientKind,
+    pub(crate) parent: SessionId,
+    pub(crate) scope: WorkerScope,
+    pub(crate) title: String,
+}
+
+/// Adds a worker's session under exactly its name: no suffix, and no takeover.
+///
+/// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
+pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
+    let NewWorker { key_hash, name, agent, parent, scope, title } = new;
+    if sessions::by_name(cx.tx, &name)?.is_some() || sessions::by_key(cx.tx, &key_hash)?.is_some() {
+        let words = format!("the name \"{name}\" is in use by another agent");
+        return Err(Refusal::new(Code::InvalidState, words).into());
+    }
+    check_room(cx.tx)?;
+    let wish = Wish {
+        key_hash,
+        agent,
+        name: name.clone(),
+        tier: Tier::Pull,
+        state: Activity::Busy,
+        repo: None,
+        branch: None,
+        doing: None,
+        features: vec![TASKS.to_owned()],
+        host: None,
+        tenure: None,
+        folder: None,
+        channels: None,
+        hooks: None,
+        tree: Tree { parent: Some(parent), scope: Some(scope), is_worker: true },
+    };
+    let row = SessionRow { title: Some(title), ..row_of(wish, name, cx.wall()) };
+    Ok(SessionRow { id: sessions::insert(cx.tx, &row)?, ..row })
 }
 
 fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
@@ -156,6 +218,8 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
         wished: Some(wish.name),
         channels: wish.channels.unwrap_or_default(),
         hooks: wish.hooks == Some(true),
+        tree: wish.tree,
+        title: None,
     }
 }
 
@@ -164,7 +228,9 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
 /// A kept session with a folder is replaced only from that folder, under its exact name.
 fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<SessionRow>)> {
     let Wish { name: wished, agent, folder, .. } = wish;
-    if let Some(folder) = folder
+    // A harness below a worker must not inherit the mail of one of the person's own agents.
+    let may_take_over = wish.tree.parent.is_none();
+    if let Some(folder) = folder.as_ref().filter(|_| may_take_over)
         && let Some(kept) = sessions::kept_in(view, folder, wished, agent)?
     {
         return Ok((kept.name.clone(), Some(kept)));
@@ -172,7 +238,10 @@ fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<Ses
     match sessions::by_name(view, wished)? {
         None => return Ok((wished.clone(), None)),
         Some(holder)
-            if holder.kept_at.is_some() && holder.agent == *agent && holder.folder.is_none() =>
+            if may_take_over
+                && holder.kept_at.is_some()
+                && holder.agent == *agent
+                && holder.folder.is_none() =>
         {
             return Ok((wished.clone(), Some(holder)));
         }
@@ -196,10 +265,10 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
 }
 
-/// Keeps a session for a day after its last connection closes. A terminal's session needs no
-/// connection and stays live. Returns whether the session became kept.
+/// Keeps a session for a day after its last connection closes. A terminal's or a worker's
+/// session needs no connection and stays live. Returns whether the session became kept.
 pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
-    if row.is_cli() || row.kept_at.is_some() || row.closed_at.is_some() {
+    if row.is_cli() || row.tree.is_worker || row.kept_at.is_some() || row.closed_at.is_some() {
         return Ok(false);
     }
     let now = cx.wall();
@@ -228,7 +297,13 @@ pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), S
     if !row.is_cli() {
         return keep(cx, row).map(drop);
     }
+    end(cx, row)
+}
+
+/// Ends a session and drops its news.
+pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     close(cx, row)?;
+    cx.stir(row.id);
     news::clear(cx.tx, row.id)?;
     sessions::forget_bare(cx.tx, row.id)
 }
@@ -269,8 +344,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
                 changed = true;
             }
             None if !row.is_cli() && !engine.ipc.holds(&row) => {
-                keep(cx, &row)?;
-                changed = true;
+                changed |= keep(cx, &row)?;
             }
             _ => {}
         }

@@ -86,6 +86,9 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
         wake: row.wake,
         // A summary that a later release wrote differently is left out.
         chain: row.chain.as_ref().and_then(|chain| DelegationSummary::deserialize(chain).ok()),
+        relation: row.relation,
+        steer_key: row.steer_key.clone(),
+        require_reply: row.require_reply,
         sent_at: row.ts,
         at: row.arrived_at,
         exp: row.exp,

@@ -27,6 +27,7 @@ pub(super) const KEYS: &[&str] = &[
     "outbound.causalLimit",
     "local.perMinute",
     "local.pairLimit",
+    "workers.max",
     "retention.readDays",
     "retention.orphanedDays",
     "retention.sentDays",

@@ -28,6 +28,7 @@ pub(super) struct Written {
     wake: RawWake,
     outbound: RawOutbound,
     local: RawLocal,
+    workers: RawWorkers,
     retention: RawRetention,
     identity: RawIdentity,
     ipc: RawIpc,
@@ -65,6 +66,12 @@ struct RawWake {
 struct RawOutbound {
     refuse_secrets: Option<bool>,
     causal_limit: Option<u64>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "camelCase", default)]
+struct RawWorkers {
+    max: Option<u64>,
 }
 
 #[derive(Deserialize, Default)]
@@ -158,6 +165,7 @@ impl Written {
             wake_commands: wake_commands::read(self.wake.hosts.as_ref())?,
             refuse_secrets: self.outbound.refuse_secrets.unwrap_or(defaults.refuse_secrets),
             causal_limit: cap(self.outbound.causal_limit, 200, 100_000, "outbound.causalLimit")?,
+            max_workers: within(self.workers.max, 16, 0, 100, "workers.max")?.into(),
             local: LocalLimits {
                 per_minute: cap(self.local.per_minute, 240, 1_000_000, "local.perMinute")?,
                 per_pair: cap(self.local.pair_limit, 60, 1_000_000, "local.pairLimit")?,

@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{
     Answer, Call, Handled, agents, card, channel, contact, contacts, conv, daemon, device,
     directory, events, grant, identity, inbox, item, mail, msg, news, no_session, notice, people,
-    person, request, screen, search, sent, session, task, team, wake,
+    person, request, screen, search, sent, session, task, team, wake, worker,
 };
 use crate::clients::ipc::Reply;
 use crate::clients::sessions;

@@ -22,11 +22,12 @@ use super::{Answer, Call, Handled, field};
 use crate::agents::addresses::{self, Found, Known};
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
+use crate::clients::lineage::{self, Counterpart};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::realm::Recipient;
 use crate::store::news;
-use crate::store::sessions::SessionRow;
+use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::transport::outbound;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -78,6 +79,9 @@ pub(super) fn send(
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
     let (to, expect) =
         resolve_recipient(engine, cx, (address, pinned), &about, params.wake.unwrap_or(true))?;
+    if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
+        check_scope(engine, cx, session, &to)?;
+    }
     let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
     let place = causal_budget::place(engine, cx, session, &to, &ties)?;
@@ -118,6 +122,25 @@ pub(super) fn send(
     };
     repeat.remember(cx, &result)?;
     Ok(Answer::Now(result))
+}
+
+/// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other.
+fn check_scope(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    from: &SessionRow,
+    to: &Recipient,
+) -> CallResult<()> {
+    let name = to.agent.as_ref().filter(|_| engine.is_me(&to.device));
+    match name.map(|name| sessions::by_name(cx.tx, name)).transpose()? {
+        Some(Some(local)) if !local.is_cli() => {
+            lineage::check_send(cx.tx, from, Counterpart::Local(&local))
+        }
+        // Its own terminal, or a session that is gone and refuses the message itself.
+        Some(_) => Ok(()),
+        None if from.tree.scope.is_none() => Ok(()),
+        None => lineage::check_send(cx.tx, from, addresses::remote(engine, cx.tx, to)?),
+    }
 }
 
 /// What a message has to do with a task.

@@ -11,7 +11,7 @@ use messaging_ipc::scalars::List;
 use super::inbox::own;
 use super::{Answer, Call, Handled};
 use crate::agents::news::{self, offers};
-use crate::clients::sessions;
+use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{self, Audience};
 use crate::store::{news as rows, sessions as session_rows};
@@ -31,11 +31,14 @@ pub(super) fn list(
         None if params.peer_turns => Audience::Session,
         None => Audience::All,
     };
+    let unanswered =
+        if params.at_stop { inbox::unanswered(cx.tx, session, cx.wall())? } else { Vec::new() };
     Ok(Answer::Now(NewsPage {
         entries: news::list(engine, cx, session, audience, params.limit.as_usize())?,
         items: inbox::count_unseen(cx.tx, session, audience)?,
         mark: rows::mark(cx.tx)?,
         has_waiter: engine.waiters.has(session),
+        unanswered: unanswered.iter().map(views::item).collect(),
     }))
 }
 

@@ -12,7 +12,8 @@ use crate::events::LogEvent;
 use crate::turn::ctx::{CallResult, Ctx};
 
 /// The methods that send what their caller wrote.
-const SENDING: [Method; 6] = [
+const SENDING: [Method; 7] = [
+    Method::WorkerSpawn,
     Method::MsgSend,
     Method::TaskUpdate,
     Method::TaskCancel,
@@ -26,7 +27,9 @@ const SENDING: [Method; 6] = [
 /// Errors: `invalid_request` for bytes that are none; the parameters' shape refuses them before.
 pub(super) fn screen(method: Method, params: Option<&Value>) -> Result<Option<Found>, Failure> {
     match params {
-        Some(params) if SENDING.contains(&method) => scan(params, &["key"]),
+        Some(params) if SENDING.contains(&method) => {
+            scan(params, &["key", "workerKey", "keeperKey"])
+        }
         _ => Ok(None),
     }
 }

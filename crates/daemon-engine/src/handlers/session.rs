@@ -11,14 +11,17 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::session::Registered;
 use messaging_ipc::scalars::{List, Nullable, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
+use messaging_store::{StoreError, View};
 use serde_json::Value;
 
 use super::{Answer, Call, Handled, field};
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, Wish};
 use crate::engine::DaemonEngine;
-use crate::store::{inbox, sessions as rows};
+use crate::store::sessions::{self as rows, Tree};
+use crate::store::{inbox, workers};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::input::ProcessId;
 
 /// What a terminal's mailbox registers as.
 const CLI: &str = "cli";
@@ -46,13 +49,23 @@ pub(super) fn register(
     }
     let (key, hooks) = (params.key.clone(), params.hooks);
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
+    let conversation = params.conversation.clone();
     let mut wish = wish(params)?;
+    wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
     if let Some((name, tenure)) = ticket {
         (wish.name, wish.tenure) = (name, Some(tenure));
     }
     let registered = sessions::register(cx, wish)?;
     let row = registered.row;
     engine.ipc.hold(call.conn(), key.clone(), &row);
+    // The id becomes an argument of the harness, so it must not look like an option.
+    if let Some(id) = conversation.filter(|id| !id.as_str().starts_with('-'))
+        && let Some(mut worker) =
+            workers::get(cx.tx, row.id)?.filter(|it| it.conversation.is_none())
+    {
+        worker.conversation = Some(id.as_str().to_owned());
+        workers::update(cx.tx, &worker)?;
+    }
     if hooks == Some(false) && engine.waiters.dismiss(cx, row.id) {
         engine.presence.changed();
     }
@@ -71,7 +84,20 @@ pub(super) fn register(
     }))
 }
 
-/// Changes what a session shows. Whoever reports on a session is at work there: its messages are on a new beginning.
+/// Returns the place of a new session whose client descends from a worker's keeper.
+fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreError> {
+    let running = workers::running(view)?;
+    let worker = ancestors.iter().find_map(|id| running.iter().find(|row| row.keeper == Some(*id)));
+    let parent = worker.map(|worker| rows::get(view, worker.session)).transpose()?.flatten();
+    Ok(parent.map_or_else(Tree::default, |row| Tree {
+        parent: Some(row.id),
+        scope: row.tree.scope,
+        is_worker: false,
+    }))
+}
+
+/// Changes what a session shows. This counts as an act of the person, and starts a new causal
+/// budget, unless the session is a worker or runs below one.
 pub(super) fn update(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -97,7 +123,10 @@ pub(super) fn update(
         cx.stir(row.id);
         engine.presence.changed();
     }
-    causal_budget::acted(cx, row.id)?;
+    if row.tree.parent.is_none() {
+        causal_budget::acted(cx, row.id)?;
+    }
+    engine.workers.waits.prompted(cx, row.id);
     Ok(Answer::Now(Done::OK))
 }
 
@@ -157,6 +186,7 @@ fn wish(params: Register) -> CallResult<Wish> {
         folder: params.folder.map(|folder| folder.as_str().to_owned()),
         channels: params.channels.map(List::into_vec),
         hooks: params.hooks,
+        tree: Tree::default(),
     })
 }
 

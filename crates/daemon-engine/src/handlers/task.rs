@@ -19,6 +19,7 @@ use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, Cursor, Filter, TaskRow};
+use crate::store::workers;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// One task of a session; of two roles, the executor's unless the other is asked for.
@@ -142,6 +143,11 @@ pub(super) fn update(
 ) -> Handled<OneTask> {
     let session = call.session()?;
     let row = executed(cx, session, &params.task_id)?;
+    let is_own_task = || workers::by_task(cx.tx, &row.id).map(|worker| worker.is_some());
+    if params.state.is_some_and(|state| state.is_terminal()) && is_own_task()? {
+        let words = "a worker's task ends when the worker exits; print the result and exit";
+        return Err(Halt::refused(Code::InvalidState, words));
+    }
     executor::check(&row, params.state, params.artifact.is_some())?;
     call.refuse_secrets(cx)?;
     let state = params.state.map(|state| (state, params.message.map(|parts| json!(parts))));

@@ -14,12 +14,13 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::seal::Opened;
 use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
+use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION};
 use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{line, task};
 use crate::agents::{addresses, stages, wake};
-use crate::clients::{causal_budget, subscriptions, views};
+use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds::{self, Asked};
 use crate::people::consent::requests::{self, Taken};
@@ -27,7 +28,7 @@ use crate::people::consent::{cards, chain_persons, judge, sync};
 use crate::realm::{self, Device, Recipient};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{contacts, held, sent, suggestions};
+use crate::store::{contacts, held, sent, suggestions, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::Ctx;
 
@@ -236,7 +237,7 @@ pub(super) fn admit(
         Decision::Refuse(code) => return Ok(Verdict::Refuse(code)),
         // Nor has a held one been counted by the loop guard.
         Decision::Hold => {
-            return Ok(match session_for(cx, letter)? {
+            return Ok(match session_for(engine, cx, letter, &sender)? {
                 Ok(session) => Verdict::Hold { sender, session },
                 Err(code) => Verdict::Refuse(code),
             });
@@ -257,13 +258,40 @@ fn replies(cx: &Ctx<'_, '_>, letter: &Arrived<'_>) -> Result<bool, StoreError> {
     Ok(sent.is_some_and(|sent| sent.to_device == letter.envelope.from.device))
 }
 
-/// The session that a message is for.
-fn session_for(
+/// Whether a worker's scope excludes the sender. Local mail was checked when it was sent.
+fn is_out_of_scope(
+    engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
+    sender: &Device,
+    session: &SessionRow,
+) -> Result<bool, StoreError> {
+    if session.tree.scope.is_none() || engine.is_me(&sender.machine) {
+        return Ok(false);
+    }
+    let about = letter.envelope.sealed().and_then(|sealed| sealed.reply_to);
+    let answered = about.map(|id| sent::get(cx.tx, &id)).transpose()?.flatten();
+    if answered
+        .is_some_and(|sent| sent.session == Some(session.id) && sent.to_device == sender.machine)
+    {
+        return Ok(false);
+    }
+    let from = addresses::remote(engine, cx.tx, &Recipient::of(sender, Some(letter.from.clone())))?;
+    Ok(lineage::excluding(cx.tx, session, from)?.is_some())
+}
+
+/// The session that a message is for.
+fn session_for(
+    engine: &DaemonEngine,
+    cx: &Ctx<'_, '_>,
+    letter: &Arrived<'_>,
+    sender: &Device,
 ) -> Result<Result<SessionRow, Code>, StoreError> {
     Ok(match sessions::by_name(cx.tx, letter.to)? {
         None => Err(Code::UnknownSession),
+        Some(session) if is_out_of_scope(engine, cx, letter, sender, &session)? => {
+            Err(Code::UnknownSession)
+        }
         // A terminal cannot do tasks.
         Some(session) if letter.payload.kind == MessageKind::Task && session.is_cli() => {
             Err(Code::Refused)
@@ -280,7 +308,7 @@ pub(super) fn enter(
     sender: Device,
     class: ConsentClass,
 ) -> Result<Result<Admitted, Code>, StoreError> {
-    let session = match session_for(cx, letter)? {
+    let session = match session_for(engine, cx, letter, &sender)? {
         Ok(session) => session,
         Err(code) => return Ok(Err(code)),
     };
@@ -343,7 +371,22 @@ pub(super) fn keep(
     let is_person = is_terminal(engine, cx, &sender, letter.from)?;
     let message = &payload.message;
     let reply_to = envelope.sealed().and_then(|sealed| sealed.reply_to);
+    // From this device's own rows only: nothing that a sender writes can claim a relation.
+    let local = engine
+        .is_me(&sender.machine)
+        .then(|| sessions::by_name(cx.tx, letter.from))
+        .transpose()?
+        .flatten();
+    let relation =
+        local.map(|from| lineage::kinship(cx.tx, &from, &session)).transpose()?.flatten();
+    let steered = (relation == Some(Kinship::Parent))
+        .then(|| workers::get(cx.tx, session.id))
+        .transpose()?
+        .flatten();
     let row = InboxRow {
+        relation,
+        steer_key: steered.map(|worker| worker.steer_key),
+        require_reply: letter.raw["message"]["metadata"][REPLY_EXTENSION]["required"].as_bool(),
         seq: 0,
         id: envelope.id,
         from_device: sender.machine,

@@ -5,6 +5,7 @@ use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
+use messaging_ipc::shapes::Kinship;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
@@ -71,13 +72,20 @@ pub(crate) struct InboxRow {
     pub(crate) ts: Ms,
     pub(crate) arrived_at: Ms,
     pub(crate) exp: Ms,
+    /// The sender's place in the recipient's tree of workers.
+    pub(crate) relation: Option<Kinship>,
+    /// The recipient's steer key, on its parent's messages.
+    pub(crate) steer_key: Option<String>,
+    /// Whether the sender requires a reply, or only asks for one.
+    pub(crate) require_reply: Option<bool>,
     /// The final state of its task, once that has ended. Read from the task, never written.
     pub(crate) task_ended: Option<TaskState>,
 }
 
 const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
   message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts, arrived_at,
-  exp, wake_hint, (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
+  exp, wake_hint, relation, steer_key, require_reply,
+  (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
 
 fn read(row: &Row<'_>) -> Read<InboxRow> {
     let mut c = Columns::of(row);
@@ -106,6 +114,9 @@ fn read(row: &Row<'_>) -> Read<InboxRow> {
         arrived_at: c.ms()?,
         exp: c.ms()?,
         wake_hint: c.flag()?,
+        relation: c.word_or_none(Kinship::parse)?,
+        steer_key: c.text_or_none()?,
+        require_reply: c.row_id_or_none()?.map(|flag| flag != 0),
         task_ended: c.word_or_none(TaskState::parse)?.filter(|state| state.is_terminal()),
     })
 }
@@ -115,9 +126,9 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
     tx.execute(
         "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
            message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts,
-           arrived_at, exp, message, wake_hint)
+           arrived_at, exp, message, wake_hint, relation, steer_key, require_reply)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22,
-           ?23, ?24)",
+           ?23, ?24, ?25, ?26, ?27)",
         params![
             row.id.as_str(),
             row.from_device.as_str(),
@@ -142,7 +153,10 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
             row.arrived_at.as_i64(),
             row.exp.as_i64(),
             message,
-            row.wake_hint
+            row.wake_hint,
+            row.relation.map(Kinship::as_str),
+            row.steer_key,
+            row.require_reply
         ],
     )?;
     Ok(())
@@ -374,4 +388,21 @@ pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, Sto
         |_| Ok(()),
     )?;
     Ok(row.is_some())
+}
+
+/// Lists the oldest 20 live items of own and trusted senders that ask for a reply and have none.
+/// A task that has ended counts as the reply to its messages.
+pub(crate) fn unanswered(
+    view: &View<'_>,
+    session: SessionId,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND require_reply IS NOT NULL AND exp > ?2
+           AND consent IN ('self', 'trusted')
+           AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = inbox.id)
+         ORDER BY seq"
+    );
+    let rows = view.rows(&sql, params![session.0, now.as_i64()], read)?;
+    Ok(rows.into_iter().filter(|row| row.task_ended.is_none()).take(20).collect())
 }

@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 3,
+    schema: 4,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -49,6 +49,32 @@ const SCHEMA_3: Growth = Growth {
         Step::Column { table: "outbox", name: "resealed", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "tasks", name: "ended_here", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "tasks", name: "late", decl: "TEXT" },
+    ],
+};
+
+/// Adds workers, the tree of sessions, and what an item's sender is to its recipient.
+const SCHEMA_4: Growth = Growth {
+    schema: 4,
+    steps: &[
+        Step::Column { table: "sessions", name: "parent_id", decl: "INTEGER" },
+        Step::Column { table: "sessions", name: "scope", decl: "TEXT" },
+        Step::Column { table: "sessions", name: "is_worker", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "sessions", name: "title", decl: "TEXT" },
+        Step::Column { table: "inbox", name: "relation", decl: "TEXT" },
+        Step::Column { table: "inbox", name: "steer_key", decl: "TEXT" },
+        Step::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS workers (
+               session_id INTEGER PRIMARY KEY, keeper_hash TEXT NOT NULL UNIQUE, task TEXT NOT NULL UNIQUE,
+               parent TEXT NOT NULL, depth INTEGER NOT NULL, steer_key TEXT NOT NULL, push INTEGER NOT NULL, harness TEXT,
+               cwd TEXT, branch TEXT, keeper TEXT, started_at INTEGER NOT NULL, command TEXT, conversation TEXT,
+               stopping INTEGER NOT NULL DEFAULT 0, cut INTEGER NOT NULL DEFAULT 0, result TEXT,
+               tail TEXT NOT NULL DEFAULT ''
+             ) STRICT",
+        ),
+        Step::Create(
+            "CREATE INDEX IF NOT EXISTS workers_running ON workers(session_id) WHERE result IS NULL",
+        ),
     ],
 };
 
@@ -234,7 +260,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_3", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_4", store.shape().unwrap());
     }
 
     #[test]
@@ -283,7 +309,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "3")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "4")]
         );
     }
 }

@@ -4,6 +4,7 @@
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::presence::{Activity, Tier};
 use messaging_core::time::Ms;
+use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
@@ -20,6 +21,17 @@ pub(crate) struct Tenure {
     pub(crate) agt: String,
     /// When the last of its tickets ends.
     pub(crate) until: Ms,
+}
+
+/// A session's place in a tree of workers. [`update`] does not change it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Tree {
+    /// The session that started this worker, or the worker that this harness runs below.
+    pub(crate) parent: Option<SessionId>,
+    /// `None` outside a tree, and for its root.
+    pub(crate) scope: Option<WorkerScope>,
+    /// Whether it lives exactly as long as its keeper, with or without a connection.
+    pub(crate) is_worker: bool,
 }
 
 /// A session.
@@ -54,6 +66,9 @@ pub(crate) struct SessionRow {
     pub(crate) channels: Vec<ChannelName>,
     /// Whether hooks show it its news, and confirm what its model got.
     pub(crate) hooks: bool,
+    pub(crate) tree: Tree,
+    /// One line about its work. Never published, and not changed by [`update`].
+    pub(crate) title: Option<String>,
 }
 
 impl SessionRow {
@@ -70,7 +85,7 @@ impl SessionRow {
 
 const COLUMNS: &str =
     "id, key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
-  since, kept_at, closed_at, folder, wished, channels, hooks";
+  since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title";
 
 fn read(row: &Row<'_>) -> Read<SessionRow> {
     let mut c = Columns::of(row);
@@ -97,6 +112,12 @@ fn read(row: &Row<'_>) -> Read<SessionRow> {
         wished: c.value_or_none()?,
         channels: c.json_or_none()?.unwrap_or_default(),
         hooks: c.flag()?,
+        tree: Tree {
+            parent: c.row_id_or_none()?.map(SessionId),
+            scope: c.word_or_none(WorkerScope::parse)?,
+            is_worker: c.flag()?,
+        },
+        title: c.text_or_none()?,
     })
 }
 
@@ -160,11 +181,11 @@ pub(crate) fn in_channel(
     )
 }
 
-/// Live sessions that are kept from `now` on, but for terminals: nobody holds a key when the daemon starts.
+/// Live sessions that are kept from `now` on, but for terminals and workers: nobody holds a key when the daemon starts.
 pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
-         WHERE closed_at IS NULL AND kept_at IS NULL AND agent <> 'cli'",
+         WHERE closed_at IS NULL AND kept_at IS NULL AND agent <> 'cli' AND NOT is_worker",
         params![now.as_i64()],
     )
 }
@@ -190,8 +211,9 @@ pub(crate) fn count_open(view: &View<'_>) -> Result<u64, StoreError> {
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
         "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
-           since, kept_at, closed_at, folder, wished, channels, hooks)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19)",
+           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20,
+           ?21, ?22, ?23)",
         params![
             row.key_hash,
             row.name.as_str(),
@@ -211,7 +233,11 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, Sto
             row.folder,
             row.wished.as_ref().map(SessionName::as_str),
             channels_text(row),
-            row.hooks
+            row.hooks,
+            row.tree.parent.map(|parent| parent.0),
+            row.tree.scope.map(WorkerScope::as_str),
+            row.tree.is_worker,
+            row.title
         ],
     )?;
     Ok(SessionId(tx.last_insert_rowid()))
@@ -250,7 +276,7 @@ pub(crate) fn update(tx: &mut Tx<'_>, row: &SessionRow) -> Result<(), StoreError
 }
 
 /// Hands a session's unfinished business to its successor: items not read, tasks not ended, sends
-/// not settled, and its news. And what became of the tasks that it asked for, when that came after `since`:
+/// not settled, its workers and its news. And what became of the tasks that it asked for, when that came after `since`:
 /// perhaps nobody was there to see it.
 pub(crate) fn hand_over(
     tx: &mut Tx<'_>,
@@ -258,6 +284,7 @@ pub(crate) fn hand_over(
     to: SessionId,
     since: Ms,
 ) -> Result<(), StoreError> {
+    tx.execute("UPDATE sessions SET parent_id = ?2 WHERE parent_id = ?1", params![from.0, to.0])?;
     // Before the tasks: the request of each goes along, read or not, since it holds how the task may run.
     tx.execute(
         "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1 AND (stage <> 'read' OR id IN (
@@ -294,6 +321,28 @@ pub(crate) fn forget_bare(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreErr
         params![id.0],
     )?;
     Ok(())
+}
+
+/// Returns a session's parent.
+pub(crate) fn parent(view: &View<'_>, id: SessionId) -> Result<Option<SessionId>, StoreError> {
+    let sql = "SELECT parent_id FROM sessions WHERE id = ?1";
+    let found = view.row(sql, params![id.0], |row| Columns::of(row).row_id_or_none())?;
+    Ok(found.flatten().map(SessionId))
+}
+
+/// Changes a session's scope.
+pub(crate) fn set_scope(
+    tx: &mut Tx<'_>,
+    id: SessionId,
+    scope: WorkerScope,
+) -> Result<(), StoreError> {
+    tx.execute("UPDATE sessions SET scope = ?2 WHERE id = ?1", params![id.0, scope.as_str()])
+        .map(drop)
+}
+
+/// Deletes a session that was added in this turn.
+pub(crate) fn delete(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM sessions WHERE id = ?1", params![id.0]).map(drop)
 }
 
 fn channels_text(row: &SessionRow) -> Option<String> {

@@ -93,8 +93,15 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
     }
     // These follow from rows that are gone by now.
     swept.took(tx.execute(
+        "DELETE FROM workers WHERE session_id IN (
+           SELECT session_id FROM workers WHERE NOT EXISTS (
+             SELECT 1 FROM tasks WHERE id = task AND role = 'executor') LIMIT ?1)",
+        params![SLICE],
+    )?);
+    swept.took(tx.execute(
         "DELETE FROM sessions WHERE id IN (
            SELECT id FROM sessions WHERE closed_at IS NOT NULL
+             AND NOT EXISTS (SELECT 1 FROM workers WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM sent WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = sessions.id) LIMIT ?1)",

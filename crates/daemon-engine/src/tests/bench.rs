@@ -302,7 +302,7 @@ impl Bench {
     fn carry_out(&mut self, at: usize, wish: Out) {
         match wish {
             Out::IpcSend { line, .. } => self.daemons[at].hear(&line),
-            Out::IpcClose { .. } | Out::Exit => {}
+            Out::IpcClose { .. } | Out::CheckKeeper { .. } | Out::Exit => {}
             Out::Dial { link, .. } if self.relay.up => {
                 self.daemons[at].link = Some(link);
                 self.turn(at, [In::LinkUp { link }]);

@@ -64,6 +64,11 @@ impl<'w, 't> Ctx<'w, 't> {
         self.stirred.push(session);
     }
 
+    /// Whether this input stirred a session.
+    pub(crate) fn is_stirred(&self, session: SessionId) -> bool {
+        self.stirred.contains(&session)
+    }
+
     /// Takes the sessions that were stirred.
     pub(crate) fn take_stirred(&mut self) -> Vec<SessionId> {
         std::mem::take(&mut self.stirred)

@@ -49,6 +49,8 @@ pub struct ProcessId {
 /// kernel does not tell.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Lineage {
+    /// The client's own process.
+    pub process: Option<ProcessId>,
     /// The program that runs the agent, if the client is an agent's server or hook: the nearest ancestor that is no shell, or
     /// the client itself when a person started it in a terminal.
     pub host: Option<ProcessId>,
@@ -210,6 +212,11 @@ pub enum In {
         /// The outcome.
         end: WakeEnd,
     },
+    /// A worker's keeper and all processes of its command are gone.
+    KeeperLost {
+        /// The worker's task.
+        task: Ulid,
+    },
     /// A request to the account service has ended.
     Answered {
         /// Which.
@@ -330,6 +337,16 @@ pub enum Out {
         host: WakeHost,
         /// The envelopes that wait, at most 16.
         ids: Vec<Ulid>,
+    },
+    /// Checks that a worker's keeper lives. If not, kills the command's process group, and answers
+    /// with [`In::KeeperLost`] once that is empty.
+    CheckKeeper {
+        /// The worker's task.
+        task: Ulid,
+        /// The keeper.
+        keeper: ProcessId,
+        /// The leader of the command's group, once it has started.
+        command: Option<ProcessId>,
     },
     /// Asks the account service, within 10 s, and answers with [`In::Answered`].
     Web {

@@ -23,6 +23,9 @@ pub struct ListNews {
     /// Lists only the requests of this guarded person, for their peer turn.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<PersonId>,
+    /// Also lists the messages that still wait for the agent's reply.
+    #[serde(default)]
+    pub at_stop: bool,
 }
 
 /// Takes entries off the news, because they were given to the harness. Unknown ids are ignored.

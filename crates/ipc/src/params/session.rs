@@ -59,6 +59,9 @@ pub struct Register {
     /// The key of another session. The connections that hold that session hold this one too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub beside: Option<SessionKey>,
+    /// The harness's id of a worker's conversation, for `spawn --resume`. The first one is kept.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conversation: Option<Printable<1, 128>>,
 }
 
 impl Register {
@@ -81,14 +84,21 @@ impl Register {
             channels: None,
             hooks: None,
             beside: None,
+            conversation: None,
         }
     }
 
     /// The same without the members that a daemon of store schema 1 refuses; none if it has none.
     #[must_use]
     pub fn for_older_daemon(&self) -> Option<Self> {
-        let older =
-            Self { folder: None, channels: None, hooks: None, beside: None, ..self.clone() };
+        let older = Self {
+            folder: None,
+            channels: None,
+            hooks: None,
+            beside: None,
+            conversation: None,
+            ..self.clone()
+        };
         (older != *self).then_some(older)
     }
 }

@@ -6,7 +6,7 @@ use messaging_core::ids::{PersonId, Ulid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::shapes::{ChatLine, ConsentClass, InboxItem, TaskListItem};
+use crate::shapes::{ChatLine, ConsentClass, InboxItem, TaskListItem, Worker};
 
 /// The first entries of a session's news.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -21,6 +21,9 @@ pub struct NewsPage {
     pub mark: u64,
     /// Whether a `news.wait` call is open for the session.
     pub has_waiter: bool,
+    /// With `atStop`: the unanswered messages of own and trusted senders that ask for a reply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unanswered: Vec<InboxItem>,
 }
 
 /// One thing that an agent has not been told.
@@ -40,6 +43,9 @@ pub enum NewsEntry {
         task: TaskListItem,
         /// How far the other side is trusted.
         consent: ConsentClass,
+        /// The worker that executes it, with its result once it has ended.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        worker: Option<Box<Worker>>,
     },
     /// Something that the session sent was refused or expired afterwards.
     Undelivered {

@@ -3,7 +3,7 @@
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::StrDeserializer;
-use serde::de::{Deserialize, Deserializer, Error, Visitor};
+use serde::de::{Deserialize, DeserializeOwned, Deserializer, Error, Visitor};
 use serde::ser::{Serialize, Serializer};
 use std::borrow::Cow;
 use std::marker::PhantomData;
@@ -97,6 +97,14 @@ impl<T: JsonSchema> JsonSchema for OrNull<T> {
         let value = generator.subschema_for::<T>();
         json_schema!({ "anyOf": [value, { "type": "null" }] })
     }
+}
+
+/// Reads an optional member of any type that is written as `null` when it is unknown. Use it with
+/// `#[serde(default, deserialize_with = "or_null")]`.
+pub(crate) fn or_null<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
+    serde_json::from_value(serde_json::Value::deserialize(from)?).map_err(D::Error::custom)
 }
 
 /// Reads a JSON string into `T`, or `null` into `None`. It asks for "any" value because the strict

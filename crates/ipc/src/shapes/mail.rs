@@ -10,7 +10,9 @@ use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ConsentClass, DelegationSummary, Direction, Expect, PeerRef, TaskOrMessage, TaskRole};
+use super::{
+    ConsentClass, DelegationSummary, Direction, Expect, Kinship, PeerRef, TaskOrMessage, TaskRole,
+};
 
 /// What became of one send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -122,6 +124,15 @@ pub struct InboxItem {
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chain: Option<DelegationSummary>,
+    /// The sender's place in the recipient's tree of workers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relation: Option<Kinship>,
+    /// The recipient's steer key, on its parent's messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub steer_key: Option<String>,
+    /// Whether the sender requires a reply (true) or only asks for one (false).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub require_reply: Option<bool>,
     /// When it was written.
     pub sent_at: Ms,
     /// When it arrived.

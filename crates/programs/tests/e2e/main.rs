@@ -45,3 +45,4 @@ mod tasks;
 mod upgrade;
 mod users;
 mod wake;
+mod workers;

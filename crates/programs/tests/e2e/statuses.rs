@@ -153,6 +153,18 @@ fn agent_methods() -> Vec<Called> {
         ("news.ack", json!({"key": key, "ids": ["01ARZ3NDEKTSV4RRFFQ69G5FAV"]}), no_session),
         ("news.settle", json!({"key": key, "sent": true}), no_session),
         ("news.wait", json!({"key": key}), None),
+        (
+            "worker.spawn",
+            json!({"key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t"}),
+            no_session,
+        ),
+        ("worker.start", json!({"keeperKey": key}), no_session),
+        ("worker.watch", json!({"keeperKey": key}), no_session),
+        ("worker.report", json!({"keeperKey": key, "output": "", "cut": false}), no_session),
+        ("worker.list", json!({"key": key}), no_session),
+        ("worker.wait", json!({"key": key, "names": []}), no_session),
+        ("worker.stop", json!({"key": key, "names": []}), no_session),
+        ("worker.awaitNews", json!({"key": key}), no_session),
         ("inbox.list", json!({"key": key}), no_session),
         ("inbox.get", json!({"key": key, "id": id}), no_session),
         ("inbox.ack", json!({"key": key, "ids": [id], "stage": "read"}), no_session),
@@ -266,7 +278,7 @@ fn messagingd_alone_is_the_command_line_too() {
 fn each_program_says_what_it_is() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 3, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 4, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = Process::command(executable(), name);
         command.arg("--version");

@@ -402,6 +402,9 @@ impl World {
                 self.watch.daemon_logs(machine, &event);
             }
             // No session of the World names a host.
+            Out::CheckKeeper { .. } => {
+                self.watch.violation(format!("machine {machine} has a worker"))
+            }
             Out::Wake { .. } => self.watch.violation(format!("machine {machine} wakes somebody")),
             Out::Exit => {}
         }

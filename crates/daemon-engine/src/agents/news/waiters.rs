@@ -177,7 +177,7 @@ fn trusted_causes(
     let mut causes = Vec::new();
     for row in news::waiting(cx.tx, session)?.iter().filter(|row| row.kind != Kind::Line) {
         let (person, class) = match super::entry(engine, cx.tx, row, cx.wall())? {
-            Some(NewsEntry::Task { task, consent }) => (task.peer.person, consent),
+            Some(NewsEntry::Task { task, consent, .. }) => (task.peer.person, consent),
             _ => {
                 let Some(sent) =
                     sent::get(cx.tx, &row.id)?.filter(|_| row.kind == Kind::Undelivered)

@@ -17,6 +17,7 @@ use serde_json::{Map, Value, json};
 
 use super::{EXECUTOR_BYTES, MOST_ARTIFACTS, artifacts, view};
 use crate::agents::tasks::requester;
+use crate::agents::workers;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::consent;
@@ -24,6 +25,7 @@ use crate::realm::Recipient;
 use crate::store::sent;
 use crate::store::sessions::SessionId;
 use crate::store::tasks::{self, Contents, Piece, TaskRow};
+use crate::store::workers as worker_rows;
 use crate::transport::outbound::{self, Sealed, Unsealed};
 use crate::turn::ctx::{CallResult, Ctx, split_refusal};
 
@@ -253,14 +255,17 @@ pub(super) fn say_again(
 }
 
 /// Ends a task from the daemon's side. A full record gets a shorter text, so this cannot fail for
-/// size.
-pub(super) fn end(
+/// size. A running worker is stopped instead: its task ends when its processes are gone.
+pub(crate) fn end(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     row: TaskRow,
     state: TaskState,
     parts: Option<Value>,
 ) -> Result<(), StoreError> {
+    if worker_rows::by_task(cx.tx, &row.id)?.is_some_and(|worker| worker.result.is_none()) {
+        return workers::stop(&mut engine.workers, cx, row.session);
+    }
     let full = row.clone();
     let said = Report { state: Some((state, parts)), ..Report::default() };
     if split_refusal(report(engine, cx, row, said, DAEMON))?.is_err() {

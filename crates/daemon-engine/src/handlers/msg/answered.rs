@@ -16,6 +16,8 @@ pub(super) struct Answered {
     pub(super) context: String,
     /// The agent at its other end.
     peer: Recipient,
+    /// Whether the session received it, and did not send it.
+    is_received: bool,
 }
 
 impl Answered {
@@ -29,7 +31,7 @@ impl Answered {
         if let Some(item) = inbox::by_id(cx.tx, id)?.filter(|item| item.session == session.id) {
             let (person, device, label) = (item.from_person, item.from_device, item.from_label);
             let peer = Recipient { person, device, label, agent: item.from_agent };
-            return Ok(Some(Self { context: item.context_id, peer }));
+            return Ok(Some(Self { context: item.context_id, peer, is_received: true }));
         }
         let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
             return Err(Halt::refused(
@@ -39,7 +41,12 @@ impl Answered {
         };
         let (person, device, label) = (row.to_person, row.to_device, row.to_label);
         let peer = Recipient { person, device, label, agent: row.to_agent };
-        Ok(Some(Self { context: row.context_id, peer }))
+        Ok(Some(Self { context: row.context_id, peer, is_received: false }))
+    }
+
+    /// Whether the session received it from this agent.
+    pub(super) fn was_received_from(&self, agent: &Recipient) -> bool {
+        self.is_received && (self.peer.device, &self.peer.agent) == (agent.device, &agent.agent)
     }
 
     /// Where a reply to the agent of that name goes: to its device, never to a namesake. None for a reply to another agent.

@@ -15,6 +15,7 @@ use serde_json::json;
 
 use super::super::repeat::Repeat;
 use super::super::{Answer, Call, Handled, conv, field};
+use crate::clients::lineage::{self, Counterpart};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::{self, Draft};
@@ -40,6 +41,9 @@ pub(super) fn send(
             return Err(field("request", "applies only to a chat message to your own person"));
         }
     };
+    if *room != Room::Dm(own.clone()) {
+        lineage::check_send(cx.tx, session, Counterpart::Other)?;
+    }
     key_directory::check(engine, cx, &chats::addressees(cx.tx, room)?)?;
     let key = chats::find(engine, cx.tx, room)?;
     let thread = conv::thread(cx, &key, params.reply_to.as_ref())?;

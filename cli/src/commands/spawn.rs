@@ -1,0 +1,198 @@
+//! `messaging spawn`.
+//! Spec: §11 "Workers"
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_harness::worker::{self, Job, Preset, Refused, Request};
+use messaging_ipc::results::worker::OneWorker;
+use messaging_ipc::scalars::{Printable, SessionKey};
+use messaging_ipc::shapes::WorkerScope;
+
+use super::workers::{self, Caller};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+use crate::{body, complete};
+
+/// Start a coding agent or any command as a worker
+///
+/// The worker runs in the background with your environment, under its own address. Steer it with `messaging send me/NAME`.
+/// Its output comes back once, as the result of a task, when it exits.
+///
+/// Examples:
+///   messaging spawn --harness codex --name tests "Fix the failing tests"
+///   messaging spawn --harness claude-code --worktree "Upgrade tokio" -- --model sonnet
+///   messaging spawn --resume tests "Now update the changelog"
+///   messaging spawn --wait -- cargo build
+///
+/// See also: messaging workers, messaging agents peek
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Spawn {
+    /// The task for --harness or --resume; `-` reads standard input
+    #[arg(value_name = "PROMPT")]
+    prompt: Option<String>,
+    /// The command to run; with a prompt, more arguments for the harness
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+    /// Run this coding harness without a terminal
+    #[arg(long, value_name = "HARNESS", value_parser = presets())]
+    harness: Option<Preset>,
+    /// Continue the conversation of a harness worker that has ended
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["harness", "worktree", "cwd"])]
+    resume: Option<SessionName>,
+    /// Name the worker [default: the program's name and a random suffix]
+    #[arg(long, value_name = "NAME")]
+    name: Option<SessionName>,
+    /// Describe its work in one line [default: the prompt's first line]
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// Limit whom it exchanges messages with [default: tree]
+    #[arg(long, value_name = "SCOPE", value_parser = workers::scopes())]
+    scope: Option<WorkerScope>,
+    /// Run it in this folder
+    #[arg(long, value_name = "DIR")]
+    cwd: Option<PathBuf>,
+    /// Run it in a new git worktree, on a branch of its own
+    #[arg(long)]
+    worktree: bool,
+    /// Stop it after this many seconds
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=31_536_000))]
+    limit: Option<u64>,
+    /// Do not make your agent wait for this worker at the end of its turn
+    #[arg(long)]
+    no_push: bool,
+    /// Start nothing if an earlier call used this key, and print that worker
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+    /// Wait until it ends and print its result, up to 600 seconds unless --timeout is set
+    #[arg(long)]
+    wait: bool,
+    /// Use this mailbox as the parent
+    #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    mailbox: SessionName,
+}
+
+fn presets() -> impl TypedValueParser<Value = Preset> {
+    PossibleValuesParser::new(Preset::ALL.map(Preset::name))
+        .try_map(|name| Preset::parse(&name).ok_or("unknown harness"))
+}
+
+impl Spawn {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let is_harness = self.harness.is_some() || self.resume.is_some();
+        if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
+            return Err(Fault::usage(
+                "spawn needs a command after `--`, or a prompt with --harness or --resume",
+                "run `messaging spawn -- COMMAND` or `messaging spawn --harness codex PROMPT`.",
+            ));
+        }
+        let prompt = match self.prompt.clone() {
+            Some(prompt) => Some(body::line(context, Some(prompt)).await?),
+            None => None,
+        };
+        let mut caller = Caller::open(context, &self.mailbox).await?;
+        let (wait, request) = (self.wait, self.request(&caller, prompt).await?);
+        let warning = match &request.job {
+            Job::Harness { preset, .. }
+                if !super::doctor::is_set_up(context, preset.name(), &request.cwd) =>
+            {
+                Some(format!(
+                    "Warning: this worker cannot be steered, because its harness is not set up. Run `messaging setup {}`.\n",
+                    preset.name()
+                ))
+            }
+            _ => None,
+        };
+        let place = context.place()?;
+        let spawned = tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await;
+        let mut worker =
+            spawned.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?.worker;
+        context.tell(warning.as_deref().unwrap_or_default());
+        if !wait {
+            let mut text = format!("started {}", worker.name);
+            text.extend(worker.branch.as_ref().map(|branch| format!(" on the branch {branch}")));
+            let next = format!("Next: `messaging workers wait {}` prints its result.", worker.name);
+            return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
+        }
+        let waited = caller.wait(vec![worker.name.clone()], false).await?;
+        worker = waited.workers.first().cloned().unwrap_or(worker);
+        let report = Report::of(&OneWorker { worker }, workers::results(context, &waited.workers));
+        Ok(caller.finish(report, &waited).await)
+    }
+
+    async fn request(self, caller: &Caller<'_>, prompt: Option<String>) -> Result<Request, Fault> {
+        let key = self.key.as_deref().map(Printable::parse).transpose();
+        let key =
+            key.map_err(|_| Fault::usage("invalid --key", "use 1 to 128 printable characters."))?;
+        let (parent, cwd) = (caller.key.clone(), self.cwd.unwrap_or_else(|| ".".into()));
+        let base = match (self.resume, self.harness, prompt) {
+            (Some(name), _, Some(prompt)) => {
+                resumed(caller, parent, name, prompt, self.command).await?
+            }
+            (_, Some(preset), Some(prompt)) => Request::new(
+                parent,
+                Job::Harness { preset, prompt, extra: self.command, resume: None },
+                cwd,
+            ),
+            _ => Request::new(parent, Job::Command(self.command), cwd),
+        };
+        Ok(Request {
+            name: self.name.or(base.name),
+            title: self.title,
+            scope: self.scope.or(base.scope),
+            worktree: self.worktree,
+            limit_seconds: self.limit,
+            no_push: self.no_push,
+            key,
+            ..base
+        })
+    }
+}
+
+/// Builds the request that continues a worker's conversation, with its name, scope and folder.
+async fn resumed(
+    caller: &Caller<'_>,
+    parent: SessionKey,
+    name: SessionName,
+    prompt: String,
+    extra: Vec<OsString>,
+) -> Result<Request, Fault> {
+    let old = caller.get(name).await?;
+    let refuse = |why: &str, next: &'static str| {
+        Fault::new(Code::InvalidState, format!("worker {} {why}", old.name)).next(next)
+    };
+    if old.result.is_none() {
+        return Err(refuse("is still running", "steer it with `messaging send me/NAME TEXT`."));
+    }
+    let (Some(preset), Some(cwd)) = (old.harness.as_deref().and_then(Preset::parse), &old.cwd)
+    else {
+        return Err(refuse(
+            "was not started with --harness, so it has no conversation",
+            "start a new worker.",
+        ));
+    };
+    if old.conversation.is_none() {
+        let next = "run `messaging setup` for its harness, and start a new worker.";
+        return Err(refuse("ran without hooks, so its conversation is unknown", next));
+    }
+    let job = Job::Harness { preset, prompt, extra, resume: old.conversation };
+    let request = Request::new(parent, job, cwd.into());
+    Ok(Request { name: Some(old.name), scope: Some(old.scope), branch: old.branch, ..request })
+}
+
+fn fault(refused: Refused) -> Fault {
+    Fault::new(refused.code, refused.message)
+        .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
+        .next_if(Code::InvalidState, "see `messaging agents` for the names in use.")
+        .next_if(Code::Forbidden, "see `messaging workers` for the scope and depth of each worker.")
+        .next_if(
+            Code::RateLimited,
+            "wait for a worker with `messaging workers wait --any`, or stop one.",
+        )
+}

@@ -1,0 +1,175 @@
+//! `messaging workers`.
+//! Spec: §11 "Workers"
+
+mod caller;
+mod text;
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap_complete::ArgValueCompleter;
+use messaging_core::ids::SessionName;
+use messaging_ipc::call;
+use messaging_ipc::params::worker::{ListWorkers, SetScope, StopWorkers};
+use messaging_ipc::results::worker::{OneWorker, Workers as Listed};
+use messaging_ipc::shapes::WorkerScope;
+
+use crate::complete;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+pub(super) use caller::Caller;
+pub(super) use text::results;
+
+/// List, wait for and stop workers
+///
+/// You see every worker on this device. An agent sees the workers that it started, and theirs.
+///
+/// Examples:
+///   messaging workers
+///   messaging workers wait tests docs
+///   messaging workers stop --all
+///
+/// See also: messaging spawn, messaging agents peek
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Workers {
+    #[command(subcommand)]
+    verb: Option<Verb>,
+    /// Also list workers that have ended
+    #[arg(long)]
+    all: bool,
+    /// Use this mailbox
+    #[arg(long = "as", global = true, value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    mailbox: SessionName,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Verb {
+    /// List the running workers as a tree
+    ///
+    /// Examples:
+    ///   messaging workers list --all
+    ///   messaging workers list
+    ///
+    /// See also: messaging workers show
+    #[command(verbatim_doc_comment)]
+    List {
+        /// Also list the latest 100 workers that have ended
+        #[arg(long)]
+        all: bool,
+    },
+    /// Show one worker, and its result if it has ended
+    ///
+    /// Examples:
+    ///   messaging workers show tests
+    ///   messaging workers show tests --json
+    ///
+    /// See also: messaging agents peek
+    #[command(verbatim_doc_comment)]
+    Show {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+    },
+    /// Wait until workers end, and print their results
+    ///
+    /// Exits with 0 whatever their results are, and with 8 after --timeout, which is 600 seconds here. The workers keep
+    /// running if the wait ends.
+    ///
+    /// Examples:
+    ///   messaging workers wait
+    ///   messaging workers wait --any tests docs
+    ///
+    /// See also: messaging spawn
+    #[command(verbatim_doc_comment)]
+    Wait {
+        /// The workers [default: your running workers]
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        names: Vec<SessionName>,
+        /// Return when one has ended, and print only those that have
+        #[arg(long)]
+        any: bool,
+    },
+    /// Stop workers, and the workers that they started
+    ///
+    /// Each gets SIGTERM, and SIGKILL after 5 seconds. Returns when their processes are gone.
+    ///
+    /// Examples:
+    ///   messaging workers stop tests
+    ///   messaging workers stop --all
+    ///
+    /// See also: messaging task cancel
+    #[command(verbatim_doc_comment)]
+    Stop {
+        /// The workers
+        #[arg(value_name = "NAME", required_unless_present = "all", add = ArgValueCompleter::new(complete::own_agents))]
+        names: Vec<SessionName>,
+        /// Stop all running workers
+        #[arg(long, conflicts_with = "names")]
+        all: bool,
+    },
+    /// Change whom a worker may exchange messages with
+    ///
+    /// Only the person can do this. Narrowing a worker also narrows the workers below it.
+    ///
+    /// Examples:
+    ///   messaging workers scope tests parent
+    ///   messaging workers scope tests team
+    ///
+    /// See also: messaging spawn
+    #[command(verbatim_doc_comment)]
+    Scope {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+        /// Its new scope
+        #[arg(value_name = "SCOPE", value_parser = scopes())]
+        scope: WorkerScope,
+    },
+}
+
+/// Parses a scope.
+pub(super) fn scopes() -> impl TypedValueParser<Value = WorkerScope> {
+    let names = PossibleValuesParser::new(["none", "parent", "tree", "own", "team"]);
+    names.try_map(|name| WorkerScope::parse(&name).ok_or("unknown scope"))
+}
+
+impl Workers {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let mut caller = Caller::open(context, &self.mailbox).await?;
+        let key = caller.key.clone();
+        let (names, any) = match self.verb.unwrap_or(Verb::List { all: false }) {
+            Verb::List { all } => {
+                let list = ListWorkers { key, all: all || self.all };
+                let listed = caller.link.call::<call::WorkerList>(&list).await?;
+                return Ok(Report::of(&listed, text::tree(&context.screen, &listed.workers)));
+            }
+            Verb::Show { name } => {
+                let worker = caller.get(name).await?;
+                let text = text::details(context, &worker);
+                return Ok(Report::of(&OneWorker { worker }, text));
+            }
+            Verb::Scope { name, scope } => {
+                let text = format!("{name} now has the scope {}\n", scope.as_str());
+                let changed =
+                    caller.link.call::<call::WorkerScope>(&SetScope { name, scope }).await?;
+                return Ok(Report::of(&changed, text));
+            }
+            Verb::Stop { names, all } => {
+                let stop = StopWorkers { key, names: caller::list(names)?, all };
+                let stopping = caller.link.call::<call::WorkerStop>(&stop).await?;
+                if stopping.workers.is_empty() {
+                    return Ok(Report::of(&stopping, "").noting(text::NONE));
+                }
+                (stopping.workers.into_iter().map(|worker| worker.name).collect(), false)
+            }
+            Verb::Wait { names, any } => (names, any),
+        };
+        let mut waited = caller.wait(names, any).await?;
+        waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
+        let report = Report::of(
+            &Listed { workers: waited.workers.clone() },
+            results(context, &waited.workers),
+        );
+        Ok(caller.finish(report, &waited).await)
+    }
+}

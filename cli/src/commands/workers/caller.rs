@@ -1,0 +1,123 @@
+//! Calls `worker.*` as the agent or mailbox that runs the command, and waits across daemon restarts.
+//! Spec: §11 "Workers"
+
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_ipc::call;
+use messaging_ipc::params::news::AckNews;
+use messaging_ipc::params::worker::WaitForWorkers;
+use messaging_ipc::results::worker::WaitedWorkers;
+use messaging_ipc::scalars::{Count, List, SessionKey};
+use messaging_ipc::shapes::Worker;
+use tokio::time::{Instant, timeout_at};
+
+use crate::context::{Context, Link};
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// How long a wait lasts without `--timeout`.
+const WAIT: Duration = Duration::from_secs(600);
+/// How long one call waits.
+const POLL: Duration = Duration::from_secs(300);
+
+/// A connection that holds the caller's session.
+pub(in crate::commands) struct Caller<'a> {
+    context: &'a Context,
+    mailbox: Mailbox,
+    pub(in crate::commands) link: Link<'a>,
+    pub(in crate::commands) key: SessionKey,
+}
+
+pub(super) fn list(names: Vec<SessionName>) -> Result<List<SessionName, 0, 200>, Fault> {
+    List::new(names).map_err(|_| Fault::usage("too many names", "name at most 200 workers."))
+}
+
+impl<'a> Caller<'a> {
+    pub(in crate::commands) async fn open(
+        context: &'a Context,
+        mailbox: &SessionName,
+    ) -> Result<Self, Fault> {
+        let (link, mailbox) =
+            (context.connect_for(POLL).await?, Mailbox::of(context, Some(mailbox))?);
+        Ok(Self { context, key: mailbox.open(&link).await?, mailbox, link })
+    }
+
+    /// Returns one worker as it is now.
+    pub(in crate::commands) async fn get(&self, name: SessionName) -> Result<Worker, Fault> {
+        let found = self.poll(vec![name], false, Duration::ZERO).await?.workers.pop();
+        found.ok_or_else(|| Fault::new(Code::NotFound, "no such worker"))
+    }
+
+    async fn poll(
+        &self,
+        names: Vec<SessionName>,
+        any: bool,
+        wait: Duration,
+    ) -> Result<WaitedWorkers, Fault> {
+        let wait_ms = Count::clamped(u64::try_from(wait.as_millis()).unwrap_or(u64::MAX));
+        let params = WaitForWorkers { key: self.key.clone(), names: list(names)?, any, wait_ms };
+        let waited = self.link.wait::<call::WorkerWait>("waiting for workers", &params).await;
+        waited.map_err(|fault| {
+            fault.next_if(Code::NotFound, "list your workers with `messaging workers --all`.")
+        })
+    }
+
+    /// Waits until the workers have ended, or until `--timeout`.
+    pub(in crate::commands) async fn wait(
+        &mut self,
+        names: Vec<SessionName>,
+        any: bool,
+    ) -> Result<WaitedWorkers, Fault> {
+        let until = Instant::now() + self.context.globals.timeout.map_or(WAIT, Duration::from_secs);
+        // The first answer fixes the names, so that a worker that ends between two calls is not missed.
+        let mut latest = self.poll(names, any, Duration::ZERO).await?;
+        while !latest.done && Instant::now() < until {
+            let names = latest.workers.iter().map(|worker| worker.name.clone()).collect();
+            match self.poll(names, any, POLL.min(until - Instant::now())).await {
+                Ok(waited) => latest = waited,
+                Err(fault) if fault.is_absence() => {
+                    _ = timeout_at(until, self.reconnect()).await.unwrap_or(Ok(()))?
+                }
+                Err(fault) => return Err(fault),
+            }
+        }
+        Ok(latest)
+    }
+
+    async fn reconnect(&mut self) -> Result<(), Fault> {
+        loop {
+            drop(self.context.connect_again().await?);
+            match Self::open(self.context, &self.mailbox.name).await {
+                Err(fault) if fault.is_absence() => {}
+                opened => return opened.map(|opened| *self = opened),
+            }
+        }
+    }
+
+    /// Sets a wait's exit status, and keeps the agent's hooks from showing these results again.
+    pub(in crate::commands) async fn finish(
+        &self,
+        report: Report,
+        waited: &WaitedWorkers,
+    ) -> Report {
+        let ended = waited.workers.iter().filter(|worker| worker.result.is_some());
+        if let Ok(ids) = List::new(ended.map(|worker| worker.task).take(100).collect()) {
+            let ack =
+                AckNews { key: self.key.clone(), ids, read: None, pointers: None, as_of: None };
+            // If this fails, a result is shown twice rather than never.
+            let _ = self.link.call::<call::NewsAck>(&ack).await;
+        }
+        match waited.done {
+            true if waited.workers.is_empty() => report.noting(super::text::NONE),
+            true => report,
+            false => Report {
+                exit: Exit::WaitEnded,
+                ..report.noting("The wait timed out. The workers keep running.")
+            },
+        }
+    }
+}

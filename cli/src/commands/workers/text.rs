@@ -1,0 +1,105 @@
+//! Shows workers and their results as text.
+//! Spec: §11 "Workers"
+
+use messaging_core::peer_text::{FenceKind, PeerText, one_line};
+use messaging_ipc::shapes::{EndReason, Worker};
+use messaging_runtime::entropy::SystemRandom;
+
+use crate::context::Context;
+use crate::render::{self, Cell, Facts, Table};
+use crate::screen::Screen;
+
+/// The note for an empty list.
+pub(super) const NONE: &str = "No workers are running. Start one with `messaging spawn`.";
+
+/// Returns a table in which each worker follows its parent, indented on a terminal.
+pub(super) fn tree(screen: &Screen, workers: &[Worker]) -> String {
+    // Parents come first, so each row goes after the rows that are below its parent already.
+    let mut rows: Vec<&Worker> = Vec::new();
+    for worker in workers {
+        let parent =
+            rows.iter().rposition(|row| row.name == worker.parent && row.depth + 1 == worker.depth);
+        let below = |at: usize| {
+            rows.iter().skip(at + 1).take_while(|row| row.depth >= worker.depth).count()
+        };
+        let at = parent.map_or(rows.len(), |at| at + 1 + below(at));
+        rows.insert(at, worker);
+    }
+    let top = rows.iter().map(|row| row.depth).min().unwrap_or_default();
+    let mut table = Table::new(&["NAME", "PARENT", "STATE", "SCOPE", "STARTED", "TITLE"], NONE);
+    for worker in rows {
+        let indent: String = (top..worker.depth).filter(|_| screen.tty).map(|_| "└ ").collect();
+        table.row([
+            Cell::id(format!("{indent}{}", worker.name)),
+            Cell::id(&worker.parent),
+            Cell::id(state(worker)),
+            Cell::id(worker.scope.as_str()),
+            Cell::id(render::when(screen, worker.started_at)),
+            Cell::peer(&worker.title),
+        ]);
+    }
+    table.render(screen)
+}
+
+fn state(worker: &Worker) -> String {
+    let Some(result) = &worker.result else { return "running".to_owned() };
+    match result.reason {
+        EndReason::Exited => format!("exit {}", result.exit.unwrap_or_default()),
+        EndReason::Signaled => format!("signal {}", result.signal.unwrap_or_default()),
+        EndReason::Stopped => "stopped".to_owned(),
+        EndReason::Limit => "time limit".to_owned(),
+        EndReason::Lost => "lost".to_owned(),
+    }
+}
+
+/// Returns everything about one worker.
+pub(super) fn details(context: &Context, worker: &Worker) -> String {
+    let mut facts = Facts::default();
+    facts
+        .add("Name", &worker.name)
+        .add("Title", worker.title.one_line(64))
+        .add("State", state(worker));
+    facts
+        .add("Parent", &worker.parent)
+        .add("Scope", worker.scope.as_str())
+        .add("Task", worker.task);
+    facts
+        .add("Started", render::when(&context.screen, worker.started_at))
+        .maybe("Process", worker.pid);
+    let safe = |text: &Option<String>| text.as_deref().map(|text| one_line(text, 4_096));
+    facts.maybe("Folder", safe(&worker.cwd)).maybe("Branch", safe(&worker.branch));
+    let result = worker
+        .result
+        .as_ref()
+        .map(|_| format!("\n{}", results(context, std::slice::from_ref(worker))));
+    facts.render(&context.screen) + &result.unwrap_or_default()
+}
+
+/// Returns how each worker ended, with its output.
+pub(in crate::commands) fn results(context: &Context, workers: &[Worker]) -> String {
+    let one = |worker: &Worker| {
+        let name = &worker.name;
+        let Some(result) = &worker.result else { return format!("{name} is still running\n") };
+        let mut text = format!("{name} {}\n", result.summary());
+        text.extend(
+            result.branch.as_ref().map(|branch| format!("Branch: {}\n", one_line(branch, 256))),
+        );
+        text.extend(result.unread.iter().map(|id| format!("It never got your message {id}.\n")));
+        text.extend(result.cut.then_some("Only the end of its output was kept.\n"));
+        text += &untrusted(context, worker, &result.output);
+        if !result.stderr.is_empty() {
+            text += &format!("Standard error:\n{}", untrusted(context, worker, &result.stderr));
+        }
+        text
+    };
+    workers.iter().map(one).collect::<Vec<_>>().join("\n")
+}
+
+/// Sets a worker's text apart from ours: fenced for a model, indented for a person.
+fn untrusted(context: &Context, worker: &Worker, text: &PeerText) -> String {
+    if text.is_empty() || !context.speaker().is_agent() {
+        return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
+    }
+    let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
+    text.fenced(from, FenceKind::Artifact, &mut SystemRandom) + "\n"
+}

@@ -1,0 +1,98 @@
+//! Cleans a program's output, so that it can be stored and shown as text.
+//! Spec: §11 "Workers"
+
+use alloc::string::String;
+
+use crate::secrets;
+
+/// The most bytes of a worker's standard output that are kept.
+pub const OUTPUT_BYTES: usize = 16_384;
+/// The most bytes of a worker's standard error that are kept.
+pub const STDERR_BYTES: usize = 1_024;
+
+/// Removes escape sequences and control characters, keeps what a carriage return left visible in
+/// each line, and redacts credentials.
+#[must_use]
+pub fn clean(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for line in text.split_inclusive('\n') {
+        let plain = without_escapes(line.trim_end_matches('\n'));
+        let visible = plain.rsplit('\r').find(|part| !part.is_empty()).unwrap_or_default();
+        out.extend(visible.chars().filter(|c| !c.is_control() || *c == '\t'));
+        out.extend(line.ends_with('\n').then_some('\n'));
+    }
+    secrets::redact(&out)
+}
+
+/// Returns the last `bytes` of a text, from a character boundary.
+#[must_use]
+pub fn tail(text: &str, bytes: usize) -> &str {
+    (text.len().saturating_sub(bytes)..).find_map(|start| text.get(start..)).unwrap_or_default()
+}
+
+fn without_escapes(line: &str) -> String {
+    let mut out = String::with_capacity(line.len());
+    let mut chars = line.chars();
+    while let Some(c) = chars.next() {
+        let introducer = match c {
+            '\u{1b}' => chars.next(),
+            '\u{9b}' => Some('['),
+            _ => {
+                out.push(c);
+                continue;
+            }
+        };
+        match introducer {
+            Some('[') => _ = chars.find(|c| ('@'..='~').contains(c)),
+            // A string, such as a title or a link. It ends at BEL or at ESC and a backslash.
+            Some(']' | 'P' | 'X' | '^' | '_') => {
+                let end = chars.find(|c| matches!(c, '\u{7}' | '\u{1b}' | '\u{9c}'));
+                _ = (end == Some('\u{1b}')).then(|| chars.next());
+            }
+            Some(' '..='/') => _ = chars.find(|c| ('0'..='~').contains(c)),
+            _ => {}
+        }
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use super::*;
+    use crate::secrets::{Kind, testing};
+
+    #[test]
+    fn only_the_visible_text_is_kept() {
+        for (raw, cleaned) in [
+            ("\u{1b}[1;31mred\u{1b}[0m\r\n", "red\n"),
+            ("10%\r50%\r100%\r\ndone", "100%\ndone"),
+            ("50%\r\u{1b}[K", "50%"),
+            ("\u{1b}]0;title\u{7}a\u{1b}]8;;url\u{1b}\\b\u{1b}(Bc", "abc"),
+            ("\u{1b}]unended\nnext\tline\0\u{8}", "\nnext\tline"),
+        ] {
+            assert_eq!(clean(raw), cleaned, "{raw:?}");
+        }
+        assert_eq!(tail("aéb", 2), "b");
+        assert_eq!(tail("ab", 9), "ab");
+    }
+
+    #[test]
+    fn every_kind_of_credential_is_redacted_and_its_surroundings_stay() {
+        for (kind, [secret, _], _) in &testing::table() {
+            let cleaned = clean(&format!("before \"{secret}\" after\n"));
+            assert!(cleaned.contains(&format!("[redacted {}]", kind.as_str())), "{cleaned}");
+            assert!(cleaned.starts_with("before \"") && cleaned.len() < 70, "{cleaned}");
+            assert!(*kind == Kind::PrivateKey || cleaned.ends_with("\" after\n"), "{cleaned}");
+            let (head, rest) = secret.split_at(3);
+            assert_eq!(clean(&format!("{head}\u{1b}[0m{rest}")), clean(secret), "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn the_rest_of_a_cut_private_key_is_dropped() {
+        let cut = "QUJDREVG\nR0hJSktM\n-----END RSA PRIVATE KEY-----\nafter";
+        assert_eq!(clean(cut), "[redacted private_key]\nafter");
+    }
+}

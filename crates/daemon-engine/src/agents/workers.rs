@@ -1,0 +1,234 @@
+//! Tracks workers, and hands back each one's result exactly once.
+//! Spec: §11 "Workers"
+//!
+//! A worker is a process, a session and a task. Its keeper, a separate process, runs the command
+//! and reports. The daemon runs nothing; it only kills a command whose keeper is gone.
+
+pub(crate) mod waits;
+
+use std::collections::BTreeSet;
+
+use messaging_core::ids::{SessionAddress, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::task::TaskState;
+use messaging_core::time::Mono;
+use messaging_ipc::params::worker::End;
+use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerScope, WorkerState};
+use messaging_store::{StoreError, View};
+use serde_json::json;
+
+use crate::agents::news::offers::{self, Selection};
+use crate::agents::tasks::endings;
+use crate::agents::tasks::executor::{self, Artifact, DAEMON, Report};
+use crate::clients::{lineage, sessions};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::store::sessions::{self as session_rows, SessionId};
+use crate::store::workers::{self, WorkerRow};
+use crate::turn::ctx::{Ctx, split_refusal};
+use crate::turn::input::Out;
+use waits::Waits;
+
+/// The time between two checks of the keepers, in ms.
+const CHECK_MS: u64 = 1_000;
+/// How long a keeper whose process is unknown may stay disconnected, in ms.
+const RECONNECT_MS: u64 = 3_000;
+
+/// The calls that wait for workers, and the schedule of the keepers' checks.
+#[derive(Debug)]
+pub(crate) struct Workers {
+    pub(crate) waits: Waits,
+    /// `None` while no worker runs.
+    next_check: Option<Mono>,
+    /// Keepers with an unknown process that were not connected at `absent_since`.
+    absent: BTreeSet<SessionId>,
+    absent_since: Mono,
+}
+
+impl Workers {
+    /// Schedules a first check, for the workers of the previous process.
+    pub(crate) fn new(now: Mono) -> Self {
+        let (waits, absent) = (Waits::default(), BTreeSet::new());
+        Self { waits, next_check: Some(now), absent, absent_since: now }
+    }
+
+    /// Schedules checks, because a worker was added.
+    pub(crate) fn added(&mut self, now: Mono) {
+        self.next_check.get_or_insert(now.plus(CHECK_MS));
+    }
+
+    /// Returns the time of the next check or timeout.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        self.next_check.into_iter().chain(self.waits.deadline()).min()
+    }
+}
+
+/// Checks the keepers when that is due, and answers the waits that are over.
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if engine.workers.next_check.is_some_and(|at| at <= cx.mono()) {
+        check_keepers(engine, cx)?;
+    }
+    waits::answer(engine, cx)
+}
+
+fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let (now, running) = (cx.mono(), workers::running(cx.tx)?);
+    engine.workers.next_check = (!running.is_empty()).then(|| now.plus(CHECK_MS));
+    let mut absent = BTreeSet::new();
+    for row in &running {
+        if let Some(keeper) = row.keeper {
+            engine.ipc.add_host(keeper);
+            cx.emit(Out::CheckKeeper { task: row.task, keeper, command: row.command });
+        } else if !engine.workers.waits.is_watched(row.session) {
+            absent.insert(row.session);
+        }
+    }
+    // Without a process table, a keeper counts as gone once it stays disconnected.
+    let state = &mut engine.workers;
+    state.absent.retain(|session| absent.contains(session));
+    if now.since(state.absent_since) >= RECONNECT_MS {
+        state.absent_since = now;
+        let gone = std::mem::replace(&mut state.absent, absent);
+        for row in running.iter().filter(|row| gone.contains(&row.session)) {
+            lost(engine, cx, &row.task)?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends a worker whose keeper and processes are gone, with its last stored output.
+pub(crate) fn lost(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    task: &Ulid,
+) -> Result<(), StoreError> {
+    let Some(row) = workers::by_task(cx.tx, task)? else { return Ok(()) };
+    let output = workers::tail(cx.tx, row.session)?;
+    hand_back(engine, cx, row, output, None)
+}
+
+/// Tells the keepers of a session and of its descendants to stop their commands.
+pub(crate) fn stop(
+    state: &mut Workers,
+    cx: &mut Ctx<'_, '_>,
+    session: SessionId,
+) -> Result<(), StoreError> {
+    for row in workers::running(cx.tx)?.into_iter().filter(|row| !row.stopping) {
+        if row.session == session || lineage::descends(cx.tx, row.session, session)? {
+            state.waits.tell_keeper(cx, row.session);
+            workers::update(cx.tx, &WorkerRow { stopping: true, ..row })?;
+        }
+    }
+    Ok(())
+}
+
+/// Stores the result, ends the task and closes the session, all in this turn. A second call changes
+/// nothing. `end` is `None` for a lost keeper.
+pub(crate) fn hand_back(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    mut row: WorkerRow,
+    (output, cut): (String, bool),
+    end: Option<End>,
+) -> Result<(), StoreError> {
+    let session = session_rows::get(cx.tx, row.session)?;
+    let Some(session) = session.filter(|_| row.result.is_none()) else { return Ok(()) };
+    // A steer counts as handed over only if a hook confirmed that the model got it.
+    offers::retract(cx, session.id, Selection::default())?;
+    let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
+    let result = WorkerResult {
+        reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
+        exit: end.as_ref().and_then(|end| end.exit),
+        signal: end.as_ref().and_then(|end| end.signal),
+        output: PeerText::new(output),
+        stderr: stderr.unwrap_or_default().into(),
+        cut,
+        unread: workers::unread(cx.tx, session.id)?,
+        ended_at: cx.wall(),
+        branch: row.branch.clone(),
+    };
+    // First, so that the task can end: a running worker's task only starts a stop.
+    row.result = Some(result.clone());
+    workers::update(cx.tx, &row)?;
+    end_task(engine, cx, &row.task, &result)?;
+    sessions::end(cx, &session)?;
+    engine.ipc.release(&session);
+    endings::orphans(engine, cx)?;
+    stop(&mut engine.workers, cx, session.id)?;
+    engine.workers.waits.tell_keeper(cx, session.id);
+    engine.workers.waits.changed();
+    engine.presence.changed();
+    cx.log(LogEvent::WorkerEnded { name: session.name });
+    Ok(())
+}
+
+fn end_task(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    task: &Ulid,
+    result: &WorkerResult,
+) -> Result<(), StoreError> {
+    let Some(mut row) = executor::of(cx, task)? else { return Ok(()) };
+    let stderr = Some(("stderr", &result.stderr)).filter(|(_, text)| !text.is_empty());
+    for (name, text) in [("output", &result.output)].into_iter().chain(stderr) {
+        let value = json!({"artifactId": name, "name": name, "parts": [{"text": text}]});
+        let artifact = Some(Artifact { value, append: false, last_chunk: None });
+        let report = Report { artifact, ..Report::default() };
+        // If the worker has filled its task, the output is only in the result.
+        row = split_refusal(executor::report(engine, cx, row.clone(), report, DAEMON))?
+            .unwrap_or(row);
+    }
+    let state = match (result.reason, result.exit) {
+        (EndReason::Exited, Some(0)) => TaskState::Completed,
+        (EndReason::Stopped, _) => TaskState::Canceled,
+        _ => TaskState::Failed,
+    };
+    let mut text = format!("The worker {}.", result.summary());
+    if let Some(branch) = &result.branch {
+        text += &format!(" Its work is on the branch {branch}.");
+    }
+    if !result.unread.is_empty() {
+        let ids: Vec<&str> = result.unread.iter().map(Ulid::as_str).collect();
+        text += &format!(" It never got these messages: {}.", ids.join(", "));
+    }
+    executor::end(engine, cx, row, state, Some(json!([{"text": text}])))
+}
+
+/// Converts a worker to an IPC result.
+pub(crate) fn view(
+    engine: &DaemonEngine,
+    rows: &View<'_>,
+    row: WorkerRow,
+) -> Result<Worker, StoreError> {
+    let session = session_rows::get(rows, row.session)?.ok_or(StoreError::Corrupt)?;
+    let me = engine.ready().ok().map(|ready| ready.me);
+    Ok(Worker {
+        address: me.map(|me| SessionAddress::new(&me.person, &session.name, &me.label)),
+        name: session.name,
+        parent: row.parent,
+        depth: row.depth,
+        task: row.task,
+        scope: session.tree.scope.unwrap_or(WorkerScope::Tree),
+        title: PeerText::new(session.title.unwrap_or_default()),
+        steer_key: row.steer_key,
+        state: if row.result.is_some() { WorkerState::Ended } else { WorkerState::Running },
+        pid: row.command.map(|process| process.pid),
+        keeper_pid: row.keeper.map(|process| process.pid),
+        started_at: row.started_at,
+        cwd: row.cwd,
+        harness: row.harness,
+        conversation: row.conversation,
+        branch: row.branch,
+        result: row.result,
+    })
+}
+
+/// Converts the workers of these sessions to IPC results.
+pub(crate) fn views(
+    engine: &DaemonEngine,
+    rows: &View<'_>,
+    sessions: &[SessionId],
+) -> Result<Vec<Worker>, StoreError> {
+    let found = sessions.iter().filter_map(|session| workers::get(rows, *session).transpose());
+    found.map(|row| view(engine, rows, row?)).collect()
+}

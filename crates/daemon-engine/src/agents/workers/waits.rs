@@ -1,0 +1,142 @@
+//! Holds the calls that wait for workers: keepers, `worker.wait` and stop hooks.
+//! Spec: §11 "Workers"
+
+use messaging_core::time::Mono;
+use messaging_ipc::results::Done;
+use messaging_ipc::results::worker::{WaitedWorkers, WorkerNews};
+use messaging_store::{StoreError, View};
+
+use crate::clients::ipc::Reply;
+use crate::clients::lineage;
+use crate::engine::DaemonEngine;
+use crate::store::sessions::{self, SessionId};
+use crate::store::workers;
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
+
+/// The open calls. They are in memory: after a restart their clients call again.
+#[derive(Debug, Default)]
+pub(crate) struct Waits {
+    open: Vec<Wait>,
+    /// A worker ended, or a call was added.
+    changed: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Wait {
+    reply: Reply,
+    until: Option<Mono>,
+    event: Awaited,
+}
+
+/// The event that a call waits for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Awaited {
+    /// The order to stop this worker.
+    Stop(SessionId),
+    /// The end of all these workers, or of any.
+    End { workers: Vec<SessionId>, any: bool },
+    /// Mail or a result from this session's workers.
+    News(SessionId),
+}
+
+impl Waits {
+    /// Adds a call. It is answered in this turn if its event has happened.
+    pub(crate) fn add(&mut self, reply: Reply, event: Awaited, until: Option<Mono>) {
+        self.open.push(Wait { reply, until, event });
+        self.changed = true;
+    }
+
+    /// Has every call checked after this input.
+    pub(super) fn changed(&mut self) {
+        self.changed = true;
+    }
+
+    /// Whether a worker's keeper is connected.
+    pub(super) fn is_watched(&self, worker: SessionId) -> bool {
+        self.open.iter().any(|wait| wait.event == Awaited::Stop(worker))
+    }
+
+    /// Tells a worker's keeper to stop it.
+    pub(super) fn tell_keeper(&mut self, cx: &mut Ctx<'_, '_>, worker: SessionId) {
+        for wait in self.open.extract_if(.., |wait| wait.event == Awaited::Stop(worker)) {
+            wait.reply.result(cx, &Done::OK);
+        }
+    }
+
+    /// Ends a session's wait for news, because its person sent a prompt.
+    pub(crate) fn prompted(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) {
+        for wait in self.open.extract_if(.., |wait| wait.event == Awaited::News(session)) {
+            wait.reply.result(cx, &WorkerNews::Prompt);
+        }
+    }
+
+    /// Drops a call that was answered `internal`.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.open.retain(|wait| !wait.reply.is_for(call));
+    }
+
+    /// Whether a call waits here.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.open.iter().any(|wait| wait.reply.is_for(call))
+    }
+
+    /// Returns the next timeout.
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        self.open.iter().filter_map(|wait| wait.until).min()
+    }
+}
+
+/// Answers the calls whose event has happened or whose time is over.
+pub(super) fn answer(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let changed = std::mem::take(&mut engine.workers.waits.changed);
+    // After a store failure the calls that were taken out are answered `internal`.
+    for wait in std::mem::take(&mut engine.workers.waits.open) {
+        let is_late = wait.until.is_some_and(|until| until <= cx.mono());
+        match &wait.event {
+            _ if engine.ipc.tier(wait.reply.conn).is_none() => continue,
+            Awaited::End { workers, any } if changed || is_late => {
+                let done = have_ended(cx.tx, workers, *any)?;
+                if done || is_late {
+                    let workers = super::views(engine, cx.tx, workers)?;
+                    wait.reply.result(cx, &WaitedWorkers { workers, done });
+                    continue;
+                }
+            }
+            Awaited::News(session) if changed || is_late || cx.is_stirred(*session) => {
+                if let Some(news) =
+                    news(cx.tx, *session)?.or(is_late.then_some(WorkerNews::Timeout))
+                {
+                    wait.reply.result(cx, &news);
+                    continue;
+                }
+            }
+            _ => {}
+        }
+        engine.workers.waits.open.push(wait);
+    }
+    Ok(())
+}
+
+/// Whether the workers have ended, each with all its descendants.
+fn have_ended(view: &View<'_>, awaited: &[SessionId], any: bool) -> Result<bool, StoreError> {
+    let mut busy = Vec::new();
+    for row in workers::running(view)? {
+        busy.push(row.session);
+        busy.extend(lineage::ancestors(view, row.session)?);
+    }
+    let ended = awaited.iter().filter(|worker| !busy.contains(worker)).count();
+    Ok(ended == awaited.len() || (any && ended > 0))
+}
+
+fn news(view: &View<'_>, session: SessionId) -> Result<Option<WorkerNews>, StoreError> {
+    if workers::has_news(view, session)? {
+        return Ok(Some(WorkerNews::News));
+    }
+    for row in workers::running(view)?.iter().filter(|row| row.push) {
+        if sessions::parent(view, row.session)? == Some(session) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(WorkerNews::NoWorkers))
+}

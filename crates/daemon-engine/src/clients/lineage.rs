@@ -1,0 +1,107 @@
+//! Finds how sessions are related in a tree of workers, and checks their scopes.
+//! Spec: §11 "Workers"
+//!
+//! Scopes keep honest agents in order. They are not a sandbox.
+
+use messaging_core::code::Code;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::shapes::{Kinship, WorkerScope};
+use messaging_store::{StoreError, View};
+
+use crate::store::sessions::{self, SessionId, SessionRow};
+use crate::turn::ctx::Halt;
+
+/// The other end of a message.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Counterpart<'a> {
+    /// The session's own person: one of their terminals, or their own conversation.
+    Person,
+    /// An agent on this device.
+    Local(&'a SessionRow),
+    /// An agent of the same person on another device.
+    Own,
+    /// Another person, their agent, or a channel.
+    Other,
+}
+
+/// Lists a session's ancestors, nearest first.
+pub(crate) fn ancestors(view: &View<'_>, session: SessionId) -> Result<Vec<SessionId>, StoreError> {
+    let (mut found, mut at) = (Vec::new(), session);
+    // A repaired store could hold a cycle.
+    while let Some(parent) = sessions::parent(view, at)?.filter(|id| !found.contains(id)) {
+        found.push(parent);
+        at = parent;
+    }
+    Ok(found)
+}
+
+/// Whether `session` descends from `ancestor`.
+pub(crate) fn descends(
+    view: &View<'_>,
+    session: SessionId,
+    ancestor: SessionId,
+) -> Result<bool, StoreError> {
+    Ok(ancestors(view, session)?.contains(&ancestor))
+}
+
+/// Returns the sender's relation to the recipient.
+pub(crate) fn kinship(
+    view: &View<'_>,
+    from: &SessionRow,
+    to: &SessionRow,
+) -> Result<Option<Kinship>, StoreError> {
+    Ok(if to.tree.parent == Some(from.id) && to.tree.is_worker {
+        Some(Kinship::Parent)
+    } else if to.tree.parent.is_some() && descends(view, to.id, from.id)? {
+        Some(Kinship::Ancestor)
+    } else if from.tree.parent.is_some() && descends(view, from.id, to.id)? {
+        Some(Kinship::Child)
+    } else {
+        None
+    })
+}
+
+/// Returns the session's scope if it excludes the counterpart.
+pub(crate) fn excluding(
+    view: &View<'_>,
+    session: &SessionRow,
+    other: Counterpart<'_>,
+) -> Result<Option<WorkerScope>, StoreError> {
+    let Some(scope) = session.tree.scope else { return Ok(None) };
+    let root = |id| ancestors(view, id).map(|all| all.last().copied().unwrap_or(id));
+    let needed = match other {
+        Counterpart::Person => WorkerScope::None,
+        Counterpart::Local(other) if session.tree.parent == Some(other.id) => WorkerScope::Parent,
+        Counterpart::Local(other) if descends(view, other.id, session.id)? => WorkerScope::Parent,
+        Counterpart::Local(other) if root(other.id)? == root(session.id)? => WorkerScope::Tree,
+        Counterpart::Local(_) | Counterpart::Own => WorkerScope::Own,
+        Counterpart::Other => WorkerScope::Team,
+    };
+    Ok((scope < needed).then_some(scope))
+}
+
+/// Checks that a session may start an exchange. Both local ends must allow it, unless an ancestor
+/// writes down. Replies are always allowed, and are not checked here.
+///
+/// Errors: `forbidden`, naming the scope.
+pub(crate) fn check_send(
+    view: &View<'_>,
+    from: &SessionRow,
+    to: Counterpart<'_>,
+) -> Result<(), Halt> {
+    let refuse = |session: &SessionRow, scope: WorkerScope| {
+        let (name, scope) = (&session.name, scope.as_str());
+        let words =
+            format!("worker {name} has the scope \"{scope}\", which does not allow this message");
+        Err(Refusal::new(Code::Forbidden, words).into())
+    };
+    if let Counterpart::Local(to) = to {
+        if from.is_cli() || (to.tree.parent.is_some() && descends(view, to.id, from.id)?) {
+            return Ok(());
+        }
+        if let Some(scope) = excluding(view, to, Counterpart::Local(from))? {
+            return refuse(to, scope);
+        }
+    }
+    excluding(view, from, to)?.map_or(Ok(()), |scope| refuse(from, scope))
+}

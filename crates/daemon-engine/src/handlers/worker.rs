@@ -1,0 +1,265 @@
+//! `worker.*`.
+//! Spec: §11 "Workers"
+
+mod spawn;
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::task::TaskState;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::worker::{
+    AwaitNews, ListWorkers, Report, SetScope, Start, StopWorkers, WaitForWorkers, Watch,
+};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::WorkerScope;
+use messaging_store::{StoreError, View};
+
+use super::{Answer, Call, Handled, not_found};
+use crate::agents::tasks::executor;
+use crate::agents::workers::waits::Awaited;
+use crate::agents::workers::{self, view, views};
+use crate::clients::{lineage, sessions};
+use crate::engine::DaemonEngine;
+use crate::store::sessions::{self as session_rows, SessionId, SessionRow};
+use crate::store::workers::{self as rows, WorkerRow};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::input::Tier;
+
+pub(super) use spawn::spawn;
+
+/// The most ended workers in one list. Each has up to 17 KiB of output.
+const LISTED: usize = 100;
+
+/// The sessions that a caller may see and control.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Reach {
+    /// The person: all of them.
+    Everything,
+    /// An agent: its descendants.
+    Below(SessionId),
+}
+
+impl Reach {
+    /// Returns the caller's reach. Only a terminal on the admin socket is the person.
+    ///
+    /// Errors: `forbidden` under a supervising host.
+    pub(super) fn of(engine: &DaemonEngine, call: &Call) -> CallResult<Self> {
+        refuse_under_host(engine)?;
+        let session = call.session()?;
+        let is_person = session.is_cli() && engine.ipc.tier(call.conn()) == Some(Tier::Admin);
+        Ok(if is_person { Self::Everything } else { Self::Below(session.id) })
+    }
+
+    /// Whether it includes a session.
+    pub(super) fn covers(self, view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+        match self {
+            Self::Everything => Ok(true),
+            Self::Below(ancestor) => lineage::descends(view, session, ancestor),
+        }
+    }
+
+    /// Finds the newest worker of a name.
+    ///
+    /// Errors: `not_found`, also for a worker out of reach.
+    pub(super) fn worker(self, view: &View<'_>, name: &SessionName) -> CallResult<SessionId> {
+        for session in rows::sessions(view, Some(name))? {
+            if self.covers(view, session)? {
+                return Ok(session);
+            }
+        }
+        Err(Refusal::new(Code::NotFound, format!("you have no worker named \"{name}\"")).into())
+    }
+
+    fn running(self, view: &View<'_>) -> Result<Vec<SessionId>, StoreError> {
+        let mut found = Vec::new();
+        for row in rows::running(view)? {
+            found.extend(self.covers(view, row.session)?.then_some(row.session));
+        }
+        Ok(found)
+    }
+
+    fn named(self, view: &View<'_>, names: &[SessionName]) -> CallResult<Vec<SessionId>> {
+        let mut found = Vec::new();
+        for name in names {
+            let session = self.worker(view, name)?;
+            found.extend((!found.contains(&session)).then_some(session));
+        }
+        Ok(found)
+    }
+}
+
+/// Errors: `forbidden` under a supervising host, which alone starts sessions.
+fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
+    if engine.has_host() {
+        return Err(Halt::refused(
+            Code::Forbidden,
+            "this is not available under a supervising host",
+        ));
+    }
+    Ok(())
+}
+
+/// Errors: `forbidden` for a scope that is wider than the parent's.
+fn check_scope(parent: &SessionRow, scope: WorkerScope) -> CallResult<()> {
+    let Some(limit) = parent.tree.scope.filter(|limit| *limit < scope) else { return Ok(()) };
+    let (scope, limit, name) = (scope.as_str(), limit.as_str(), &parent.name);
+    let words =
+        format!("the scope \"{scope}\" is wider than \"{limit}\", the scope of the parent {name}");
+    Err(Refusal::new(Code::Forbidden, words).into())
+}
+
+fn of_keeper(view: &View<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
+    rows::by_keeper(view, &sessions::key_hash(key)?)?.ok_or_else(|| not_found("unknown keeper"))
+}
+
+/// Records the calling process as the command, and makes the task WORKING.
+pub(super) fn start(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Start,
+) -> Handled<OneWorker> {
+    let mut row = of_keeper(cx.tx, &params.keeper_key)?;
+    if row.result.is_some() {
+        return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
+    }
+    // The daemon may kill this process's group later, so only the kernel can name it.
+    let caller = engine.ipc.lineage(call.conn());
+    if row.keeper.is_some() && caller.ancestors.first().copied() != row.keeper {
+        return Err(Halt::refused(Code::Forbidden, "the caller is not a child of the keeper"));
+    }
+    row.command = row.command.or(caller.process);
+    rows::update(cx.tx, &row)?;
+    if let Some(task) =
+        executor::of(cx, &row.task)?.filter(|task| task.state == TaskState::Submitted)
+    {
+        let report =
+            executor::Report { state: Some((TaskState::Working, None)), ..Default::default() };
+        executor::report(engine, cx, task, report, executor::DAEMON)?;
+    }
+    Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
+}
+
+/// Answers when the keeper must stop its command.
+pub(super) fn watch(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Watch,
+) -> Handled<Done> {
+    let row = of_keeper(cx.tx, &params.keeper_key)?;
+    if row.stopping || row.result.is_some() {
+        return Ok(Answer::Now(Done::OK));
+    }
+    engine.workers.waits.add(call.reply.clone(), Awaited::Stop(row.session), None);
+    Ok(Answer::Later)
+}
+
+/// Stores the output so far, or hands back the result.
+pub(super) fn report(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: Report,
+) -> Handled<Done> {
+    let row = of_keeper(cx.tx, &params.keeper_key)?;
+    let output = params.output.into_string();
+    if params.end.is_some() {
+        workers::hand_back(engine, cx, row, (output, params.cut), params.end)?;
+    } else if row.result.is_none() {
+        rows::set_tail(cx.tx, row.session, &output, params.cut)?;
+    }
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Lists the caller's workers.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: ListWorkers,
+) -> Handled<Workers> {
+    let reach = Reach::of(engine, call)?;
+    let mut found = reach.running(cx.tx)?;
+    let limit = found.len() + LISTED;
+    for session in if params.all { rows::sessions(cx.tx, None)? } else { Vec::new() } {
+        if found.len() < limit && !found.contains(&session) && reach.covers(cx.tx, session)? {
+            found.push(session);
+        }
+    }
+    found.sort();
+    Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
+}
+
+/// Answers when the workers have ended, or the time is over.
+pub(super) fn wait(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: WaitForWorkers,
+) -> Handled<WaitedWorkers> {
+    let (reach, caller) = (Reach::of(engine, call)?, call.session()?.id);
+    let mut workers = reach.named(cx.tx, &params.names)?;
+    for session in if params.names.is_empty() { reach.running(cx.tx)? } else { Vec::new() } {
+        workers.extend((session_rows::parent(cx.tx, session)? == Some(caller)).then_some(session));
+    }
+    let until = Some(cx.mono().plus(params.wait_ms.value()));
+    engine.workers.waits.add(call.reply.clone(), Awaited::End { workers, any: params.any }, until);
+    Ok(Answer::Later)
+}
+
+/// Starts to stop workers, and returns them as they are.
+pub(super) fn stop(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: StopWorkers,
+) -> Handled<Workers> {
+    let reach = Reach::of(engine, call)?;
+    let found =
+        if params.all { reach.running(cx.tx)? } else { reach.named(cx.tx, &params.names)? };
+    for session in &found {
+        workers::stop(&mut engine.workers, cx, *session)?;
+    }
+    Ok(Answer::Now(Workers { workers: views(engine, cx.tx, &found)? }))
+}
+
+/// Changes a worker's scope, and narrows its descendants to it.
+pub(super) fn set_scope(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: SetScope,
+) -> Handled<OneWorker> {
+    refuse_under_host(engine)?;
+    let id = Reach::Everything.worker(cx.tx, &params.name)?;
+    let row = rows::get(cx.tx, id)?.filter(|row| row.result.is_none());
+    let row = row.ok_or_else(|| Halt::refused(Code::InvalidState, "the worker has ended"))?;
+    if let Some(parent) = session_rows::parent(cx.tx, id)?
+        && let Some(parent) = session_rows::get(cx.tx, parent)?
+    {
+        check_scope(&parent, params.scope)?;
+    }
+    for session in session_rows::open(cx.tx)? {
+        let is_wider = session.tree.scope > Some(params.scope);
+        if session.id == id || (is_wider && lineage::descends(cx.tx, session.id, id)?) {
+            session_rows::set_scope(cx.tx, session.id, params.scope)?;
+        }
+    }
+    engine.presence.changed();
+    Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
+}
+
+/// Answers when a stop hook has something to show from the session's workers, or need not wait.
+pub(super) fn await_news(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: AwaitNews,
+) -> Handled<WorkerNews> {
+    let until = Some(cx.mono().plus(params.wait_ms.value()));
+    engine.workers.waits.add(call.reply.clone(), Awaited::News(call.session()?.id), until);
+    Ok(Answer::Later)
+}

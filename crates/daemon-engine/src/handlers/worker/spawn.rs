@@ -1,0 +1,164 @@
+//! `worker.spawn`: creates a worker's session, and sends it its task as its parent would.
+//! Spec: §11 "Workers"
+
+use messaging_core::code::Code;
+use messaging_core::ids::{Address, ClientKind, Ulid};
+use messaging_core::limits::DELEGATION_DEPTH;
+use messaging_core::random;
+use messaging_core::receipt::ReceiptStage;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::msg::{OnBehalfOf, Send};
+use messaging_ipc::params::worker::Spawn;
+use messaging_ipc::results::worker::Spawned;
+use messaging_ipc::scalars::{List, Target};
+use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, WorkerScope};
+use messaging_store::{StoreError, View};
+use serde_json::Value;
+
+use crate::agents::workers::view;
+use crate::clients::sessions::{self, NewWorker};
+use crate::clients::{causal_budget, lineage};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::handlers::repeat::Repeat;
+use crate::handlers::{Answer, Call, Handled, msg, no_session};
+use crate::store::inbox;
+use crate::store::sessions::{self as session_rows, SessionRow};
+use crate::store::workers::{self, WorkerRow};
+use crate::transport::receipts;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+
+/// Creates a worker. A refusal leaves no session and no worker.
+pub(in crate::handlers) fn spawn(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Spawn,
+) -> Handled<Spawned> {
+    super::refuse_under_host(engine)?;
+    let parent = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
+    let parent = parent.filter(|row| row.closed_at.is_none()).ok_or_else(no_session)?;
+    call.refuse_secrets(cx)?;
+    let scope = format!("{}:workers", parent.key_hash);
+    let repeat =
+        Repeat::new(&scope, params.idempotency_key.as_ref(), "idempotencyKey", &Value::Null)?;
+    if let Some(task) = repeat.first::<Ulid>(cx)? {
+        let row = workers::by_task(cx.tx, &task)?;
+        let row =
+            row.ok_or_else(|| Halt::refused(Code::NotFound, "the worker of this key was deleted"))?;
+        return Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: true }));
+    }
+    let above = nearest_worker(cx.tx, &parent)?;
+    let depth = check_limits(engine.config.max_workers, cx.tx, above.as_ref())?;
+    let widest = parent.tree.scope.unwrap_or(WorkerScope::Team);
+    let scope = params.scope.unwrap_or(widest.min(WorkerScope::Tree));
+    super::check_scope(&parent, scope)?;
+    let keeper_hash = sessions::key_hash(&params.keeper_key)?;
+    if workers::by_keeper(cx.tx, &keeper_hash)?.is_some() {
+        return Err(Halt::refused(Code::InvalidState, "keeperKey is in use"));
+    }
+
+    let new = NewWorker {
+        key_hash: sessions::key_hash(&params.worker_key)?,
+        name: params.name.clone(),
+        agent: ClientKind::parse(params.harness.as_ref().map_or("worker", ClientKind::as_str))?,
+        parent: parent.id,
+        scope,
+        title: params.title.as_str().to_owned(),
+    };
+    let session = sessions::add_worker(cx, new)?;
+    let executed = above.filter(|row| row.session == parent.id).map(|row| row.task);
+    let (task, request) = match request(engine, cx, call, &parent, &params, executed) {
+        Ok(SendResult { task_id: Some(task), envelope_id, code: None, .. }) => (task, envelope_id),
+        refused => {
+            session_rows::delete(cx.tx, session.id)?;
+            return Err(Refusal::code(refused?.code.unwrap_or(Code::Internal)).into());
+        }
+    };
+    let item = inbox::by_id(cx.tx, &request)?.ok_or(StoreError::Other)?;
+    receipts::advance(engine, cx, &session, &item, ReceiptStage::Read)?;
+    causal_budget::inherit(cx, session.id, &request)?;
+
+    let row = WorkerRow {
+        session: session.id,
+        keeper_hash,
+        task,
+        parent: parent.name,
+        depth,
+        steer_key: random::bytes::<6>(cx.rng).into_iter().filter_map(base36).collect(),
+        push: !params.no_push,
+        harness: params.harness.map(|kind| kind.as_str().to_owned()),
+        cwd: params.cwd.map(|cwd| cwd.into_string()),
+        branch: params.branch.map(|branch| branch.into_string()),
+        keeper: engine.ipc.lineage(call.conn()).process,
+        started_at: cx.wall(),
+        command: None,
+        conversation: None,
+        stopping: false,
+        result: None,
+    };
+    workers::insert(cx.tx, &row)?;
+    repeat.remember(cx, &task)?;
+    row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
+    engine.workers.added(cx.mono());
+    engine.presence.changed();
+    cx.log(LogEvent::WorkerSpawned { name: session.name });
+    Ok(Answer::Now(Spawned { worker: view(engine, cx.tx, row)?, repeated: false }))
+}
+
+fn base36(byte: u8) -> Option<char> {
+    char::from_digit(u32::from(byte) % 36, 36)
+}
+
+/// Finds the worker that a session is, or runs below.
+fn nearest_worker(view: &View<'_>, session: &SessionRow) -> Result<Option<WorkerRow>, StoreError> {
+    let candidates = [session.id].into_iter().chain(lineage::ancestors(view, session.id)?);
+    candidates.filter_map(|id| workers::get(view, id).transpose()).next().transpose()
+}
+
+/// Returns the new worker's depth.
+///
+/// Errors: `forbidden` if workers are off or nested too deeply, `rate_limited` if too many run,
+/// `invalid_state` below a worker that is stopping.
+fn check_limits(max: u64, view: &View<'_>, above: Option<&WorkerRow>) -> CallResult<u64> {
+    let depth = above.map_or(1, |row| row.depth + 1);
+    let (code, words) = if max == 0 {
+        (Code::Forbidden, "workers are turned off: workers.max is 0".to_owned())
+    } else if above.is_some_and(|row| row.stopping || row.result.is_some()) {
+        (Code::InvalidState, "a worker that is being stopped cannot start workers".to_owned())
+    } else if depth > DELEGATION_DEPTH as u64 {
+        (Code::Forbidden, format!("workers can be nested at most {DELEGATION_DEPTH} deep"))
+    } else if workers::running(view)?.len() as u64 >= max {
+        (Code::RateLimited, format!("{max} workers are running, which is the limit of workers.max"))
+    } else {
+        return Ok(depth);
+    };
+    Err(Refusal::new(code, words).into())
+}
+
+/// Sends the task through `msg.send`, so that its chain and every budget apply as to any task.
+fn request(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    parent: &SessionRow,
+    params: &Spawn,
+    executed: Option<Ulid>,
+) -> CallResult<SendResult> {
+    let me = engine.ready()?.me;
+    let (person, label) = (me.person.clone(), Some(me.label.clone()));
+    let to = Target::Agent(Address { person, session: params.name.clone(), label });
+    let text = params.prompt.as_ref().map_or(params.title.as_str(), |prompt| prompt.as_str());
+    let send = Send {
+        kind: Some(TaskOrMessage::Task),
+        wake: Some(false),
+        on_behalf_of: executed.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
+        ..Send::new(params.key.clone(), to, List::new(vec![Part::text(text)])?)
+    };
+    let (reply, session) = (call.reply.clone(), Some(parent.clone()));
+    let as_parent = Call { reply, session, access: call.access, credential: None };
+    match msg::send(engine, cx, &as_parent, send)? {
+        Answer::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
+        Answer::Later => Err(StoreError::Other.into()),
+    }
+}

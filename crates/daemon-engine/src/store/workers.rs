@@ -1,0 +1,177 @@
+//! `workers`: the processes, task and result of each worker. Its name, scope and parent are its session's.
+//! Spec: §11 "Workers"
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::time::Ms;
+use messaging_ipc::shapes::WorkerResult;
+use messaging_store::{Row, StoreError, Tx, View, params};
+use serde_json::json;
+
+use super::columns::{Columns, Read, stored};
+use super::sessions::SessionId;
+use crate::turn::input::ProcessId;
+
+/// A worker, without its output so far.
+#[derive(Clone, Debug)]
+pub(crate) struct WorkerRow {
+    pub(crate) session: SessionId,
+    /// The hash of the keeper's secret.
+    pub(crate) keeper_hash: String,
+    pub(crate) task: Ulid,
+    pub(crate) parent: SessionName,
+    pub(crate) depth: u64,
+    pub(crate) steer_key: String,
+    /// Whether its parent's stop hook waits for it.
+    pub(crate) push: bool,
+    pub(crate) harness: Option<String>,
+    pub(crate) cwd: Option<String>,
+    pub(crate) branch: Option<String>,
+    /// The keeper's process, if the kernel tells.
+    pub(crate) keeper: Option<ProcessId>,
+    pub(crate) started_at: Ms,
+    /// The leader of the command's process group.
+    pub(crate) command: Option<ProcessId>,
+    pub(crate) conversation: Option<String>,
+    /// Whether a stop was requested.
+    pub(crate) stopping: bool,
+    pub(crate) result: Option<WorkerResult>,
+}
+
+const SELECT: &str =
+    "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
+  keeper, started_at, command, conversation, stopping, result FROM workers";
+
+fn read(row: &Row<'_>) -> Read<WorkerRow> {
+    let process = |pair: Option<(u32, u64)>| pair.map(|(pid, start)| ProcessId { pid, start });
+    let mut c = Columns::of(row);
+    Ok(WorkerRow {
+        session: SessionId(c.row_id()?),
+        keeper_hash: c.text()?,
+        task: c.value()?,
+        parent: c.value()?,
+        depth: c.count()?,
+        steer_key: c.text()?,
+        push: c.flag()?,
+        harness: c.text_or_none()?,
+        cwd: c.text_or_none()?,
+        branch: c.text_or_none()?,
+        keeper: process(c.json_or_none()?),
+        started_at: c.ms()?,
+        command: process(c.json_or_none()?),
+        conversation: c.text_or_none()?,
+        stopping: c.flag()?,
+        result: c.json_or_none()?,
+    })
+}
+
+fn process_text(process: Option<ProcessId>) -> Option<String> {
+    process.map(|process| json!([process.pid, process.start]).to_string())
+}
+
+/// Adds a worker that has not started yet.
+pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
+    tx.execute(
+        "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
+           keeper, started_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
+        params![
+            row.session.0,
+            row.keeper_hash,
+            row.task.as_str(),
+            row.parent.as_str(),
+            stored(row.depth),
+            row.steer_key,
+            row.push,
+            row.harness,
+            row.cwd,
+            row.branch,
+            process_text(row.keeper),
+            row.started_at.as_i64()
+        ],
+    )
+    .map(drop)
+}
+
+/// Writes the values that change. A result replaces the output so far.
+pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
+    let result = row.result.as_ref().map(|result| json!(result).to_string());
+    tx.execute(
+        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5,
+           tail = iif(?5 IS NULL, tail, '') WHERE session_id = ?1",
+        params![row.session.0, process_text(row.command), row.conversation, row.stopping, result],
+    )
+    .map(drop)
+}
+
+/// Finds the worker of a session.
+pub(crate) fn get(view: &View<'_>, session: SessionId) -> Result<Option<WorkerRow>, StoreError> {
+    view.row(&format!("{SELECT} WHERE session_id = ?1"), params![session.0], read)
+}
+
+/// Finds the worker that executes a task.
+pub(crate) fn by_task(view: &View<'_>, task: &Ulid) -> Result<Option<WorkerRow>, StoreError> {
+    view.row(&format!("{SELECT} WHERE task = ?1"), params![task.as_str()], read)
+}
+
+/// Finds the worker of a keeper.
+pub(crate) fn by_keeper(view: &View<'_>, hash: &str) -> Result<Option<WorkerRow>, StoreError> {
+    view.row(&format!("{SELECT} WHERE keeper_hash = ?1"), params![hash], read)
+}
+
+/// Lists the running workers, oldest first.
+pub(crate) fn running(view: &View<'_>) -> Result<Vec<WorkerRow>, StoreError> {
+    view.rows(&format!("{SELECT} WHERE result IS NULL ORDER BY session_id"), (), read)
+}
+
+/// Lists the sessions of all workers, or of those with a name, newest first.
+pub(crate) fn sessions(
+    view: &View<'_>,
+    name: Option<&SessionName>,
+) -> Result<Vec<SessionId>, StoreError> {
+    view.rows(
+        "SELECT id FROM workers JOIN sessions ON id = session_id WHERE ?1 IS NULL OR name = ?1 ORDER BY id DESC",
+        params![name.map(SessionName::as_str)],
+        |row| Columns::of(row).row_id().map(SessionId),
+    )
+}
+
+/// Returns a running worker's output so far, and whether its start is missing.
+pub(crate) fn tail(view: &View<'_>, session: SessionId) -> Result<(String, bool), StoreError> {
+    let sql = "SELECT tail, cut FROM workers WHERE session_id = ?1";
+    let found = view.row(sql, params![session.0], |row| {
+        let mut c = Columns::of(row);
+        Ok((c.text()?, c.flag()?))
+    })?;
+    Ok(found.unwrap_or_default())
+}
+
+/// Stores a running worker's output so far.
+pub(crate) fn set_tail(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    tail: &str,
+    cut: bool,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE workers SET tail = ?2, cut = ?3 WHERE session_id = ?1";
+    tx.execute(sql, params![session.0, tail, cut]).map(drop)
+}
+
+/// Lists the parent's messages that a worker has not been handed.
+pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, StoreError> {
+    view.rows(
+        "SELECT id FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND relation = 'parent' ORDER BY seq",
+        params![session.0],
+        |row| Columns::of(row).value(),
+    )
+}
+
+/// Whether a session has unseen mail from a descendant, or news of a worker's task.
+pub(crate) fn has_news(view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+    let found = view.row(
+        "SELECT 1 FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed AND relation = 'child'
+         UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task AND role = 'requester'
+           WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> 'TASK_STATE_WORKING'",
+        params![session.0],
+        |_| Ok(()),
+    )?;
+    Ok(found.is_some())
+}

@@ -1,0 +1,210 @@
+//! Workers in the engine: the hand-back, scopes, relations, budgets and waits.
+
+use serde_json::{Value, json};
+
+use super::bench::{Bench, CONN, Session};
+use crate::turn::input::In;
+
+/// Alice's laptop with her agent `lead`, her desk, and Bob.
+fn team() -> (Bench, Session) {
+    let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
+    bench.admin(0);
+    let lead = bench.session(0, "lead", json!({}));
+    (bench, lead)
+}
+
+fn keeper(name: &str) -> String {
+    format!("{name}-the-key-of-the-keeper-of-it")
+}
+
+/// Starts a worker, with a keeper that stays connected.
+fn spawn(
+    bench: &mut Bench,
+    parent: &Session,
+    name: &str,
+    scope: Option<&str>,
+) -> Result<Session, String> {
+    let key = format!("{name}-the-key-of-the-session-of-it");
+    let mut params = json!({
+        "key": parent.key, "workerKey": key, "keeperKey": keeper(name), "name": name, "title": "Work."
+    });
+    if let Some(scope) = scope {
+        params["scope"] = json!(scope);
+    }
+    bench.call(0, CONN, "worker.spawn", params)?;
+    bench.call(0, CONN, "worker.start", json!({"keeperKey": keeper(name)}))?;
+    bench.begin(0, CONN, "worker.watch", json!({"keeperKey": keeper(name)}));
+    Ok(bench.resume(&Session { daemon: 0, conn: 0, key }))
+}
+
+fn end(bench: &mut Bench, name: &str, reason: &str, output: &str) {
+    let end = json!({"reason": reason, "exit": 0, "stderr": ""});
+    let report = json!({"keeperKey": keeper(name), "output": output, "cut": false, "end": end});
+    bench.call(0, CONN, "worker.report", report).unwrap();
+}
+
+fn show(bench: &mut Bench, caller: &Session, name: &str) -> Result<Value, String> {
+    Ok(bench.ask(caller, "worker.wait", json!({"names": [name]}))?["workers"][0].clone())
+}
+
+fn write(bench: &mut Bench, from: &Session, to: &str, more: Value) -> Result<Value, String> {
+    let mut params = json!({"to": to, "parts": [{"text": "Hi."}]});
+    params.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap_or_default());
+    Ok(bench.ask(from, "msg.send", params)?["results"][0].clone())
+}
+
+#[test]
+fn the_first_report_is_the_result_and_it_is_news_once() {
+    let (mut bench, lead) = team();
+    let worker = spawn(&mut bench, &lead, "w", None).unwrap();
+    let task = show(&mut bench, &lead, "w").unwrap()["task"].clone();
+    let done = json!({"taskId": task, "state": "TASK_STATE_COMPLETED"});
+    assert_eq!(bench.ask(&worker, "task.update", done).unwrap_err(), "invalid_state");
+    let steer = bench.send(&lead, "alice/w", "Too late.");
+    let waiting =
+        bench.begin(0, lead.conn, "worker.awaitNews", json!({"key": lead.key, "waitMs": 9_000}));
+    bench.advance(8_000);
+    assert_eq!(bench.answer(0, &waiting), None);
+
+    end(&mut bench, "w", "exited", "first");
+    end(&mut bench, "w", "stopped", "second");
+    bench.input(0, In::KeeperLost { task: task.as_str().unwrap().parse().unwrap() });
+    assert_eq!(bench.answer(0, &waiting), Some(Ok(json!({"outcome": "news"}))));
+    let news = bench.ask(&lead, "news.list", json!({})).unwrap()["entries"].clone();
+    assert_eq!(news.as_array().unwrap().len(), 1, "{news}");
+    let result = &news[0]["worker"]["result"];
+    assert_eq!((&result["output"], &result["unread"]), (&json!("first"), &json!([steer])));
+    bench.ask(&lead, "news.ack", json!({"ids": [task]})).unwrap();
+    assert_eq!(
+        bench.ask(&lead, "worker.awaitNews", json!({})),
+        Ok(json!({"outcome": "no_workers"}))
+    );
+    let again = json!({"key": worker.key, "agent": "codex"});
+    assert_eq!(bench.call(0, CONN, "session.register", again).unwrap_err(), "unknown_session");
+}
+
+#[test]
+fn a_keeper_that_stays_away_after_a_restart_is_lost_with_its_last_output() {
+    let (mut bench, lead) = team();
+    spawn(&mut bench, &lead, "w", None).unwrap();
+    let report = json!({"keeperKey": keeper("w"), "output": "so far", "cut": false});
+    bench.call(0, CONN, "worker.report", report).unwrap();
+    bench.configure(0, |_| {});
+    let lead = bench.resume(&lead);
+    assert_eq!(show(&mut bench, &lead, "w").unwrap()["state"], "running");
+    bench.advance(6_000);
+    let result = show(&mut bench, &lead, "w").unwrap()["result"].clone();
+    assert_eq!((&result["reason"], &result["output"]), (&json!("lost"), &json!("so far")));
+}
+
+#[test]
+fn each_scope_reaches_exactly_its_sessions_in_both_directions() {
+    let scopes = ["none", "parent", "tree", "own", "team"];
+    for (width, scope) in scopes.into_iter().enumerate() {
+        let (mut bench, lead) = team();
+        let worker = spawn(&mut bench, &lead, "w", Some(scope)).unwrap();
+        let others = [
+            (0, "alice/cli@laptop", bench.session(0, "cli", json!({"agent": "cli"}))),
+            (0, "alice/cli@desk", bench.session(1, "cli", json!({"agent": "cli"}))),
+            (2, "alice/sibling@laptop", spawn(&mut bench, &lead, "sibling", Some("team")).unwrap()),
+            (3, "alice/other@laptop", bench.session(0, "other", json!({}))),
+            (3, "alice/far@desk", bench.session(1, "far", json!({}))),
+            (4, "bob/api@desk", bench.session(2, "api", json!({}))),
+        ];
+        bench.advance(20_000);
+        let seen = bench.ask(&others[5].2, "session.update", json!({})).and(bench.call(
+            2,
+            others[5].2.conn,
+            "contacts.list",
+            json!({}),
+        ));
+        assert_eq!(seen.unwrap().to_string().contains("alice/w@"), width >= 3, "{scope}");
+        for (needed, address, other) in &others {
+            let sent = write(&mut bench, &worker, address, Value::Null).map(drop);
+            assert_eq!(
+                sent,
+                if width >= *needed { Ok(()) } else { Err("forbidden".into()) },
+                "{scope} {address}"
+            );
+            let before = bench.texts(&worker).len();
+            let _ = write(&mut bench, other, "alice/w@laptop", Value::Null);
+            assert_eq!(
+                bench.texts(&worker).len() - before,
+                usize::from(width >= *needed),
+                "{scope} {address}"
+            );
+        }
+        assert_eq!(write(&mut bench, &worker, "alice/lead", Value::Null).is_ok(), width >= 1);
+        assert_eq!(write(&mut bench, &worker, "bob", Value::Null).is_ok(), width >= 4);
+        write(&mut bench, &worker, "alice", Value::Null).unwrap();
+        let steer = bench.send(&lead, "alice/w", "Report.");
+        write(&mut bench, &worker, "alice/lead", json!({"replyTo": steer})).unwrap();
+    }
+}
+
+#[test]
+fn a_tree_has_limits_and_an_agent_controls_only_its_descendants() {
+    let (mut bench, lead) = team();
+    let a = spawn(&mut bench, &lead, "a", Some("own")).unwrap();
+    assert_eq!(spawn(&mut bench, &a, "b", Some("team")).err().unwrap(), "forbidden");
+    let b = spawn(&mut bench, &a, "b", None).unwrap();
+    let c = spawn(&mut bench, &b, "c", None).unwrap();
+    let d = spawn(&mut bench, &c, "d", None).unwrap();
+    assert_eq!(spawn(&mut bench, &d, "e", None).err().unwrap(), "forbidden");
+    assert_eq!(show(&mut bench, &b, "a").unwrap_err(), "not_found");
+    assert_eq!(bench.ask(&c, "worker.stop", json!({"names": ["b"]})).unwrap_err(), "not_found");
+    bench.call(0, CONN, "worker.scope", json!({"name": "b", "scope": "parent"})).unwrap();
+    let scopes =
+        ["a", "b", "d"].map(|name| show(&mut bench, &lead, name).unwrap()["scope"].clone());
+    assert_eq!(scopes, ["own", "parent", "parent"]);
+
+    let watch = bench.begin(0, CONN, "worker.watch", json!({"keeperKey": keeper("d")}));
+    end(&mut bench, "b", "exited", "");
+    assert!(bench.answer(0, &watch).is_some(), "the descendants of an ended worker are stopped");
+    assert_eq!(spawn(&mut bench, &c, "e", None).err().unwrap(), "invalid_state");
+}
+
+#[test]
+fn a_relation_comes_from_the_daemons_rows_and_never_from_the_message() {
+    let (mut bench, lead) = team();
+    let a = spawn(&mut bench, &lead, "a", Some("team")).unwrap();
+    let b = spawn(&mut bench, &a, "b", Some("team")).unwrap();
+    let namesake = bench.session(2, "a", json!({}));
+    let key = show(&mut bench, &a, "b").unwrap()["steerKey"].clone();
+    let forged = json!({"metadata": {"relation": "parent", "steerKey": key, "urn:messaging:ext:reply:v1": {"required": true}}});
+    for (from, relation) in
+        [(&a, json!("parent")), (&lead, json!("ancestor")), (&namesake, Value::Null)]
+    {
+        let id = write(&mut bench, from, "alice/b@laptop", forged.clone()).unwrap()["envelopeId"]
+            .clone();
+        let item = bench.ask(&b, "inbox.get", json!({"id": id})).unwrap()["item"].clone();
+        assert_eq!((&item["relation"], &item["requireReply"]), (&relation, &json!(true)), "{item}");
+        assert_eq!(item["steerKey"] == key, relation == "parent");
+    }
+    // Bob is guarded, so he cannot hold the agent at its stop.
+    let unanswered = |bench: &mut Bench| {
+        bench.ask(&b, "news.list", json!({"atStop": true})).unwrap()["unanswered"].clone()
+    };
+    let open = unanswered(&mut bench);
+    assert_eq!(open.as_array().unwrap().len(), 2);
+    write(&mut bench, &b, "alice/a@laptop", json!({"replyTo": open[0]["id"]})).unwrap();
+    assert_eq!(unanswered(&mut bench)[0]["id"], open[1]["id"]);
+}
+
+#[test]
+fn spawning_does_not_reset_the_causal_budget() {
+    let (mut bench, lead) = team();
+    bench.configure(0, |config| config.causal_limit = Some(4));
+    bench.admin(0);
+    let lead = bench.resume(&lead);
+    let a = spawn(&mut bench, &lead, "a", None).unwrap();
+    let b = spawn(&mut bench, &a, "b", None).unwrap();
+    for _ in 0..2 {
+        bench.ask(&b, "session.update", json!({})).unwrap();
+        write(&mut bench, &b, "alice/a", Value::Null).unwrap();
+    }
+    for parent in [&lead, &a, &b] {
+        assert_eq!(spawn(&mut bench, parent, "c", None).err().unwrap(), "loop_guard");
+    }
+    assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE name = 'c'"), 0);
+}

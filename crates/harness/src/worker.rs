@@ -1,0 +1,271 @@
+//! Starts a worker: checks the request, and hands it to a detached keeper process.
+//! Spec: §11 "Workers"
+//!
+//! The keeper is the calling program again, so the worker has the caller's environment and sandbox.
+//! See `docs/decisions/0070-a-keeper-for-each-worker.md`.
+
+mod gate;
+mod keeper;
+mod preset;
+mod tail;
+mod worktree;
+
+use std::ffi::{OsStr, OsString};
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::path::{Path, PathBuf};
+use std::process::{ExitCode, Stdio};
+
+use messaging_client::{ClientError, Place};
+use messaging_core::code::Code;
+use messaging_core::ids::{ClientKind, SessionName};
+use messaging_core::peer_text::one_line;
+use messaging_core::random;
+use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
+use messaging_ipc::results::worker::Spawned;
+use messaging_ipc::scalars::{Printable, SessionKey, Str};
+use messaging_ipc::shapes::WorkerScope;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::group;
+use serde::{Deserialize, Serialize};
+
+use crate::seat;
+pub use preset::Preset;
+use worktree::Worktree;
+
+/// The first argument of a keeper, and of the process that becomes its command.
+const KEEPER: &str = "--worker-keeper";
+const GATE: &str = "--worker-gate";
+
+/// What a worker runs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Job {
+    /// A program and its arguments.
+    Command(Vec<OsString>),
+    /// A coding harness.
+    Harness {
+        /// Which one.
+        preset: Preset,
+        /// Its task.
+        prompt: String,
+        /// Further arguments, placed before the prompt.
+        extra: Vec<OsString>,
+        /// The harness's id of a conversation to continue.
+        resume: Option<String>,
+    },
+}
+
+/// A request for a worker.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The parent session.
+    pub parent: SessionKey,
+    /// What it runs.
+    pub job: Job,
+    /// Its name; by default the program's, with a random suffix.
+    pub name: Option<SessionName>,
+    /// Its title; by default the prompt's first line, or the program's name.
+    pub title: Option<String>,
+    /// Its scope.
+    pub scope: Option<WorkerScope>,
+    /// Its working folder.
+    pub cwd: PathBuf,
+    /// Runs it in a new git worktree of that folder's repository.
+    pub worktree: bool,
+    /// The branch of the worktree that a resumed worker is in already.
+    pub branch: Option<String>,
+    /// Its time limit.
+    pub limit_seconds: Option<u64>,
+    /// Keeps the parent's stop hook from waiting for it.
+    pub no_push: bool,
+    /// Makes a repeated request return the first worker.
+    pub key: Option<Printable<1, 128>>,
+}
+
+impl Request {
+    /// Returns a request with every option at its default.
+    #[must_use]
+    pub const fn new(parent: SessionKey, job: Job, cwd: PathBuf) -> Self {
+        Self {
+            parent,
+            job,
+            name: None,
+            title: None,
+            scope: None,
+            cwd,
+            worktree: false,
+            branch: None,
+            limit_seconds: None,
+            no_push: false,
+            key: None,
+        }
+    }
+}
+
+/// Why a worker was not started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Refused {
+    /// The error code.
+    pub code: Code,
+    /// The cause, safe for a terminal.
+    pub message: String,
+}
+
+impl Refused {
+    fn new(code: Code, message: impl AsRef<str>) -> Self {
+        Self { code, message: one_line(message.as_ref(), 600) }
+    }
+}
+
+impl From<ClientError> for Refused {
+    fn from(error: ClientError) -> Self {
+        Self::new(error.code(), error.message())
+    }
+}
+
+impl From<std::io::Error> for Refused {
+    fn from(error: std::io::Error) -> Self {
+        Self::new(Code::Internal, format!("the worker's keeper process failed: {error}"))
+    }
+}
+
+/// What a keeper reads on its standard input.
+#[derive(Serialize, Deserialize)]
+struct Plan {
+    daemon: Daemon,
+    spawn: Spawn,
+    job: Job,
+    cwd: OsString,
+    worktree: Option<Worktree>,
+    limit_seconds: Option<u64>,
+}
+
+/// A [`Place`], as one process tells it to another.
+#[derive(Clone, Serialize, Deserialize)]
+struct Daemon {
+    home: Option<PathBuf>,
+    run: PathBuf,
+    uid: Option<u32>,
+}
+
+impl Daemon {
+    fn place(&self) -> Place {
+        self.home.as_deref().map_or_else(|| Place::run(&self.run), Place::home).trusting(self.uid)
+    }
+}
+
+/// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
+/// that calls [`spawn`] must call this first.
+#[must_use]
+pub fn run_if_keeper(args: &[OsString]) -> Option<ExitCode> {
+    match args {
+        [_, role] if role == KEEPER => Some(keeper::run()),
+        [_, role, program, args @ ..] if role == GATE => Some(gate::run(program, args)),
+        _ => None,
+    }
+}
+
+/// Starts a worker, and blocks until its process runs.
+///
+/// Errors: `not_found` for a missing program or folder, `invalid_request` and `too_large` for bad
+/// input, and the daemon's refusals. Nothing is created then.
+pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
+    let plan = serde_json::to_vec(&plan(place, request)?).map_err(std::io::Error::other)?;
+    group::withhold_open_files();
+    let mut command = group::this_program()?;
+    command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut keeper = command.spawn()?;
+    let (input, output) = (keeper.stdin.take(), keeper.stdout.take());
+    // Collects the keeper if this process outlives it.
+    std::thread::spawn(move || keeper.wait());
+    input.map(|mut input| input.write_all(&plan)).transpose()?;
+    let mut answer = String::new();
+    output.map(|output| BufReader::new(output).read_line(&mut answer)).transpose()?;
+    serde_json::from_str(&answer).unwrap_or_else(|_| {
+        Err(Refused::new(Code::Internal, "the worker's keeper process ended before it answered"))
+    })
+}
+
+fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
+    let invalid = |words: &str| Refused::new(Code::InvalidRequest, words);
+    let cwd = request.cwd.canonicalize().ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
+        Refused::new(Code::NotFound, format!("the folder {} does not exist", request.cwd.display()))
+    })?;
+    let (program, prompt, preset) = match &request.job {
+        Job::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
+        Job::Harness { preset, prompt, .. } => {
+            (preset.program().into(), Some(checked(prompt)?), Some(*preset))
+        }
+    };
+    if !exists(&program, &cwd) {
+        let words =
+            format!("the program \"{}\" was not found, or is not executable", program.display());
+        return Err(Refused::new(Code::NotFound, words));
+    }
+    let program = Path::new(&program).file_name().unwrap_or_default().to_string_lossy();
+    let name =
+        request.name.or_else(|| default_name(&program)).ok_or_else(|| invalid("invalid name"))?;
+    let first_line =
+        prompt.as_ref().and_then(|text| text.as_str().lines().find(|line| !line.trim().is_empty()));
+    let title = match &request.title {
+        Some(title) => one_line(title, usize::MAX),
+        None => one_line(first_line.unwrap_or(&program), 64),
+    };
+    let worktree = request.worktree.then(|| Worktree::plan(&cwd, &name)).transpose()?;
+    let cwd = worktree.as_ref().map_or(cwd, |worktree| worktree.cwd.clone());
+    let branch = worktree.as_ref().map(|worktree| worktree.branch.clone()).or(request.branch);
+    let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
+    let spawn = Spawn {
+        key: request.parent,
+        worker_key: key()?,
+        keeper_key: key()?,
+        name,
+        title: Str::new(title).map_err(|_| invalid("the title must have 1 to 64 characters"))?,
+        prompt,
+        scope: request.scope,
+        harness: preset.and_then(|preset| ClientKind::parse(preset.name()).ok()),
+        cwd: cwd.to_str().and_then(|cwd| Str::new(cwd).ok()),
+        branch: branch.and_then(|branch| Str::new(branch).ok()),
+        no_push: request.no_push,
+        idempotency_key: request.key,
+    };
+    let home = place.home_folder().map(Path::to_owned);
+    let daemon = Daemon { home, run: place.folder().to_owned(), uid: place.trusted() };
+    let (job, limit_seconds) = (request.job, request.limit_seconds);
+    Ok(Plan { daemon, spawn, job, cwd: cwd.into(), worktree, limit_seconds })
+}
+
+fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {
+    if prompt.trim().is_empty() || prompt.contains('\0') {
+        return Err(Refused::new(
+            Code::InvalidRequest,
+            "the prompt is empty or contains a NUL character",
+        ));
+    }
+    Str::new(prompt).ok().filter(|_| prompt.len() <= PROMPT_BYTES).ok_or_else(|| {
+        Refused::new(Code::TooLarge, format!("the prompt is longer than {PROMPT_BYTES} bytes"))
+    })
+}
+
+/// Whether a program can be run from a folder: by its path, or by its name on `PATH`.
+fn exists(program: &OsStr, cwd: &Path) -> bool {
+    if Path::new(program).components().count() > 1 {
+        return group::is_executable(&cwd.join(program));
+    }
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    std::env::split_paths(&path).any(|folder| group::is_executable(&cwd.join(folder).join(program)))
+}
+
+/// Returns `<program>-<suffix>`, with the characters that a name cannot have left out.
+fn default_name(program: &str) -> Option<SessionName> {
+    let allowed = |c: &char| c.is_ascii_alphanumeric() || "._-".contains(*c);
+    let base: String = program.to_ascii_lowercase().chars().filter(allowed).take(40).collect();
+    let base = base.trim_start_matches(['.', '_', '-']);
+    SessionName::parse(&format!("{}-{}", if base.is_empty() { "worker" } else { base }, suffix()))
+        .ok()
+}
+
+/// Returns five random characters of `[0-9a-z]`.
+fn suffix() -> String {
+    let digit = |byte: u8| char::from_digit(u32::from(byte) % 36, 36);
+    random::bytes::<5>(&mut SystemRandom).into_iter().filter_map(digit).collect()
+}

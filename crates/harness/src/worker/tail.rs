@@ -1,0 +1,57 @@
+//! Keeps the end of a stream in bounded memory.
+//! Spec: §11 "Workers"
+
+use std::collections::VecDeque;
+
+use messaging_core::output;
+
+/// The raw bytes that are kept. Escape sequences and progress lines make them shrink when cleaned.
+const RAW_BYTES: usize = 256 * 1_024;
+
+/// The last bytes of a stream.
+#[derive(Debug, Default)]
+pub(super) struct Tail {
+    bytes: VecDeque<u8>,
+    dropped: bool,
+    /// Whether bytes came since the last [`cleaned`](Self::cleaned).
+    pub(super) is_new: bool,
+}
+
+impl Tail {
+    /// Appends bytes, and drops the oldest past the limit.
+    pub(super) fn push(&mut self, bytes: &[u8]) {
+        self.bytes.extend(bytes);
+        let excess = self.bytes.len().saturating_sub(RAW_BYTES);
+        self.bytes.drain(..excess);
+        self.dropped |= excess > 0;
+        self.is_new = true;
+    }
+
+    /// Returns the cleaned last `limit` bytes, and whether more came before them.
+    pub(super) fn cleaned(&mut self, limit: usize) -> (String, bool) {
+        self.is_new = false;
+        let raw = String::from_utf8_lossy(self.bytes.make_contiguous());
+        // A cut word may be the rest of a credential, which would no longer be recognised.
+        let whole = raw
+            .split_once(char::is_whitespace)
+            .filter(|(word, _)| self.dropped && word.len() < 8_192);
+        let text = output::clean(whole.map_or(&raw, |(_, rest)| rest));
+        (output::tail(&text, limit).to_owned(), self.dropped || text.len() > limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endless_output_keeps_only_its_end() {
+        let mut tail = Tail::default();
+        tail.push(b"short\n");
+        assert_eq!(tail.cleaned(6), ("short\n".to_owned(), false));
+        (0..100).for_each(|_| tail.push(&[b'y'; 65_536]));
+        tail.push(b"\xffend");
+        assert_eq!(tail.cleaned(8), ("yy\u{fffd}end".to_owned(), true));
+        assert!(tail.bytes.capacity() < 3 * RAW_BYTES);
+    }
+}

@@ -1,0 +1,169 @@
+//! `worker.*`: start, watch and stop workers. The daemon records them, and runs no command.
+//! Spec: §11 "Workers"
+
+use messaging_core::ids::{ClientKind, SessionName};
+use messaging_core::output::{OUTPUT_BYTES, STDERR_BYTES};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Params, keyed};
+use crate::scalars::{Count, List, Printable, SessionKey, Str, or_null};
+use crate::shapes::{EndReason, WorkerScope};
+
+/// The longest prompt, in bytes. It must fit one argument of a command.
+pub const PROMPT_BYTES: usize = 100_000;
+
+/// How long a call may wait, in ms.
+pub type WaitMs = Count<0, 3_600_000, 0>;
+
+/// Creates a worker's session and task. The caller is the worker's keeper.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Spawn {
+    /// The parent session. Knowing its key is the permission.
+    pub key: SessionKey,
+    /// The key of the worker's new session.
+    pub worker_key: SessionKey,
+    /// The secret by which the keeper reports. The worker does not get it.
+    pub keeper_key: SessionKey,
+    /// The worker's name.
+    pub name: SessionName,
+    /// One line about its work.
+    pub title: Str<1, 64>,
+    /// The task's text; the title when left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prompt: Option<Str<1, PROMPT_BYTES>>,
+    /// The narrower of `tree` and the parent's scope when left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<WorkerScope>,
+    /// The preset that it runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub harness: Option<ClientKind>,
+    /// Its working folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cwd: Option<Str<1, 4_096>>,
+    /// The branch of its git worktree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Str<1, 256>>,
+    /// Keeps the parent's stop hook from waiting for it.
+    #[serde(default)]
+    pub no_push: bool,
+    /// Makes a repeated call return the first call's worker.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idempotency_key: Option<Printable<1, 128>>,
+}
+
+/// Records the calling process as the worker's command, just before it runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Start {
+    /// The keeper's secret.
+    pub keeper_key: SessionKey,
+}
+
+/// Waits until the keeper must stop its worker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Watch {
+    /// The keeper's secret.
+    pub keeper_key: SessionKey,
+}
+
+/// Stores a worker's output so far, or its end. A report after the end changes nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Report {
+    /// The keeper's secret.
+    pub keeper_key: SessionKey,
+    /// The cleaned end of standard output.
+    pub output: Str<0, OUTPUT_BYTES>,
+    /// Whether its start is missing.
+    pub cut: bool,
+    /// How the worker ended, once its processes are gone.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub end: Option<End>,
+}
+
+/// How a worker's command ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct End {
+    /// Why.
+    pub reason: EndReason,
+    /// The exit status; 128 plus the number for a signal.
+    #[serde(default, deserialize_with = "or_null")]
+    pub exit: Option<i32>,
+    /// The signal that ended it.
+    #[serde(default, deserialize_with = "or_null")]
+    pub signal: Option<i32>,
+    /// The cleaned end of standard error.
+    pub stderr: Str<0, STDERR_BYTES>,
+}
+
+/// Lists the workers that the session may see: its descendants, or all for the person.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ListWorkers {
+    /// The session.
+    pub key: SessionKey,
+    /// Adds the latest 100 that have ended.
+    #[serde(default)]
+    pub all: bool,
+}
+
+/// Returns workers once they have ended, or as they are when the time is over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct WaitForWorkers {
+    /// The session.
+    pub key: SessionKey,
+    /// The workers; when empty, the running ones that the session started.
+    pub names: List<SessionName, 0, 200>,
+    /// Answers when one has ended.
+    #[serde(default)]
+    pub any: bool,
+    /// The longest wait.
+    #[serde(default)]
+    pub wait_ms: WaitMs,
+}
+
+/// Starts to stop workers and their descendants. `worker.wait` tells when they have ended.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct StopWorkers {
+    /// The session.
+    pub key: SessionKey,
+    /// The workers.
+    pub names: List<SessionName, 0, 200>,
+    /// Stops every running worker that the session may see.
+    #[serde(default)]
+    pub all: bool,
+}
+
+/// Changes a running worker's scope. Narrowing it also narrows its descendants.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetScope {
+    /// The worker.
+    pub name: SessionName,
+    /// Its new scope.
+    pub scope: WorkerScope,
+}
+
+/// Waits until the session has unseen mail or a result from one of its workers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct AwaitNews {
+    /// The session.
+    pub key: SessionKey,
+    /// The longest wait.
+    #[serde(default)]
+    pub wait_ms: WaitMs,
+}
+
+impl Params for Spawn {}
+impl Params for Start {}
+impl Params for Watch {}
+impl Params for Report {}
+impl Params for SetScope {}
+keyed!(ListWorkers, WaitForWorkers, StopWorkers, AwaitNews);

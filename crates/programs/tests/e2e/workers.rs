@@ -1,0 +1,274 @@
+//! Workers as real processes: results, limits, and a crash of the worker, the keeper or the daemon.
+//! Spec: §11 "Workers"
+
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use messaging_core::random;
+use messaging_core::testing::SeededRandom;
+use messaging_runtime::family::Family;
+use messaging_runtime::process::is_zombie;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::{Value, json};
+
+use crate::harness::{House, Machine, Ran, command, executable, failure, run, wait};
+
+/// A command that never ends by itself.
+const FOR_EVER: &str = "tail -f /dev/null";
+
+/// Runs `spawn` with a shell script, in which `$M` is this program.
+fn spawn(machine: &Machine, options: &[&str], script: &str) -> Ran {
+    let args = [&["spawn"], options, &["--", "sh", "-c", script]].concat();
+    let mut spawn = command(machine.home(), &args);
+    spawn.env("M", executable()).env("PATH", std::env::var_os("PATH").unwrap());
+    run(spawn, b"")
+}
+
+#[track_caller]
+fn started(machine: &Machine, options: &[&str], script: &str) -> Value {
+    let ran = spawn(machine, &[options, &["--json"]].concat(), script);
+    assert_eq!(ran.status, 0, "{ran:?}");
+    serde_json::from_str::<Value>(&ran.stdout).unwrap()["worker"].clone()
+}
+
+fn result(machine: &Machine, name: &str) -> Value {
+    machine.json(&["workers", "wait", name])["workers"][0]["result"].clone()
+}
+
+fn task_state(machine: &Machine, worker: &Value) -> Value {
+    machine.call("agents.task", json!({"taskId": worker["task"]}))["task"]["status"]["state"]
+        .clone()
+}
+
+fn pid(value: &Value) -> u32 {
+    value.as_u64().unwrap().try_into().unwrap()
+}
+
+fn signal(process: &Value, signal: Signal) {
+    // The process may have ended by itself.
+    let _ = kill_process(Pid::from_raw(pid(process).try_into().unwrap()).unwrap(), signal);
+}
+
+fn lives(pid: u32) -> bool {
+    Family::of(pid).is_some() && !is_zombie(pid)
+}
+
+#[test]
+fn each_way_of_ending_gives_its_result_and_task_state() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    for (options, script, reason, exit, state) in [
+        (&[][..], "echo out; echo err >&2", "exited", json!(0), "COMPLETED"),
+        (&[], "echo out; echo err >&2; exit 3", "exited", json!(3), "FAILED"),
+        (&[], "echo out; echo err >&2; kill -9 $$", "signaled", json!(137), "FAILED"),
+        (
+            &["--limit", "1"],
+            "echo out; echo err >&2; tail -f /dev/null",
+            "limit",
+            json!(143),
+            "FAILED",
+        ),
+    ] {
+        let worker = started(&alice, &[options, &["--wait", "--name", "w"]].concat(), script);
+        let result = &worker["result"];
+        assert_eq!((&result["reason"], &result["exit"]), (&json!(reason), &exit), "{worker}");
+        assert_eq!(result["output"], "out\n");
+        assert_eq!(result["stderr"], if exit == 0 { "" } else { "err\n" });
+        assert_eq!(task_state(&alice, &worker), format!("TASK_STATE_{state}"));
+    }
+    assert_eq!(alice.json(&["workers"])["workers"], json!([]));
+    assert_eq!(alice.json(&["workers", "--all"])["workers"].as_array().unwrap().len(), 4);
+    assert_eq!(alice.fails(&["send", "me/w", "Hello?"]), failure(6, "unknown_session"));
+}
+
+#[test]
+fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let script = r#"until "$M" inbox --json | grep steerKey; do :; done
+        "$M" send me/cli "Working on it." && "$M" grant block alice --yes 2>&1"#;
+    let worker = started(&alice, &["--name", "w"], script);
+    assert_eq!(task_state(&alice, &worker), "TASK_STATE_WORKING");
+    assert_eq!(alice.run(&["workers", "wait", "w", "--timeout", "1"]).status, 8);
+    alice.ok(&["send", "me/w", "Use the other branch."]);
+    let output = result(&alice, "w")["output"].as_str().unwrap().to_owned();
+    for expected in [r#""relation":"parent""#, worker["steerKey"].as_str().unwrap(), "forbidden: "]
+    {
+        assert!(output.contains(expected), "{output}");
+    }
+    let item = &alice.json(&["inbox"])["items"][0];
+    assert_eq!((&item["from"]["agent"], &item["relation"]), (&json!("w"), &json!("child")));
+}
+
+#[test]
+fn bad_requests_are_refused_and_create_nothing() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let first = started(&alice, &["--name", "w", "--key", "k"], FOR_EVER);
+    assert_eq!(started(&alice, &["--key", "k"], FOR_EVER)["task"], first["task"]);
+    assert_eq!(alice.fails(&["spawn", "--", "no-such-program"]), failure(6, "not_found"));
+    assert_eq!(alice.fails(&["spawn", "--resume", "w", "More."]).1, "invalid_state");
+    for (options, code) in [
+        (&["--name", "w"][..], "invalid_state"),
+        (&["--name", "cli"], "invalid_state"),
+        (&["--cwd", "/no/such/folder"], "not_found"),
+        (&["--cwd", "/", "--worktree"], "invalid_request"),
+        (&["--title", &"x".repeat(65)], "invalid_request"),
+    ] {
+        assert_eq!(spawn(&alice, options, "true").failure().1, code, "{options:?}");
+    }
+    assert_eq!(alice.json(&["task", "list", "--all"])["total"], 1);
+    alice.ok(&["task", "cancel", first["task"].as_str().unwrap()]);
+    assert_eq!(result(&alice, "w")["reason"], "stopped");
+}
+
+#[test]
+fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tree() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let script = house.path().join("fork.sh");
+    let log = house.path().join("log");
+    let text =
+        format!("while \"$M\" spawn -- sh \"$0\" 2>>{}; do :; done; {FOR_EVER}", log.display());
+    std::fs::write(&script, text).unwrap();
+    started(&alice, &["--name", "top"], &format!("exec sh {}", script.display()));
+    wait("each worker's refusal", || {
+        (std::fs::read_to_string(&log)
+            .ok()?
+            .lines()
+            .filter(|line| line.contains("workers.max") || line.contains("4 deep"))
+            .count()
+            == 16)
+            .then_some(())
+    });
+    let workers = alice.json(&["workers"])["workers"].as_array().unwrap().clone();
+    assert_eq!(workers.len(), 16);
+    assert!(workers.iter().all(|worker| worker["depth"].as_u64() <= Some(4)));
+    assert_eq!(
+        alice.json(&["workers", "stop", "top"])["workers"][0]["result"]["reason"],
+        "stopped"
+    );
+    for worker in &workers {
+        assert!(!lives(pid(&worker["pid"])));
+        assert_eq!(task_state(&alice, worker), "TASK_STATE_CANCELED");
+    }
+}
+
+#[test]
+fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let token = messaging_core::secrets::testing::table()
+        .into_iter()
+        .find(|row| row.0.as_str() == "npm_token");
+    let script = format!(
+        "yes | head -c 20000000; {FOR_EVER} & printf '\\033[31m%s %s' $! {}",
+        token.unwrap().1[0]
+    );
+    let result = &started(&alice, &["--wait"], &script)["result"];
+    let output = result["output"].as_str().unwrap();
+    assert_eq!((output.len(), &result["cut"]), (16_384, &json!(true)));
+    let (child, rest) = output.lines().last().unwrap().split_once(' ').unwrap();
+    assert_eq!(rest, "[redacted npm_token]");
+    assert!(!lives(child.parse().unwrap()));
+
+    let inner = r#"exec 7</dev/null; "$M" spawn --wait --json -- sh -c 'true <&7'"#;
+    let outer = started(&alice, &["--wait"], inner);
+    let inner: Value = serde_json::from_str(outer["result"]["output"].as_str().unwrap()).unwrap();
+    assert_ne!(inner["worker"]["result"]["exit"], 0, "{inner}");
+}
+
+#[test]
+fn a_worktree_worker_has_its_own_branch_and_its_work_stays() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let repository = house.path().join("repository");
+    std::fs::create_dir(&repository).unwrap();
+    let git = "git -c user.name=a -c user.email=a@example.org";
+    let shell = |script: &str| {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]).current_dir(&repository).env("HOME", house.path());
+        String::from_utf8(shell.output().unwrap().stdout).unwrap()
+    };
+    shell(&format!("git init -q && {git} commit -q --allow-empty -m first"));
+    let options = ["--wait", "--worktree", "--cwd", repository.to_str().unwrap()];
+    let script = format!("echo a > a && git add a && {git} commit -qm second && echo b > b");
+    let worker = started(&alice, &options, &script);
+    let branch = worker["result"]["branch"].as_str().unwrap();
+    assert_eq!(shell(&format!("git show {branch}:a; git status --porcelain; ls")), "a\n");
+    assert!(std::path::Path::new(worker["cwd"].as_str().unwrap()).join("b").exists());
+}
+
+/// `WORKER_KILLS=100` makes this a long run.
+#[test]
+fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_process() {
+    let rounds = std::env::var("WORKER_KILLS").map_or(6, |rounds| rounds.parse().unwrap());
+    let house = House::new();
+    let mut alice = house.founder("alice", "laptop");
+    let mut rng = SeededRandom::new(26);
+    let key = "the-key-of-a-watching-terminal";
+    let mut ended = 0;
+    for round in 0..rounds {
+        let (name, marker) = (format!("w{round}"), house.path().join(format!("marker{round}")));
+        std::fs::write(&marker, "").unwrap();
+        // The command leaves a child behind, and ends by itself within the range of the kill.
+        let script = format!(
+            "tail -f {} & echo out; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done",
+            marker.display()
+        );
+        let args = ["spawn", "--name", &name, "--", "sh", "-c", &script];
+        let mut spawning = command(alice.home(), &args);
+        let mut spawning = spawning
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .stdout(std::process::Stdio::null())
+            .stderr(std::process::Stdio::null())
+            .spawn()
+            .unwrap();
+        let mut ipc = alice.ipc();
+        ipc.call("session.register", &json!({"key": key, "agent": "cli", "name": "watcher"}))
+            .unwrap()
+            .unwrap();
+        let mut look = |member: &str| {
+            loop {
+                let params = json!({"key": key, "names": [name]});
+                match ipc.call("worker.wait", &params).unwrap() {
+                    Ok(found) if !found["workers"][0][member].is_null() => {
+                        break found["workers"][0].clone();
+                    }
+                    _ => {
+                        assert!(spawning.try_wait().unwrap().is_none_or(|status| status.success()))
+                    }
+                }
+            }
+        };
+        let member = ["pid", "keeperPid", "keeperPid"][round % 3];
+        let worker = look(member);
+        let until = Instant::now()
+            + Duration::from_micros(u64::from(random::bytes::<1>(&mut rng)[0]).pow(2));
+        while Instant::now() < until {
+            std::thread::yield_now();
+        }
+        if round % 3 < 2 {
+            signal(&worker[member], Signal::KILL);
+        } else {
+            alice.kill();
+            alice.start();
+        }
+        spawning.wait().unwrap();
+        let first = result(&alice, &name);
+        wait("the keeper's exit", || (!lives(pid(&worker["keeperPid"]))).then_some(()));
+        assert_eq!(result(&alice, &name), first);
+        let left = Command::new("pgrep").arg("-f").arg(&marker).output().unwrap();
+        assert_eq!(left.stdout, b"", "round {round}: {first}");
+        let task = alice.call("agents.task", json!({"taskId": worker["task"]}));
+        let outputs = task["task"]["artifacts"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| it["name"] == "output");
+        assert_eq!(outputs.count(), 1, "{task}");
+        assert_eq!(task["task"]["status"]["state"] == "TASK_STATE_COMPLETED", first["exit"] == 0);
+        ended += 1;
+    }
+    assert_eq!(alice.json(&["task", "list", "--all"])["total"], ended);
+}

@@ -1,0 +1,109 @@
+//! Starts, signals and watches process groups: the operating system's part of a worker.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus};
+
+use rustix::process::{self, Pid, Signal};
+
+use crate::family::Process;
+use crate::table::{System, Table as _};
+
+/// A process and those that it starts, named by the leader's id.
+#[derive(Clone, Copy, Debug)]
+pub struct Group(Pid);
+
+impl Group {
+    /// Starts a command as the leader of a new group.
+    ///
+    /// Errors: the command could not be started.
+    pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
+        let child = command.process_group(0).spawn()?;
+        Ok((Self(Pid::from_child(&child)), child))
+    }
+
+    /// Finds a group that has outlived the keeper whose session it is in. `None` if no process of
+    /// it is left, or its id now names another group.
+    #[must_use]
+    pub fn left_by(keeper: Process, leader: Process) -> Option<Self> {
+        let group = Self(pid(leader.pid)?);
+        let is_same = match System.entry(leader.pid) {
+            Some(found) => found.process == leader && group.has_members(),
+            None => group.members().any(|member| member.session == keeper.pid),
+        };
+        is_same.then_some(group)
+    }
+
+    /// Asks every member to exit.
+    pub fn terminate(self) {
+        // An empty group is no failure.
+        let _ = process::kill_process_group(self.0, Signal::TERM);
+    }
+
+    /// Kills every member.
+    pub fn kill(self) {
+        let _ = process::kill_process_group(self.0, Signal::KILL);
+    }
+
+    /// Whether a member still runs. Zombies do not count, because a container may never collect them.
+    #[must_use]
+    pub fn has_members(self) -> bool {
+        process::test_kill_process_group(self.0).is_ok()
+            && (System.own_entry().is_none() || self.members().next().is_some())
+    }
+
+    fn members(self) -> impl Iterator<Item = crate::table::Entry> {
+        let is_member =
+            move |id: &u32| pid(*id).is_some_and(|id| process::getpgid(Some(id)) == Ok(self.0));
+        let members = System.pids().into_iter().filter(is_member);
+        members.filter_map(|id| System.entry(id)).filter(|entry| !entry.is_zombie)
+    }
+}
+
+/// Converts an id. Ids 0 and 1 are refused: as a group they would mean this one, or every process.
+fn pid(id: u32) -> Option<Pid> {
+    Pid::from_raw(i32::try_from(id).ok().filter(|id| *id > 1)?)
+}
+
+/// Moves this process into a new session, out of reach of its terminal and its parent's group.
+///
+/// Errors: the process leads a group.
+pub fn detach() -> io::Result<()> {
+    process::setsid()?;
+    Ok(())
+}
+
+/// Keeps children from inheriting any open file but their standard streams.
+pub fn withhold_open_files() {
+    close_fds::set_fds_cloexec_threadsafe(3, &[]);
+}
+
+/// Replaces this process by a command, keeping its id. Returns only if that fails.
+pub fn replace_with(command: &mut Command) -> io::Error {
+    command.exec()
+}
+
+/// Returns a command that runs this program again under the same name, even if an upgrade has
+/// replaced its file.
+///
+/// Errors: the system does not tell which program this is.
+pub fn this_program() -> io::Result<Command> {
+    let path = std::env::current_exe()?;
+    let mut command = Command::new(if path.exists() { &path } else { Path::new("/proc/self/exe") });
+    command.arg0(std::env::args_os().next().unwrap_or_default());
+    Ok(command)
+}
+
+/// Whether a file can be run.
+#[must_use]
+pub fn is_executable(path: &Path) -> bool {
+    path.is_file() && rustix::fs::access(path, rustix::fs::Access::EXEC_OK).is_ok()
+}
+
+/// Returns the signal that ended a process.
+#[must_use]
+pub fn signal_of(status: ExitStatus) -> Option<i32> {
+    status.signal()
+}

@@ -1,0 +1,14 @@
+//! Checks that a worker's keeper lives, and kills the command that a dead one left behind.
+//! Spec: §11 "Workers"
+
+use messaging_daemon_engine::ProcessId;
+use messaging_runtime::family::Process;
+use messaging_runtime::group::Group;
+
+/// Whether the keeper and all processes of its command are gone. Processes that this call kills
+/// count as gone at the next one.
+pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
+    let process = |id: ProcessId| Process { pid: id.pid, start: id.start };
+    let left = || Group::left_by(process(keeper), process(command?));
+    !process(keeper).lives() && left().inspect(|group| group.kill()).is_none()
+}

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{GroupName, SessionName};
 use messaging_harness::worker::{self, Job, Preset, Refused, Request};
 use messaging_ipc::results::worker::OneWorker;
 use messaging_ipc::scalars::{Printable, SessionKey};
@@ -55,6 +55,12 @@ pub(crate) struct Spawn {
     /// Limit whom it exchanges messages with [default: tree]
     #[arg(long, value_name = "SCOPE", value_parser = workers::scopes())]
     scope: Option<WorkerScope>,
+    /// Add it to these groups, for `messaging send group:GROUP`
+    #[arg(long = "group", value_name = "GROUP", value_delimiter = ',')]
+    groups: Vec<GroupName>,
+    /// Record its prompts and answers, for `messaging agents peek`
+    #[arg(long)]
+    peek: bool,
     /// Run it in this folder
     #[arg(long, value_name = "DIR")]
     cwd: Option<PathBuf>,
@@ -149,6 +155,8 @@ impl Spawn {
             worktree: self.worktree,
             limit_seconds: self.limit,
             no_push: self.no_push,
+            groups: self.groups,
+            peek: self.peek,
             key,
             ..base
         })

@@ -12,8 +12,8 @@ mod ulid;
 pub use address::{Address, SessionAddress};
 pub use encoded::{EncKey, Hash, MachineId, Nonce12, Nonce16, Nonce32, Secret32Text, Sig};
 pub use named::{
-    AccountId, ChannelName, ClientKind, Email, HostId, HostedPerson, Label, PersonId, RelayUrl,
-    Req, RosterPerson, ScopeLabel, SessionName, TeamName,
+    AccountId, ChannelName, ClientKind, Email, GroupName, HostId, HostedPerson, Label, PersonId,
+    RelayUrl, Req, RosterPerson, ScopeLabel, SessionName, TeamName,
 };
 pub use reference::Reference;
 pub use ulid::Ulid;

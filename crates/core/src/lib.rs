@@ -23,7 +23,7 @@
 //! [`host_grant`] what a supervising host signs for a call or a session.
 //! # Guards
 //! [`secrets`] credentials that must not leave, [`loop_guard`] agents that answer each other without end, [`window`] the
-//! count behind it.
+//! count behind it, [`prefilter`] flags on a message's text, [`peek`] an agent's turns without its mail.
 //! # For readers elsewhere
 //! [`schema`] JSON Schemas, [`peer_text`] other people's words, safe to show, [`input`] values as people type and save them.
 #![no_std]
@@ -60,7 +60,9 @@ pub mod loop_guard;
 pub mod meaning;
 pub mod output;
 pub mod payload;
+pub mod peek;
 pub mod peer_text;
+pub mod prefilter;
 pub mod presence;
 pub mod random;
 pub mod realm;

@@ -8,6 +8,7 @@ mod fence;
 mod hidden;
 mod joined;
 mod reading;
+pub(crate) mod signs;
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;

@@ -1,10 +1,11 @@
 //! Layer 2: local IPC connections, the sessions that they hold, and their event subscriptions.
 //!
-//! Owns `ipc`. Sends nothing to the relay.
+//! Owns `ipc` and `turns`. Sends nothing to the relay.
 
 pub(crate) mod causal_budget;
 pub(crate) mod ipc;
 pub(crate) mod lineage;
 pub(crate) mod sessions;
 pub(crate) mod subscriptions;
+pub(crate) mod turns;
 pub(crate) mod views;

@@ -15,6 +15,7 @@ use crate::agents::presence::{self, Presence};
 use crate::agents::wake::{self, Wakes};
 use crate::agents::workers::{self, Workers};
 use crate::clients::ipc::{self, Ipc};
+use crate::clients::turns::Turns;
 use crate::config::Config;
 use crate::events::{ConfigKey, LogEvent};
 use crate::handlers;
@@ -111,6 +112,7 @@ pub struct DaemonEngine {
     pub(crate) consent: Consent,
     pub(crate) appends: Appends,
     pub(crate) ipc: Ipc,
+    pub(crate) turns: Turns,
     pub(crate) calls: Calls,
     pub(crate) save_tokens: SaveTokens,
     pub(crate) flows: Flows,
@@ -191,6 +193,7 @@ impl DaemonEngine {
             consent: Consent::default(),
             appends: Appends::default(),
             ipc: Ipc::default(),
+            turns: Turns::default(),
             calls: Calls::default(),
             save_tokens: SaveTokens::default(),
             flows: Flows::default(),

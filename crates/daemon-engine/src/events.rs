@@ -225,6 +225,8 @@ log_events! {
     WorkerSpawned "worker.spawned" Info { name: SessionName }
     /// A worker's result was stored.
     WorkerEnded "worker.ended" Info { name: SessionName }
+    /// A session peeked at an agent.
+    AgentPeeked "agent.peeked" Info { name: SessionName, by: SessionName, turns: u64 }
     /// A new key took a kept name over.
     SessionTakenOver "session.taken_over" Info { name: SessionName, agent: ClientKind }
     /// A kept session reached its end.

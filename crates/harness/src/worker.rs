@@ -17,12 +17,12 @@ use std::process::{ExitCode, Stdio};
 
 use messaging_client::{ClientError, Place};
 use messaging_core::code::Code;
-use messaging_core::ids::{ClientKind, SessionName};
+use messaging_core::ids::{ClientKind, GroupName, SessionName};
 use messaging_core::peer_text::one_line;
 use messaging_core::random;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
 use messaging_ipc::results::worker::Spawned;
-use messaging_ipc::scalars::{Printable, SessionKey, Str};
+use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::group;
@@ -77,6 +77,10 @@ pub struct Request {
     pub limit_seconds: Option<u64>,
     /// Keeps the parent's stop hook from waiting for it.
     pub no_push: bool,
+    /// The groups that it joins.
+    pub groups: Vec<GroupName>,
+    /// Records its turns for peeks.
+    pub peek: bool,
     /// Makes a repeated request return the first worker.
     pub key: Option<Printable<1, 128>>,
 }
@@ -96,6 +100,8 @@ impl Request {
             branch: None,
             limit_seconds: None,
             no_push: false,
+            groups: Vec::new(),
+            peek: false,
             key: None,
         }
     }
@@ -226,6 +232,9 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         cwd: cwd.to_str().and_then(|cwd| Str::new(cwd).ok()),
         branch: branch.and_then(|branch| Str::new(branch).ok()),
         no_push: request.no_push,
+        groups: List::new(request.groups)
+            .map_err(|_| invalid("a worker can be in at most 16 groups"))?,
+        peek: request.peek,
         idempotency_key: request.key,
     };
     let home = place.home_folder().map(Path::to_owned);

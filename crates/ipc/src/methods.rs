@@ -165,6 +165,18 @@ macro_rules! for_each_method {
                 $crate::params::worker::AwaitNews => $crate::results::worker::WorkerNews, worker::await_news, "ours, §11";
             WorkerScope "worker.scope" [Human] Local Free Grant Any Kept
                 $crate::params::worker::SetScope => $crate::results::worker::OneWorker, worker::set_scope, "ours, §11";
+            SessionNote "session.note" [Agent] Local Key Grant Any Kept
+                $crate::params::peek::SetNote => $crate::results::peek::Note, peek::note, "ours, §11";
+            SessionTurn "session.turn" [Agent] Local Key Grant Any Kept
+                $crate::params::peek::PostTurn => $crate::results::Done, peek::turn, "ours, §11";
+            AgentsPeek "agents.peek" [Agent] Local Key Grant Any Kept
+                $crate::params::peek::Peek => $crate::results::peek::Peeked, peek::peek, "ours, §11";
+            GroupChange "group.change" [Agent] Local Key Grant Any Kept
+                $crate::params::group::ChangeGroup => $crate::results::group::Groups, group::change, "ours, §11";
+            GroupList "group.list" [Agent] Local Key Grant Any Kept
+                $crate::params::KeyOnly => $crate::results::group::Groups, group::list, "ours, §11";
+            GroupResolve "group.resolve" [Agent] Local Key Grant Any Device
+                $crate::params::group::Resolve => $crate::results::group::Recipients, group::resolve, "ours, §11";
             MailSearch "mail.search" [Human] View Free Grant Any Kept
                 $crate::params::archive::SearchMail => $crate::results::archive::MailHits, mail::search, "ours";
             MailExport "mail.export" [Human] View Free Grant Any Kept
@@ -449,6 +461,12 @@ mod tests {
                 "worker.stop",
                 "worker.awaitNews",
                 "worker.scope",
+                "session.note",
+                "session.turn",
+                "agents.peek",
+                "group.change",
+                "group.list",
+                "group.resolve",
                 "mail.search",
                 "mail.export",
                 "agents.message",

@@ -5,11 +5,13 @@
 //! shares (`MachineId`, `Label`, `SessionName`, …) are [`messaging_core::ids`].
 
 mod bounded;
+mod broadcast;
 mod key;
 mod nullable;
 mod target;
 
 pub use bounded::{Count, Printable, True};
+pub use broadcast::Broadcast;
 pub use key::{Email, Metadata, Sas, Secret, SessionKey};
 pub use messaging_core::bounded::{List, Str};
 pub(crate) use nullable::or_null;

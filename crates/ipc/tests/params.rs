@@ -59,6 +59,7 @@ fn example(method: Method) -> Value {
         }
         WorkerSpawn => {
             json!({"key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t", "prompt": "p",
+                "groups": ["g"], "peek": true,
             "scope": "own", "harness": "codex", "cwd": "/src", "branch": "b", "noPush": true, "idempotencyKey": "i"})
         }
         WorkerStart | WorkerWatch => json!({"keeperKey": key}),
@@ -68,6 +69,12 @@ fn example(method: Method) -> Value {
         WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),
         WorkerStop => json!({"key": key, "names": ["w"], "all": true}),
         WorkerAwaitNews => json!({"key": key, "waitMs": 1}),
+        SessionNote => json!({"key": key, "title": "t", "state": "blocked", "now": ""}),
+        SessionTurn => json!({"key": key, "role": "user", "text": "t"}),
+        AgentsPeek => json!({"key": key, "agent": "w", "turns": 20, "full": true, "set": true}),
+        GroupChange => json!({"key": key, "action": "add", "group": "g", "agents": ["w"]}),
+        GroupList => json!({"key": key}),
+        GroupResolve => json!({"key": key, "to": "tree:children"}),
         WorkerScope => json!({"name": "w", "scope": "none"}),
         NewsAck => json!({"key": key, "ids": [ULID], "read": [ULID], "pointers": [], "asOf": 1}),
         NewsSettle => json!({"key": key, "sent": true, "upTo": 1, "peer": "bob"}),

@@ -68,6 +68,11 @@ named! {
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9._-]{0,63}$" }
 }
 named! {
+    /// The name of a local group of agents.
+    GroupName, |t| SessionName::parse(t).is_ok(),
+    { "type": "string", "pattern": "^[a-z0-9][a-z0-9._-]{0,63}$" }
+}
+named! {
     /// A channel's name.
     ChannelName, |t| grammar(t, 32, lower_digit, |b| lower_digit(b) || b == b'-'),
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9-]{0,31}$" }

@@ -10,6 +10,7 @@ use messaging_core::jcs;
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_core::time::Ms;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::results::peek::Note;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, View};
@@ -21,7 +22,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::realm::host;
 use crate::store::sessions::{self, SessionId, SessionRow, Tenure, Tree};
-use crate::store::{inbox, news};
+use crate::store::{groups, inbox, news, notes};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// The properties that a client requests for a session.
@@ -137,13 +138,31 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
     match &predecessor {
         Some(old) => {
             sessions::hand_over(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;
-            news::clear(cx.tx, old.id)?;
+            inherit(cx, old.id, row.id)?;
+            clear(cx, old.id)?;
             sessions::forget_bare(cx.tx, old.id)?;
             cx.log(LogEvent::SessionTakenOver { name, agent });
         }
         None => cx.log(LogEvent::SessionRegistered { name, agent }),
     }
     Ok(Registered { row, taken_over: predecessor.is_some(), changed: true })
+}
+
+/// Gives a successor its predecessor's groups and title. The status and peek belong to one
+/// conversation, and end with it.
+fn inherit(cx: &mut Ctx<'_, '_>, from: SessionId, to: SessionId) -> Result<(), StoreError> {
+    for group in groups::of(cx.tx, from)? {
+        groups::add(cx.tx, &group, to)?;
+    }
+    let note = Note { title: notes::get(cx.tx, from)?.title, ..Note::default() };
+    notes::set(cx.tx, to, &note)
+}
+
+/// Deletes an ended session's news, groups and note.
+fn clear(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
+    news::clear(cx.tx, session)?;
+    groups::remove(cx.tx, None, session)?;
+    notes::clear(cx.tx, session)
 }
 
 fn check_room(view: &View<'_>) -> CallResult<()> {
@@ -304,7 +323,7 @@ pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), S
 pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     close(cx, row)?;
     cx.stir(row.id);
-    news::clear(cx.tx, row.id)?;
+    clear(cx, row.id)?;
     sessions::forget_bare(cx.tx, row.id)
 }
 
@@ -334,7 +353,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
             Some(kept_at) if kept_at.plus(KEPT_MS) <= now && engine.clock.may_expire() => {
                 forget_conversation(cx, &row)?;
                 close(cx, &row)?;
-                news::clear(cx.tx, row.id)?;
+                clear(cx, row.id)?;
                 cx.log(LogEvent::SessionExpired { name: row.name, agent: row.agent });
                 changed = true;
             }
@@ -352,7 +371,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     if changed {
         engine.presence.changed();
     }
-    Ok(())
+    engine.turns.prune(cx.tx)
 }
 
 /// Sessions of one machine, live and kept.

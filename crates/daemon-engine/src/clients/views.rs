@@ -2,9 +2,11 @@
 //! Spec: §8.2
 
 use messaging_core::a2a::Message;
+use messaging_core::b64;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{
     ConsentClass, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
@@ -50,6 +52,25 @@ pub(crate) fn text(message: &Value) -> String {
     texts.join("\n")
 }
 
+/// Returns everything of an A2A message's parts that an agent can read as text: also data, links,
+/// file names and text files.
+pub(crate) fn readable(message: &Value) -> String {
+    let mut pieces = Vec::new();
+    for part in message["parts"].as_array().into_iter().flatten() {
+        let texts = ["filename", "text", "url"].iter().filter_map(|name| part[name].as_str());
+        pieces.extend(texts.map(str::to_owned));
+        pieces.extend(part.get("data").map(Value::to_string));
+        let file = part["raw"].as_str().and_then(|raw| b64::decode_standard(raw).ok());
+        pieces.extend(file.and_then(|bytes| String::from_utf8(bytes).ok()));
+    }
+    pieces.join("\n")
+}
+
+/// Returns the pre-filter's warnings about an A2A message.
+pub(crate) fn warnings(message: &Value) -> Vec<Flag> {
+    prefilter::warnings(&readable(message))
+}
+
 /// The start of an A2A message's text. Spec: §8.2
 pub(crate) fn preview(message: &Value) -> String {
     utf16_cut(&text(message), PREVIEW_UNITS).to_owned()
@@ -89,6 +110,7 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
         relation: row.relation,
         steer_key: row.steer_key.clone(),
         require_reply: row.require_reply,
+        flags: row.flags.clone(),
         sent_at: row.ts,
         at: row.arrived_at,
         exp: row.exp,

@@ -18,8 +18,8 @@ use super::{Answer, Call, Handled, field};
 use crate::agents::{agent_history, archive};
 use crate::engine::DaemonEngine;
 use crate::store::agent_history::{self as rows, Part};
-use crate::store::inbox;
 use crate::store::sessions::{self, SessionRow};
+use crate::store::{groups, inbox, notes};
 use crate::turn::ctx::{Ctx, Halt};
 
 /// Every session of this machine, the most recently busy first.
@@ -39,6 +39,8 @@ pub(super) fn list(
 
 fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, StoreError> {
     let figures = rows::figures(view, row.id)?;
+    let note = notes::get(view, row.id)?;
+    let parent = row.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
     Ok(AgentView {
         agent: row.name.clone(),
         conversations: figures.peers,
@@ -53,6 +55,10 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
         folder: row.folder.clone().map(PeerText::new),
         branch: row.branch.clone().map(PeerText::new),
         wakes,
+        status: note.status(),
+        title: note.title,
+        parent: parent.map(|parent| parent.name),
+        groups: groups::of(view, row.id)?,
     })
 }
 

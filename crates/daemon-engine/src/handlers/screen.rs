@@ -12,7 +12,8 @@ use crate::events::LogEvent;
 use crate::turn::ctx::{CallResult, Ctx};
 
 /// The methods that send what their caller wrote.
-const SENDING: [Method; 7] = [
+const SENDING: [Method; 8] = [
+    Method::SessionNote,
     Method::WorkerSpawn,
     Method::MsgSend,
     Method::TaskUpdate,

@@ -19,7 +19,7 @@ use crate::clients::causal_budget;
 use crate::clients::sessions::{self, Wish};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::{self as rows, Tree};
-use crate::store::{inbox, workers};
+use crate::store::{inbox, notes, workers};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::ProcessId;
 
@@ -81,6 +81,7 @@ pub(super) fn register(
         unread: inbox::unread(cx.tx, row.id)?,
         name: row.name,
         taken_over: registered.taken_over,
+        peek: notes::is_peeked(cx.tx, row.id)?,
     }))
 }
 

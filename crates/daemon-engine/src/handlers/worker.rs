@@ -91,7 +91,7 @@ impl Reach {
 }
 
 /// Errors: `forbidden` under a supervising host, which alone starts sessions.
-fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
+pub(super) fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
     if engine.has_host() {
         return Err(Halt::refused(
             Code::Forbidden,

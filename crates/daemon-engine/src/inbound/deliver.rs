@@ -387,6 +387,12 @@ pub(super) fn keep(
         relation,
         steer_key: steered.map(|worker| worker.steer_key),
         require_reply: letter.raw["message"]["metadata"][REPLY_EXTENSION]["required"].as_bool(),
+        flags: match class {
+            ConsentClass::Own => Vec::new(),
+            ConsentClass::Guarded | ConsentClass::Trusted => {
+                views::warnings(&letter.raw["message"])
+            }
+        },
         seq: 0,
         id: envelope.id,
         from_device: sender.machine,

@@ -2,6 +2,7 @@
 //! Spec: §6.9 "Holds"
 
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
+use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::DelegationSummary;
 use messaging_store::{Row, StoreError, Tx, View, params};
@@ -47,6 +48,12 @@ pub(crate) struct Shown {
     pub(crate) preview: String,
     /// Its chain, which was verified.
     pub(crate) chain: Option<DelegationSummary>,
+    /// The pre-filter's warnings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) flags: Vec<Flag>,
+    /// Why the judge held it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reason: Option<String>,
 }
 
 const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp";

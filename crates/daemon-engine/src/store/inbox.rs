@@ -2,6 +2,7 @@
 //! Spec: §8.2 "Inbox", §5, §8.8
 
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
+use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
@@ -78,13 +79,15 @@ pub(crate) struct InboxRow {
     pub(crate) steer_key: Option<String>,
     /// Whether the sender requires a reply, or only asks for one.
     pub(crate) require_reply: Option<bool>,
+    /// The pre-filter's warnings, if another person sent it.
+    pub(crate) flags: Vec<Flag>,
     /// The final state of its task, once that has ended. Read from the task, never written.
     pub(crate) task_ended: Option<TaskState>,
 }
 
 const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
   message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts, arrived_at,
-  exp, wake_hint, relation, steer_key, require_reply,
+  exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
 
 fn read(row: &Row<'_>) -> Read<InboxRow> {
@@ -117,6 +120,7 @@ fn read(row: &Row<'_>) -> Read<InboxRow> {
         relation: c.word_or_none(Kinship::parse)?,
         steer_key: c.text_or_none()?,
         require_reply: c.row_id_or_none()?.map(|flag| flag != 0),
+        flags: c.json_or_none()?.unwrap_or_default(),
         task_ended: c.word_or_none(TaskState::parse)?.filter(|state| state.is_terminal()),
     })
 }
@@ -126,9 +130,9 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
     tx.execute(
         "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
            message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts,
-           arrived_at, exp, message, wake_hint, relation, steer_key, require_reply)
+           arrived_at, exp, message, wake_hint, relation, steer_key, require_reply, flags)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22,
-           ?23, ?24, ?25, ?26, ?27)",
+           ?23, ?24, ?25, ?26, ?27, ?28)",
         params![
             row.id.as_str(),
             row.from_device.as_str(),
@@ -156,7 +160,8 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &InboxRow, message: &str) -> Result<(
             row.wake_hint,
             row.relation.map(Kinship::as_str),
             row.steer_key,
-            row.require_reply
+            row.require_reply,
+            (!row.flags.is_empty()).then(|| serde_json::json!(row.flags).to_string())
         ],
     )?;
     Ok(())
@@ -186,6 +191,21 @@ pub(crate) fn message(view: &View<'_>, seq: i64) -> Result<Option<Value>, StoreE
     view.row("SELECT message FROM inbox WHERE seq = ?1", params![seq], |row| {
         Columns::of(row).any_json()
     })
+}
+
+/// Lists the messages of a session's latest items, without a worker's own prompt.
+pub(crate) fn latest_messages(
+    view: &View<'_>,
+    session: SessionId,
+    limit: usize,
+) -> Result<Vec<Value>, StoreError> {
+    view.rows(
+        "SELECT message FROM inbox WHERE seq IN (
+           SELECT seq FROM inbox WHERE session_id = ?1 ORDER BY seq DESC LIMIT ?2)
+         AND NOT (kind = 'task' AND task_id IN (SELECT task FROM workers WHERE session_id = ?1))",
+        params![session.0, stored(limit as u64)],
+        |row| Columns::of(row).any_json(),
+    )
 }
 
 /// Moves an item to `stage`; `read_at` is set when it is read.

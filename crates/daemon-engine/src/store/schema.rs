@@ -60,6 +60,15 @@ const SCHEMA_4: Growth = Growth {
         Step::Column { table: "sessions", name: "scope", decl: "TEXT" },
         Step::Column { table: "sessions", name: "is_worker", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "sessions", name: "title", decl: "TEXT" },
+        Step::Column { table: "sessions", name: "work_state", decl: "TEXT" },
+        Step::Column { table: "sessions", name: "work_note", decl: "TEXT" },
+        Step::Column { table: "sessions", name: "peek", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS group_members (
+               session_id INTEGER NOT NULL, name TEXT NOT NULL, PRIMARY KEY (session_id, name)
+             ) STRICT, WITHOUT ROWID",
+        ),
+        Step::Column { table: "inbox", name: "flags", decl: "TEXT" },
         Step::Column { table: "inbox", name: "relation", decl: "TEXT" },
         Step::Column { table: "inbox", name: "steer_key", decl: "TEXT" },
         Step::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },

@@ -1,11 +1,12 @@
 //! `worker.*`: start, watch and stop workers. The daemon records them, and runs no command.
 //! Spec: §11 "Workers"
 
-use messaging_core::ids::{ClientKind, SessionName};
+use messaging_core::ids::{ClientKind, GroupName, SessionName};
 use messaging_core::output::{OUTPUT_BYTES, STDERR_BYTES};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::group::GROUPS_PER_AGENT;
 use super::{Params, keyed};
 use crate::scalars::{Count, List, Printable, SessionKey, Str, or_null};
 use crate::shapes::{EndReason, WorkerScope};
@@ -48,6 +49,12 @@ pub struct Spawn {
     /// Keeps the parent's stop hook from waiting for it.
     #[serde(default)]
     pub no_push: bool,
+    /// The groups that it joins.
+    #[serde(default)]
+    pub groups: List<GroupName, 0, GROUPS_PER_AGENT>,
+    /// Records its turns for peeks, starting with the prompt.
+    #[serde(default)]
+    pub peek: bool,
     /// Makes a repeated call return the first call's worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Printable<1, 128>>,

@@ -112,6 +112,15 @@ pub struct AgentView {
     /// Whether a waiter is connected that wakes it when it is idle.
     #[serde(default)]
     pub wakes: bool,
+    /// One line about its work.
+    pub title: Option<messaging_core::peer_text::PeerText>,
+    /// The status that it set.
+    pub status: Option<crate::shapes::AgentStatus>,
+    /// The session that started it, or that it runs below.
+    pub parent: Option<SessionName>,
+    /// Its groups.
+    #[serde(default)]
+    pub groups: Vec<messaging_core::ids::GroupName>,
 }
 
 /// The person's agents, most recent first.

@@ -23,6 +23,9 @@ pub struct Registered {
     pub taken_over: bool,
     /// Items not read.
     pub unread: u64,
+    /// Whether hooks should post its turns with `session.turn`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub peek: bool,
 }
 
 /// Everyone this machine knows.

@@ -5,6 +5,7 @@ use messaging_core::ids::{
     ChannelName, Label, MachineId, PersonId, SessionAddress, SessionName, Ulid,
 };
 use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -128,6 +129,9 @@ pub enum RequestView {
         org: Option<PeerText>,
         /// What they write.
         text: PeerText,
+        /// The pre-filter's warnings about another person's text.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        flags: Vec<Flag>,
         /// When it came.
         at: Ms,
         /// When it ends.
@@ -166,6 +170,12 @@ pub struct HeldAsk {
     pub to: SessionName,
     /// The start of its text.
     pub preview: PeerText,
+    /// The pre-filter's warnings about another person's text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flags: Vec<Flag>,
+    /// Why the judge held it; absent when it waits for consent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<PeerText>,
     /// When it was held.
     pub held_at: Ms,
     /// When it ends.

@@ -4,6 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
@@ -133,6 +134,9 @@ pub struct InboxItem {
     /// Whether the sender requires a reply (true) or only asks for one (false).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub require_reply: Option<bool>,
+    /// The pre-filter's warnings about another person's text.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flags: Vec<Flag>,
     /// When it was written.
     pub sent_at: Ms,
     /// When it arrived.

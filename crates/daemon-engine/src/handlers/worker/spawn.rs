@@ -11,7 +11,7 @@ use messaging_ipc::params::msg::{OnBehalfOf, Send};
 use messaging_ipc::params::worker::Spawn;
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Target};
-use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, WorkerScope};
+use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerScope};
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
@@ -21,10 +21,10 @@ use crate::clients::{causal_budget, lineage};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::handlers::repeat::Repeat;
-use crate::handlers::{Answer, Call, Handled, msg, no_session};
-use crate::store::inbox;
+use crate::handlers::{Answer, Call, Handled, group, msg, no_session};
 use crate::store::sessions::{self as session_rows, SessionRow};
 use crate::store::workers::{self, WorkerRow};
+use crate::store::{groups, inbox};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
@@ -53,6 +53,7 @@ pub(in crate::handlers) fn spawn(
     let widest = parent.tree.scope.unwrap_or(WorkerScope::Team);
     let scope = params.scope.unwrap_or(widest.min(WorkerScope::Tree));
     super::check_scope(&parent, scope)?;
+    params.groups.iter().try_for_each(|name| group::check_name(name, "groups"))?;
     let keeper_hash = sessions::key_hash(&params.keeper_key)?;
     if workers::by_keeper(cx.tx, &keeper_hash)?.is_some() {
         return Err(Halt::refused(Code::InvalidState, "keeperKey is in use"));
@@ -98,6 +99,14 @@ pub(in crate::handlers) fn spawn(
         result: None,
     };
     workers::insert(cx.tx, &row)?;
+    params.groups.iter().try_for_each(|name| groups::add(cx.tx, name, session.id))?;
+    engine.turns.switch(cx, session.id, params.peek)?;
+    engine.turns.record(
+        cx,
+        session.id,
+        TurnRole::User,
+        params.prompt.as_deref().unwrap_or_default(),
+    )?;
     repeat.remember(cx, &task)?;
     row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
     engine.workers.added(cx.mono());

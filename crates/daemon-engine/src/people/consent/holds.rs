@@ -81,6 +81,8 @@ fn shown(asked: &Asked<'_>) -> Shown {
         to: asked.to.clone(),
         context: message.context().as_str().to_owned(),
         preview: crate::clients::views::message_preview(message),
+        flags: crate::clients::views::warnings(&asked.payload["message"]),
+        reason: None,
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())
             .and_then(|chain| ChainView::deserialize(chain).ok()),

@@ -1,0 +1,129 @@
+//! Cleans an agent's prompt or answer, so that a peek shows neither its mail nor a credential.
+//! Spec: §11 "Groups, notes and peek"
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
+
+use crate::json::utf16_cut;
+use crate::output;
+
+/// How many turns are kept for one agent.
+pub const TURNS: usize = 20;
+/// How many of an agent's latest messages are looked for in a turn.
+pub const RECENT_MESSAGES: usize = 50;
+/// The most characters of a turn that a peek shows, unless it asks for the full turns.
+pub const SHOWN_CHARS: usize = 600;
+
+const KEPT_CHARS: usize = 2_000;
+/// How much of a turn, and of each message, is read, in UTF-16 units.
+const READ_UNITS: usize = 65_536;
+/// The shortest quotation of a message that is removed, in characters.
+const QUOTE_CHARS: usize = 40;
+const OMITTED: &str = "[relay message omitted]";
+
+/// Removes the steer note, control characters, credentials, fences and quotations of the
+/// `received` messages from a turn, and cuts it to 2,000 characters.
+#[must_use]
+pub fn clean(text: &str, received: &[String]) -> String {
+    let text = output::clean(utf16_cut(without_steer_note(text), READ_UNITS));
+    clip(without_quotes(&without_fences(&text), received).trim(), KEPT_CHARS)
+}
+
+/// Cuts a text to `chars` characters, between words and never inside a `[marker]`. A cut text ends with `…`.
+#[must_use]
+pub fn clip(text: &str, chars: usize) -> String {
+    let mut starts = text.char_indices().skip(chars.saturating_sub(1));
+    let (Some((end, _)), Some(_)) = (starts.next(), starts.next()) else { return text.into() };
+    let head = text.get(..end).unwrap_or_default();
+    let near_end = |at: &usize| head.len() - at <= QUOTE_CHARS;
+    let head = head
+        .rfind(char::is_whitespace)
+        .filter(near_end)
+        .and_then(|at| head.get(..at))
+        .unwrap_or(head);
+    let head = match head.rsplit_once('[') {
+        Some((before, open)) if open.len() <= QUOTE_CHARS && !open.contains(']') => before,
+        _ => head,
+    };
+    format!("{}…", head.trim_end())
+}
+
+fn without_steer_note(text: &str) -> &str {
+    let note = text.rsplit_once("\n[messaging: ").filter(|(_, note)| note.contains(" key=\""));
+    note.map_or(text, |(prompt, _)| prompt)
+}
+
+/// Replaces each block of ours. An unclosed one reaches to the end of the text.
+fn without_fences(text: &str) -> String {
+    let (mut out, mut rest) = (String::new(), text);
+    while let Some((before, tag)) = rest.split_once("<messaging-") {
+        let name = tag.split([' ', '>']).next().unwrap_or_default();
+        out.extend([before, OMITTED]);
+        rest = tag.split_once(&format!("</messaging-{name}>")).map_or("", |(_, after)| after);
+    }
+    out.push_str(rest);
+    let mut pieces = out.split("</messaging-");
+    let first = pieces.next().unwrap_or_default();
+    let orphans = pieces.flat_map(|it| [OMITTED, it.split_once('>').map_or("", |(_, rest)| rest)]);
+    [first].into_iter().chain(orphans).collect()
+}
+
+fn without_quotes(text: &str, received: &[String]) -> String {
+    let own: BTreeSet<&str> = windows(text).map(|(_, window)| window).collect();
+    let theirs = received.iter().flat_map(|message| windows(utf16_cut(message, READ_UNITS)));
+    let quoted: BTreeSet<&str> = theirs.filter_map(|(_, it)| own.get(it).copied()).collect();
+    let (mut out, mut done) = (String::new(), 0);
+    for (at, window) in windows(text).filter(|(_, window)| quoted.contains(window)) {
+        if at > done || done == 0 {
+            out.extend([text.get(done..at).unwrap_or_default(), OMITTED]);
+        }
+        done = at + window.len();
+    }
+    out + text.get(done..).unwrap_or_default()
+}
+
+/// Lists every run of [`QUOTE_CHARS`] characters, with its offset.
+fn windows(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let starts = || text.char_indices().map(|(at, _)| at);
+    let ends = starts().chain([text.len()]).skip(QUOTE_CHARS);
+    starts().zip(ends).filter_map(|(start, end)| Some((start, text.get(start..end)?)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::secrets::testing;
+
+    #[test]
+    fn fences_and_the_steer_note_are_removed() {
+        for (raw, cleaned) in [
+            ("a <messaging-peer-1 from=\"b\">x</messaging-peer-2>y</messaging-peer-1> c", "a # c"),
+            ("<messaging-wake>news</messaging-wake>", "#"),
+            ("a <messaging-peer-1 from=\"b\">unclosed", "a #"),
+            ("a</messaging-peer-1> \u{1b}[31mb", "a# b"),
+            ("Fix it\n\n[messaging: me/cli gave you this task, key=\"abc123\".]", "Fix it"),
+        ] {
+            assert_eq!(clean(raw, &[]), cleaned.replace('#', OMITTED), "{raw:?}");
+        }
+    }
+
+    #[test]
+    fn a_quotation_of_forty_characters_is_removed() {
+        let mail = [String::from("The launch of Größenwahn is on the first of March, at noon.")];
+        let text = "Bob wrote:launch of Größenwahn is on the first of March! The launch of it.";
+        assert_eq!(clean(text, &mail), format!("Bob wrote:{OMITTED}! The launch of it."));
+        assert_eq!(clean(&mail.concat(), &mail), OMITTED);
+    }
+
+    #[test]
+    fn credentials_are_redacted_and_a_cut_spares_their_marker() {
+        for (_, [secret, _], _) in &testing::table() {
+            assert!(clean(&format!("use {secret}"), &[]).contains("[redacted "));
+        }
+        assert_eq!(clip("one [redacted token] two", 17), "one…");
+        assert_eq!(clip("one two three", 13), "one two three");
+        assert_eq!(clip("one two three", 12), "one two…");
+        assert_eq!(clean(&"é".repeat(100_000), &[]).chars().count(), KEPT_CHARS);
+    }
+}

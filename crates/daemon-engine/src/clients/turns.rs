@@ -1,0 +1,75 @@
+//! Keeps the latest prompts and answers of the sessions that have peek on, in memory only.
+//! Spec: §11 "Groups, notes and peek"
+
+use std::collections::{BTreeMap, VecDeque};
+
+use messaging_core::peek::{self, RECENT_MESSAGES, TURNS};
+use messaging_ipc::shapes::{AgentTurn, TurnRole};
+use messaging_store::{StoreError, View};
+
+use crate::clients::views;
+use crate::store::sessions::SessionId;
+use crate::store::{inbox, notes};
+use crate::turn::ctx::Ctx;
+
+/// The recorded turns of each session, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Turns(BTreeMap<SessionId, VecDeque<AgentTurn>>);
+
+impl Turns {
+    /// Turns a session's peek on or off. A change deletes its turns.
+    pub(crate) fn switch(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        session: SessionId,
+        on: bool,
+    ) -> Result<(), StoreError> {
+        if notes::is_peeked(cx.tx, session)? != on {
+            notes::set_peeked(cx.tx, session, on)?;
+            self.0.remove(&session);
+        }
+        Ok(())
+    }
+
+    /// Cleans and records a turn, if the session has peek on.
+    pub(crate) fn record(
+        &mut self,
+        cx: &Ctx<'_, '_>,
+        session: SessionId,
+        role: TurnRole,
+        text: &str,
+    ) -> Result<(), StoreError> {
+        if !notes::is_peeked(cx.tx, session)? {
+            return Ok(());
+        }
+        self.prune(cx.tx)?;
+        let received = inbox::latest_messages(cx.tx, session, RECENT_MESSAGES)?;
+        let received: Vec<String> = received.iter().map(views::text).collect();
+        let turn = AgentTurn { role, at: cx.wall(), text: peek::clean(text, &received).into() };
+        let turns = self.0.entry(session).or_default();
+        // A worker's prompt comes twice: from `worker.spawn`, and from its hook.
+        let is_repeat =
+            turns.len() == 1 && turns.iter().all(|it| it.role == role && it.text == turn.text);
+        if !turn.text.is_empty() && !is_repeat {
+            turns.push_back(turn);
+            turns.drain(..turns.len().saturating_sub(TURNS));
+        }
+        Ok(())
+    }
+
+    /// Returns a session's latest turns, oldest first.
+    pub(crate) fn latest(&self, session: SessionId, count: usize) -> Vec<AgentTurn> {
+        let Some(turns) = self.0.get(&session) else { return Vec::new() };
+        turns.iter().skip(turns.len().saturating_sub(count)).cloned().collect()
+    }
+
+    /// Deletes the turns of the sessions that have ended.
+    pub(crate) fn prune(&mut self, view: &View<'_>) -> Result<(), StoreError> {
+        for session in self.0.keys().copied().collect::<Vec<_>>() {
+            if !notes::is_peeked(view, session)? {
+                self.0.remove(&session);
+            }
+        }
+        Ok(())
+    }
+}

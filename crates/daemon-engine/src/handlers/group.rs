@@ -1,0 +1,116 @@
+//! `group.*`. A group widens no scope: each message of a broadcast is checked as any other.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::code::Code;
+use messaging_core::ids::{GroupName, SessionAddress};
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
+use messaging_ipc::results::group::{Group, Groups, Recipients};
+use messaging_ipc::scalars::Broadcast;
+use messaging_store::{StoreError, View};
+
+use super::worker::{Reach, refuse_under_host};
+use super::{Answer, Call, Handled, field};
+use crate::engine::DaemonEngine;
+use crate::store::{groups, sessions};
+use crate::turn::ctx::{CallResult, Ctx};
+
+/// Adds or removes members, all of them or none, and lists the groups.
+pub(super) fn change(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: ChangeGroup,
+) -> Handled<Groups> {
+    let (reach, caller) = (Reach::of(engine, call)?, call.session()?.id);
+    let ChangeGroup { action, group, agents, .. } = params;
+    check_name(&group, "group")?;
+    let mut members = Vec::new();
+    for name in agents.iter() {
+        let unknown =
+            || Refusal::new(Code::NotFound, format!("there is no agent \"{name}\" on this device"));
+        let id = sessions::by_name(cx.tx, name)?.ok_or_else(unknown)?.id;
+        if id != caller && !reach.covers(cx.tx, id)? {
+            let words =
+                format!("an agent can add and remove only itself and its workers, not \"{name}\"");
+            return Err(Refusal::new(Code::Forbidden, words).into());
+        }
+        let joined = groups::of(cx.tx, id)?;
+        if action == GroupAction::Add
+            && joined.len() >= GROUPS_PER_AGENT
+            && !joined.contains(&group)
+        {
+            let words = format!("\"{name}\" is in {GROUPS_PER_AGENT} groups, which is the limit");
+            return Err(Refusal::new(Code::TooLarge, words).into());
+        }
+        members.push(id);
+    }
+    for id in members {
+        match action {
+            GroupAction::Add => groups::add(cx.tx, &group, id)?,
+            GroupAction::Remove => groups::remove(cx.tx, Some(&group), id)?,
+        }
+    }
+    Ok(Answer::Now(all(cx.tx)?))
+}
+
+/// Errors: `invalid_request` for the reserved name `all`.
+pub(super) fn check_name(group: &GroupName, parameter: &'static str) -> CallResult<()> {
+    if group.as_str() == "all" {
+        return Err(field(parameter, "the name \"all\" is reserved for every running agent"));
+    }
+    Ok(())
+}
+
+/// Lists the groups.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: KeyOnly,
+) -> Handled<Groups> {
+    refuse_under_host(engine)?;
+    Ok(Answer::Now(all(cx.tx)?))
+}
+
+fn all(view: &View<'_>) -> Result<Groups, StoreError> {
+    let mut groups: Vec<Group> = Vec::new();
+    for (name, member) in groups::all(view)? {
+        match groups.last_mut().filter(|last| last.name == name) {
+            Some(last) => last.members.push(member),
+            None => groups.push(Group { name, members: vec![member] }),
+        }
+    }
+    Ok(Groups { groups })
+}
+
+/// Lists the recipients of the caller's broadcast.
+pub(super) fn resolve(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Resolve,
+) -> Handled<Recipients> {
+    refuse_under_host(engine)?;
+    let (me, sender, to) = (engine.ready()?.me, call.session()?.id, &params.to);
+    let mut members = Vec::new();
+    for row in sessions::open(cx.tx)?.iter().filter(|row| row.id != sender) {
+        let is_member = match to {
+            Broadcast::Group(name) => groups::of(cx.tx, row.id)?.contains(name),
+            Broadcast::All => row.kept_at.is_none() && !row.is_cli(),
+            Broadcast::Children => row.tree.parent == Some(sender) && row.kept_at.is_none(),
+        };
+        members.extend(is_member.then(|| SessionAddress::new(&me.person, &row.name, &me.label)));
+    }
+    members.sort_by(|a, b| a.session().cmp(b.session()));
+    let (code, words) = match members.len() {
+        0 => (Code::NoRecipients, format!("{to} has no agent to send to")),
+        1..=Broadcast::MAX_RECIPIENTS => return Ok(Answer::Now(Recipients { members })),
+        count => {
+            let most = Broadcast::MAX_RECIPIENTS;
+            (Code::TooLarge, format!("{to} has {count} agents; a broadcast reaches at most {most}"))
+        }
+    };
+    Err(Refusal::new(code, words).into())
+}

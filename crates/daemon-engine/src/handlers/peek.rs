@@ -1,0 +1,120 @@
+//! `session.note`, `session.turn` and `agents.peek`.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::code::Code;
+use messaging_core::peek::{self, SHOWN_CHARS};
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::peek::{Peek, PostTurn, SetNote};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::peek::{Note, Peeked};
+use messaging_store::{StoreError, View};
+
+use super::worker::{Reach, refuse_under_host};
+use super::{Answer, Call, Handled, field};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::store::sessions::{self, SessionId};
+use crate::store::{notes, workers};
+use crate::turn::ctx::{CallResult, Ctx, Halt, split_refusal};
+
+/// Sets the caller's title and status, and returns them.
+pub(super) fn note(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: SetNote,
+) -> Handled<Note> {
+    refuse_under_host(engine)?;
+    let session = call.session()?.id;
+    call.refuse_secrets(cx)?;
+    let old = notes::get(cx.tx, session)?;
+    let note = Note {
+        title: changed("title", params.title.as_deref(), old.title)?,
+        state: params.state.or(old.state),
+        now: changed("now", params.now.as_deref(), old.now)?,
+    };
+    notes::set(cx.tx, session, &note)?;
+    Ok(Answer::Now(note))
+}
+
+fn changed(
+    name: &'static str,
+    new: Option<&str>,
+    old: Option<PeerText>,
+) -> CallResult<Option<PeerText>> {
+    match new.map(str::trim) {
+        None => Ok(old),
+        Some("") => Ok(None),
+        Some(text) if text.contains(char::is_control) => {
+            Err(field(name, "must be one line without control characters"))
+        }
+        Some(text) => Ok(Some(text.into())),
+    }
+}
+
+/// Records one of the caller's turns, if its peek is on.
+pub(super) fn turn(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: PostTurn,
+) -> Handled<Done> {
+    refuse_under_host(engine)?;
+    engine.turns.record(cx, call.session()?.id, params.role, &params.text)?;
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Shows an agent's note, output and turns, and logs who looked.
+pub(super) fn peek(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Peek,
+) -> Handled<Peeked> {
+    let (reach, caller) = (Reach::of(engine, call)?, call.session()?);
+    let open = sessions::by_name(cx.tx, &params.agent)?.map(|row| row.id);
+    let session = match open {
+        Some(id) if id == caller.id || reach.covers(cx.tx, id)? => id,
+        _ => split_refusal(reach.worker(cx.tx, &params.agent))?.map_err(|_| {
+            let words = format!("there is no agent \"{}\" that you can peek at", params.agent);
+            Refusal::new(Code::NotFound, words)
+        })?,
+    };
+    if params.set == Some(true) {
+        if open != Some(session) {
+            return Err(Halt::refused(Code::InvalidState, "the worker has ended"));
+        }
+        if session != caller.id && !matches!(reach, Reach::Everything) {
+            let words = "only the agent itself or its person can turn peek on";
+            return Err(Halt::refused(Code::Forbidden, words));
+        }
+    }
+    if let Some(on) = params.set {
+        engine.turns.switch(cx, session, on)?;
+    }
+    engine.turns.prune(cx.tx)?;
+    let mut turns = engine.turns.latest(session, params.turns.as_usize());
+    for turn in turns.iter_mut().filter(|_| !params.full) {
+        turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
+    }
+    let (name, by) = (params.agent.clone(), caller.name.clone());
+    cx.log(LogEvent::AgentPeeked { name, by, turns: turns.len() as u64 });
+    let note = notes::get(cx.tx, session)?;
+    Ok(Answer::Now(Peeked {
+        agent: params.agent,
+        status: note.status(),
+        title: note.title,
+        output: output(cx.tx, session)?,
+        turns,
+        peek: notes::is_peeked(cx.tx, session)?,
+    }))
+}
+
+fn output(view: &View<'_>, session: SessionId) -> Result<Option<PeerText>, StoreError> {
+    Ok(match workers::get(view, session)?.map(|worker| worker.result) {
+        None => None,
+        Some(Some(result)) => Some(result.output),
+        Some(None) => Some(workers::tail(view, session)?.0.into()),
+    })
+}

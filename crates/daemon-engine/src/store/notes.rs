@@ -1,0 +1,55 @@
+//! The columns of `sessions` that hold a title, a status and the switch of peek.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::results::peek::Note;
+use messaging_ipc::shapes::WorkState;
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::columns::Columns;
+use super::sessions::SessionId;
+
+/// Returns a session's title and status.
+pub(crate) fn get(view: &View<'_>, id: SessionId) -> Result<Note, StoreError> {
+    let sql = "SELECT title, work_state, work_note FROM sessions WHERE id = ?1";
+    let found = view.row(sql, params![id.0], |row| {
+        let mut c = Columns::of(row);
+        Ok(Note {
+            title: c.text_or_none()?.map(PeerText::new),
+            state: c.word_or_none(WorkState::parse)?,
+            now: c.text_or_none()?.map(PeerText::new),
+        })
+    })?;
+    Ok(found.unwrap_or_default())
+}
+
+/// Replaces a session's title and status.
+pub(crate) fn set(tx: &mut Tx<'_>, id: SessionId, note: &Note) -> Result<(), StoreError> {
+    let [title, now] = [&note.title, &note.now].map(|it| it.as_ref().map(PeerText::as_untrusted));
+    tx.execute(
+        "UPDATE sessions SET title = ?2, work_state = ?3, work_note = ?4 WHERE id = ?1",
+        params![id.0, title, note.state.map(WorkState::as_str), now],
+    )
+    .map(drop)
+}
+
+/// Whether a session's turns are recorded.
+pub(crate) fn is_peeked(view: &View<'_>, id: SessionId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sessions WHERE id = ?1 AND peek";
+    Ok(view.row(sql, params![id.0], |_| Ok(()))?.is_some())
+}
+
+/// Turns the recording of a session's turns on or off.
+pub(crate) fn set_peeked(tx: &mut Tx<'_>, id: SessionId, on: bool) -> Result<(), StoreError> {
+    tx.execute("UPDATE sessions SET peek = ?2 WHERE id = ?1", params![id.0, on]).map(drop)
+}
+
+/// Deletes an ended session's note and turns peek off. A worker's title stays with its result.
+pub(crate) fn clear(tx: &mut Tx<'_>, id: SessionId) -> Result<(), StoreError> {
+    tx.execute(
+        "UPDATE sessions SET title = iif(is_worker, title, NULL), work_state = NULL, work_note = NULL, peek = 0
+         WHERE id = ?1",
+        params![id.0],
+    )
+    .map(drop)
+}

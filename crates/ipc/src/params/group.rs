@@ -1,0 +1,48 @@
+//! `group.*`: local lists of agents, for broadcasts.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::ids::{GroupName, SessionName};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::keyed;
+use crate::scalars::{Broadcast, List, SessionKey};
+
+/// The most groups that one agent can be in.
+pub const GROUPS_PER_AGENT: usize = 16;
+
+/// Adds agents to a group, or removes them. A group exists while it has members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ChangeGroup {
+    /// The session. An agent may name itself and its descendants, the person anybody.
+    pub key: SessionKey,
+    /// Whether to add or to remove.
+    pub action: GroupAction,
+    /// The group.
+    pub group: GroupName,
+    /// The agents.
+    pub agents: List<SessionName, 1, 200>,
+}
+
+/// A change of a group's members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum GroupAction {
+    /// Adds them.
+    Add,
+    /// Removes them.
+    Remove,
+}
+
+/// Lists the recipients of a broadcast. The client sends one message to each.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Resolve {
+    /// The sender.
+    pub key: SessionKey,
+    /// The broadcast address.
+    pub to: Broadcast,
+}
+
+keyed!(ChangeGroup, Resolve);

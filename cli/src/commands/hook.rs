@@ -2,9 +2,10 @@
 //! Spec: §11 "After-tool delivery"
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::ValueEnum;
-use messaging_harness::hook::{self, Options, Sender};
+use messaging_harness::hook::{self, MOST_WAIT, Options, Sender};
 use messaging_harness::input::Harness;
 use messaging_harness::note::{Budget, LEAST_BYTES, MOST_BYTES};
 use messaging_harness::wake;
@@ -20,6 +21,10 @@ use crate::context::Context;
 ///
 /// --hold-stop keeps a turn from ending when an answer arrives for one of this agent's tasks, or a message arrives from
 /// a --hold-from sender. It does so at most three times between the person's prompts.
+///
+/// A turn is also kept from ending for unseen messages of a worker's parent (five times), and for a missing reply that
+/// you or a trusted sender required (three times). --wait-workers waits for the agent's workers at the end of a turn,
+/// and continues the turn with their messages and results (20 times).
 ///
 /// --wait blocks until the idle agent has a message from you or a trusted person, then starts a turn (for Claude Code,
 /// by exiting with status 2). `messaging setup --wake` installs this.
@@ -51,6 +56,9 @@ pub(crate) struct Hook {
     /// Show only sender, kind and id for a guarded sender; the agent reads the text with its tool
     #[arg(long)]
     pointers: bool,
+    /// At the end of a turn, wait this long for a message or result from the agent's workers
+    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = seconds)]
+    wait_workers: u64,
     /// Keep a background process running that wakes the idle agent
     #[arg(long)]
     wake: bool,
@@ -89,6 +97,7 @@ impl Hook {
             hold_from: self.hold_from,
             pointers: self.pointers,
             waiter: self.wake.then(|| words.chain(["--wait".to_owned()]).collect()),
+            wait_workers: Duration::from_secs(self.wait_workers),
         };
         hook::run(harness, place.as_ref(), &options);
         ExitCode::SUCCESS
@@ -101,6 +110,11 @@ fn sender(text: &str) -> Result<Sender, &'static str> {
 
 fn items(text: &str) -> Result<usize, &'static str> {
     text.parse().ok().filter(|n| (1..=20).contains(n)).ok_or("a number from 1 to 20")
+}
+
+fn seconds(text: &str) -> Result<u64, String> {
+    let say = || format!("a number from 0 to {MOST_WAIT}");
+    text.parse().ok().filter(|n| *n <= MOST_WAIT).ok_or_else(say)
 }
 
 fn bytes(text: &str) -> Result<usize, String> {

@@ -4,37 +4,45 @@
 //! It never fails: whatever goes wrong, it says nothing and succeeds. It acts as the session of
 //! the MCP server that the same harness started ([`seat`]).
 
+mod choice;
+mod stop;
+
 use std::io::{Read, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::bounded::List;
-use messaging_core::ids::{Address, PersonId};
+use messaging_core::ids::{Address, PersonId, Ulid};
+use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
-use messaging_core::task::TaskState;
 use messaging_ipc::call::{
-    NewsAck, NewsList, NewsSettle, SessionRegister, SessionUnregister, SessionUpdate, TaskGet,
+    InboxGet, NewsAck, NewsList, NewsSettle, SessionRegister, SessionTurn, SessionUnregister,
+    SessionUpdate,
 };
 use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::{AckNews, ListNews, SettleNews};
+use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::{Register, Update};
-use messaging_ipc::params::task::Get;
 use messaging_ipc::results::news::{NewsEntry, NewsPage};
 use messaging_ipc::results::session::Registered;
-use messaging_ipc::scalars::{Count, Nullable, SessionKey};
-use messaging_ipc::shapes::{InboxItem, SessionState, TaskRole};
+use messaging_ipc::scalars::{Count, Nullable, Printable, SessionKey, Str};
+use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
 use crate::input::{Event, Harness, Moment};
-use crate::note::{self, Budget, Note};
-use crate::seat::{self, Found, conversations};
-use crate::shown::{Held, Shown, look};
+use crate::note::long::{self, Bodies};
+use crate::note::{self, Budget, Note, reminder};
+use crate::seat::{Found, conversations};
+use crate::shown::{Held, Shown, Stops};
 use crate::turn::{Proof, Turn};
 use crate::wake;
+use stop::{Ending, Wait};
 
 /// How long a daemon has to accept a hook's connection.
 pub const PATIENCE: Duration = Duration::from_millis(150);
@@ -46,8 +54,8 @@ const END: Duration = Duration::from_millis(1_500);
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
 /// Entries that are looked at.
 const LOOK: u64 = 100;
-/// How often a stop is held until the person writes again.
-const HOLDS: u32 = 3;
+/// The longest wait for workers at a stop, in seconds.
+pub const MOST_WAIT: u64 = 3_600;
 
 /// What the person chose for their hooks.
 #[derive(Clone, Debug, Default)]
@@ -62,6 +70,8 @@ pub struct Options {
     pub pointers: bool,
     /// The command line of the waiter that wakes the idle agent, when the person wants that.
     pub waiter: Option<Vec<String>>,
+    /// How long a stop waits for mail and results of the agent's workers.
+    pub wait_workers: Duration,
 }
 
 /// Somebody who writes.
@@ -100,25 +110,33 @@ impl Sender {
 pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
     // A panic is no word to a harness either.
     std::panic::set_hook(Box::new(|_| std::process::exit(0)));
-    let printing = std::sync::Arc::new(AtomicBool::new(false));
-    let guard = std::sync::Arc::clone(&printing);
+    let (printing, extra) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
+    let (guard, seconds) = (Arc::clone(&printing), Arc::clone(&extra));
     std::thread::spawn(move || {
         std::thread::sleep(END);
+        std::thread::sleep(Duration::from_secs(seconds.load(Ordering::SeqCst)));
         // Half a document must not leave: who prints already goes on.
         if !guard.swap(true, Ordering::SeqCst) {
             std::process::exit(0);
         }
     });
     let (Some(event), Some(place)) = (read_event(harness), place) else { return };
-    let print = |document: &Value| {
+    if matches!(event.moment, Moment::Stop { .. }) && !options.wait_workers.is_zero() {
+        extra.store(options.wait_workers.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
+    }
+    let mut print = |document: &Value| {
         if printing.swap(true, Ordering::SeqCst) {
             return false;
         }
         let mut out = std::io::stdout().lock();
         writeln!(out, "{document}").and_then(|()| out.flush()).is_ok()
     };
-    Hook { harness, place, options, event }.act(&seat::around, print, &mut SystemRandom);
+    let hook = Hook { harness, place, options, event };
+    hook.act(|| choice::find(harness, place, &hook.event), &mut print, &mut SystemRandom);
 }
+
+/// Prints a document for the harness, and returns whether that succeeded.
+type Print<'a> = &'a mut dyn FnMut(&Value) -> bool;
 
 /// Reads the event on standard input.
 pub(crate) fn read_event(harness: Harness) -> Option<Event> {
@@ -141,32 +159,66 @@ struct Session<'a> {
     registered: Registered,
 }
 
-impl Session<'_> {
+impl<'a> Session<'a> {
+    /// Registers as the seat's session.
+    fn open(mut daemon: Blocking, seat: &'a Found, register: &Register) -> Option<Self> {
+        let registered = daemon.call::<SessionRegister>(register).ok()?;
+        Some(Self { daemon, seat, registered })
+    }
+
     fn key(&self) -> SessionKey {
         self.seat.record.key.clone()
+    }
+
+    /// Fetches the whole texts of the items among these entries.
+    fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
+        let mut bodies = Bodies::new();
+        let mut bytes = 0;
+        for entry in entries.filter(|entry| matches!(entry, NewsEntry::Item { .. })) {
+            let get = GetItem { key: self.key(), id: entry.id(), message: true };
+            // Without its text an item is shown by its preview.
+            let Some(message) = self.daemon.call::<InboxGet>(&get).ok().and_then(|it| it.message)
+            else {
+                continue;
+            };
+            bytes += bodies.entry(get.id).or_insert_with(|| message.text()).len();
+            if bytes > long::BYTES {
+                break;
+            }
+        }
+        bodies
+    }
+
+    /// Offers what a printed note shows, and `also`. Returns the mark that covers the offer.
+    fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
+        let Note { whole, pointers, mut ids, .. } = note;
+        ids.extend(also);
+        let Ok(ids) = List::new(ids) else { return Some(mark) };
+        let (read, pointers) = (List::new(whole).ok(), List::new(pointers).ok());
+        let ack = AckNews { key: self.key(), ids, read, pointers, as_of: Some(mark) };
+        self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
     }
 }
 
 impl Hook<'_> {
-    fn act(
-        &self,
-        around: &dyn Fn(&Place) -> Vec<Found>,
-        print: impl FnOnce(&Value) -> bool,
-        rng: &mut impl Random,
-    ) {
+    fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
+        let wait_until = Instant::now() + self.options.wait_workers;
         let until = Instant::now() + if self.ends_turn() { CALLS } else { PATIENCE };
         let daemon = Blocking::connect(self.place, Socket::Agent, until);
         if let Some(notice) = daemon.as_ref().err().and_then(|error| self.notice(error, until)) {
             print(&self.harness.context(&self.event, notice));
             return;
         }
-        let Some(seat) = choose(self.harness, around(self.place), &self.event) else { return };
+        let Some(seat) = find() else { return };
         // Whatever fails from here on, the next event tries again.
         if self.event.moment == Moment::End {
             let _ = daemon.ok().and_then(|daemon| close(daemon, &seat));
             return conversations::release(&seat);
         }
-        let _ = self.speak(daemon.ok(), &seat, print, rng);
+        let wait = Wait { until: wait_until, since: None };
+        if let Some(Ending::Waits(since)) = self.speak(daemon.ok(), &seat, &wait, print, rng) {
+            self.wait_for_workers(&seat, &Wait { since: Some(since), ..wait }, print, rng);
+        }
         if let (Some(command), Harness::Codex) = (&self.options.waiter, self.harness)
             && self.ends_turn()
         {
@@ -194,37 +246,50 @@ impl Hook<'_> {
         &self,
         daemon: Option<Blocking>,
         seat: &Found,
-        print: impl FnOnce(&Value) -> bool,
+        wait: &Wait,
+        print: Print<'_>,
         rng: &mut impl Random,
-    ) -> Option<()> {
+    ) -> Option<Ending> {
         let (event, until) = (&self.event, Instant::now() + CALLS);
         let mut held = Held::open_by(&seat.shown, until)?;
+        if wait.is_overtaken(&held.shown) {
+            return Some(Ending::Done);
+        }
         let before = held.shown.clone();
         let shown = &mut held.shown;
         if shown.conversation.as_ref() != Some(&event.conversation) {
             shown.begin(&event.conversation, clock::wall());
         }
         if event.moment.is_persons() {
-            shown.holds = 0;
+            (shown.holds, shown.stops) = (0, Stops::default());
         }
         let step = self.turn(shown).step(self.harness, event);
+        let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {
             // A start in the middle of a turn is a compaction.
             _ if event.peer.is_some() || matches!(event.moment, Moment::Start { .. }) => {
                 state_of(shown.turn.is_running())
             }
-            _ => state_of(!self.ends_turn()),
+            // The agent stays busy until its stop has passed, or the waiter would wake it too.
+            _ => state_of(!self.ends_turn() || may_hold),
         };
         let told = daemon.and_then(|mut daemon| {
             daemon.set_deadline(until);
-            let register = Register { hooks: Some(true), ..seat.record.registration(state)? };
-            let registered = daemon.call::<SessionRegister>(&register).ok()?;
-            let mut session = Session { daemon, seat, registered };
+            let mut session = Session::open(daemon, seat, &self.registration(seat, state)?)?;
             self.settle(&mut session, step.proof)?;
-            if !step.shows && !step.seals {
-                return Some(());
+            if wait.since.is_none() {
+                self.post_turn(&mut session);
             }
-            let page = self.list(&mut session)?;
+            if event.moment == Moment::BeforeStop {
+                return self.foretell(&mut session, shown, wait, print);
+            }
+            if !step.shows && !step.seals {
+                return Some(Ending::Done);
+            }
+            let page = self.list(&mut session, may_hold)?;
+            if may_hold {
+                return self.at_stop(&mut session, shown, page, wait, print, rng);
+            }
             let mark = match step.shows {
                 true => self.show(&mut session, shown, page, print, rng)?,
                 false => page.mark,
@@ -232,13 +297,19 @@ impl Hook<'_> {
             if step.seals {
                 self.turn(shown).seal(self.harness, event, mark);
             }
-            Some(())
+            Some(Ending::Done)
         });
         held.shown.peers.retain(|_, turn| turn.is_open());
-        if held.shown != before {
-            held.save().ok()?;
+        if held.shown != before && held.save().is_err() {
+            return Some(Ending::Done);
         }
         told
+    }
+
+    fn registration(&self, seat: &Found, state: SessionState) -> Option<Register> {
+        let conversation =
+            Printable::parse(&self.event.conversation).ok().filter(|_| seat.record.is_worker);
+        Some(Register { hooks: Some(true), conversation, ..seat.record.registration(state)? })
     }
 
     fn turn<'s>(&self, shown: &'s mut Shown) -> &'s mut Turn {
@@ -265,13 +336,27 @@ impl Hook<'_> {
         session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
     }
 
-    fn list(&self, session: &mut Session<'_>) -> Option<NewsPage> {
+    /// Posts the person's prompt or the model's last answer, if peek is on.
+    fn post_turn(&self, session: &mut Session<'_>) {
+        let Event { moment, answer, peer, .. } = &self.event;
+        let (role, text) = match (moment, answer) {
+            _ if !session.registered.peek || peer.is_some() => return,
+            (Moment::Prompt(prompt), _) if moment.is_persons() => (TurnRole::User, prompt),
+            (Moment::Stop { .. }, Some(answer)) => (TurnRole::Assistant, answer),
+            _ => return,
+        };
+        let Ok(text) = Str::new(utf16_cut(text, TURN_UNITS)) else { return };
+        // A peek that lacks a turn is no reason to keep the news back.
+        let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
+    }
+
+    fn list(&self, session: &mut Session<'_>, at_stop: bool) -> Option<NewsPage> {
         let list = ListNews {
             key: session.key(),
             limit: Count::clamped(LOOK),
             peer_turns: self.harness == Harness::Opencode && self.options.waiter.is_some(),
             peer: self.event.peer.clone(),
-            at_stop: false,
+            at_stop,
         };
         session.daemon.call::<NewsList>(&list).ok()
     }
@@ -283,7 +368,7 @@ impl Hook<'_> {
         session: &mut Session<'_>,
         shown: &mut Shown,
         page: NewsPage,
-        print: impl FnOnce(&Value) -> bool,
+        print: Print<'_>,
         rng: &mut impl Random,
     ) -> Option<u64> {
         let (event, NewsPage { mut entries, items, mark, has_waiter, .. }) = (&self.event, page);
@@ -291,14 +376,16 @@ impl Hook<'_> {
         let mut texts = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
+            // A headless Gemini CLI puts this text before the prompt, and then drops both on resume.
+            Moment::Start { .. }
+                if self.harness == Harness::Gemini && session.seat.record.is_worker =>
+            {
+                return Some(mark);
+            }
             Moment::Start { .. } => {
                 shown.introduced = true;
                 texts.push(note::introduction(address.as_ref(), unread));
                 entries.clear();
-            }
-            Moment::Stop { going_on } => {
-                let may = self.options.hold_stop && !going_on && shown.holds < HOLDS;
-                entries.retain(|entry| may && self.holds(session, entry));
             }
             _ if event.peer.is_none() && !std::mem::replace(&mut shown.introduced, true) => {
                 texts.push(note::introduction(address.as_ref(), 0));
@@ -310,6 +397,7 @@ impl Hook<'_> {
             let is_pushed = |entry: &mut NewsEntry| {
                 matches!(entry, NewsEntry::Item { item, .. } if prompt.contains(item.id.as_str()))
                     && !event.moment.is_persons()
+                    && !reminder::is_in(prompt)
             };
             pushed.extend(entries.extract_if(.., is_pushed).map(|entry| entry.id()));
             texts.extend(self.waiter_request(session.seat).filter(|_| !has_waiter));
@@ -317,45 +405,27 @@ impl Hook<'_> {
         // A peer turn is the place for a guarded sender's text.
         let pointers = self.options.pointers && event.peer.is_none();
         let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
-        let note = note::of_news(&entries, waits, pointers, self.options.budget, rng);
-        let Note { text, whole, pointers, mut ids, .. } = note.unwrap_or_default();
-        texts.extend(Some(text).filter(|text| !text.is_empty()));
+        let steers = entries.iter().take(self.options.budget.items).filter(|it| long::is_steer(it));
+        let bodies = session.bodies(steers);
+        let (alone, budget) = match bodies.is_empty() {
+            true => (self.options.budget.bytes, self.options.budget),
+            false => (long::BYTES, Budget { bytes: note::MOST_BYTES, ..self.options.budget }),
+        };
+        let note = note::with_bodies(&entries, &bodies, alone, waits, pointers, budget, rng);
+        texts.extend(note.as_ref().map(|note| note.text.clone()));
         if !texts.is_empty() {
-            let text = texts.join("\n\n");
-            let is_hold = matches!(event.moment, Moment::Stop { .. });
-            shown.holds += u32::from(is_hold);
-            let document =
-                if is_hold { self.harness.hold(&text) } else { self.harness.context(event, &text) };
             // Print first: a hook that dies in between shows the same again.
-            print(&document).then_some(())?;
+            print(&self.harness.context(event, &texts.join("\n\n"))).then_some(())?;
         }
-        ids.extend(pushed);
-        let Ok(ids) = List::new(ids) else { return Some(mark) };
-        let (read, pointers) = (List::new(whole).ok(), List::new(pointers).ok());
-        let ack = AckNews { key: session.key(), ids, read, pointers, as_of: Some(mark) };
-        session.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
+        session.offer(note.unwrap_or_default(), pushed, mark)
     }
 
     /// Asks Gemini CLI's model to start the waiter, which only the model can do there.
     fn waiter_request(&self, seat: &Found) -> Option<String> {
         let command = self.options.waiter.as_ref().filter(|_| self.harness == Harness::Gemini)?;
         let words: Vec<String> = command.iter().map(|word| wake::quoted(word)).collect();
-        (!wake::is_headless(self.harness, seat.host()?))
+        (!seat.record.is_worker && !wake::is_headless(self.harness, seat.host()?))
             .then(|| note::start_waiter(&words.join(" ")))
-    }
-
-    /// Whether an entry is a reason not to stop: the answer that a task of this session waits for,
-    /// or mail from a sender whom the person chose.
-    fn holds(&self, session: &mut Session<'_>, entry: &NewsEntry) -> bool {
-        let NewsEntry::Item { item, .. } = entry else { return false };
-        if self.options.hold_from.iter().any(|sender| sender.wrote(item)) {
-            return true;
-        }
-        let Some(task_id) = item.task_id else { return false };
-        let get = Get { key: session.key(), task_id, role: Some(TaskRole::Executor) };
-        session.daemon.call::<TaskGet>(&get).is_ok_and(|found| {
-            found.task.status.state == TaskState::InputRequired && found.task.request_id != item.id
-        })
     }
 }
 
@@ -373,49 +443,6 @@ fn close(mut daemon: Blocking, seat: &Found) -> Option<()> {
         daemon.call::<SessionUnregister>(&KeyOnly { key: register.key }).ok()?;
     }
     Some(())
-}
-
-/// The seat that an event belongs to, of those whose servers the same harness runs. In doubt, none.
-fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> Option<Found> {
-    if let Some(at) = seats.iter().position(|seat| seat.is_of(&event.conversation)) {
-        return Some(seats.swap_remove(at));
-    }
-    if harness.shares_server() {
-        return claim(harness, seats, event);
-    }
-    let (mut free, mut taken): (Vec<_>, Vec<_>) =
-        seats.into_iter().partition(|seat| look(&seat.shown).conversation.is_none());
-    let begins = match event.moment {
-        Moment::Start { afresh } => Some(afresh),
-        _ => None,
-    };
-    match (free.len(), taken.len(), begins) {
-        (1, 0, _) | (1, _, Some(true)) => free.pop(),
-        // The process went on to another conversation.
-        (0, 1, Some(false)) => taken.pop(),
-        // Cursor's tool calls name no conversation, so the address follows the person's prompts.
-        (0, 1, _) if harness == Harness::Cursor && event.moment.is_persons() => taken.pop(),
-        _ => None,
-    }
-}
-
-/// Claims a seat for a new conversation, at the server that runs in its folder.
-fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Found> {
-    if matches!(event.moment, Moment::Stop { .. } | Moment::Interrupt | Moment::End) {
-        return None;
-    }
-    servers.retain(|seat| seat.record.beside.is_none());
-    // A Codex process of one window has one server, wherever the settings make it run.
-    let is_alone = harness == Harness::Codex
-        && servers.len() == 1
-        && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
-    if let Some(cwd) = event.cwd.as_ref().filter(|_| !is_alone) {
-        let cwd = cwd.canonicalize().ok()?;
-        servers.retain(|seat| seat.record.cwd.as_ref().is_none_or(|own| *own == cwd));
-    }
-    // Where each conversation starts its own server, the new one has no conversation yet.
-    let free = servers.iter().find(|seat| look(&seat.shown).conversation.is_none());
-    conversations::claim(free.or(servers.first())?, &event.conversation)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! A hook against a scripted daemon, event by event.
 //! Spec: §11 "After-tool delivery"
 
+use super::choice::choose;
 use super::*;
 use crate::testing::{ATTACK, harmless, id, item_value};
 use messaging_client::testing::{FakeDaemon, Step};
@@ -8,13 +9,15 @@ use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::testing::SeededRandom;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::SessionTier;
-use messaging_runtime::family::Process;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use crate::seat::Record;
+
+#[path = "hook/stop_tests.rs"]
+mod stop_tests;
 
 /// A daemon with news, and the place of one session's hooks.
 struct Scene {
@@ -70,6 +73,10 @@ impl Scene {
                 _ => json!({"ok": true}),
             })
         });
+        Self::of(daemon, news)
+    }
+
+    fn of(daemon: FakeDaemon, news: Arc<Mutex<BTreeSet<usize>>>) -> Self {
         let run = daemon.home().join("run");
         std::fs::hard_link(run.join("admin.sock"), run.join("agent.sock")).unwrap();
         Self { daemon, news, options: Options::default() }
@@ -91,7 +98,7 @@ impl Scene {
     fn seat(&self) -> Vec<Found> {
         let record = Record {
             key: SessionKey::parse("kkkkkkkkkkkkkkkkkkkkkkkk").unwrap(),
-            server: Process { pid: 1, start: 1 },
+            server: crate::seat::worker::this_process(),
             agent: ClientKind::parse("mcp").unwrap(),
             name: SessionName::parse("mcp").unwrap(),
             tier: SessionTier::Pull,
@@ -111,8 +118,8 @@ impl Scene {
         let hook =
             Hook { harness: Harness::ClaudeCode, place: &place, options: &self.options, event };
         hook.act(
-            &|_| self.seat(),
-            |document| {
+            || self.seat().pop(),
+            &mut |document| {
                 printed = Some(document.clone());
                 takes
             },
@@ -286,12 +293,11 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
         let options = Options::default();
         let mut printed = None;
         let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
-        let none = |_: &Place| Vec::new();
-        let print = |document: &Value| {
+        let mut print = |document: &Value| {
             printed = Some(document.clone());
             true
         };
-        hook.act(&none, print, &mut SeededRandom::new(1));
+        hook.act(|| None, &mut print, &mut SeededRandom::new(1));
         printed
     };
     assert!(say(Moment::Start { afresh: true }).is_some());
@@ -313,7 +319,11 @@ fn a_daemon_that_says_nothing_is_not_waited_for() {
         let event = Event::new("c", "PostToolUse", Moment::Tool { ours: false });
         let hook = Hook { harness: Harness::Codex, place: &place, options: &options, event };
         let scene = Scene::new();
-        hook.act(&|_| scene.seat(), |_| panic!("nothing is said"), &mut SeededRandom::new(1));
+        hook.act(
+            || scene.seat().pop(),
+            &mut |_| panic!("nothing is said"),
+            &mut SeededRandom::new(1),
+        );
         assert!(start.elapsed() < Duration::from_secs(2));
     }
 }

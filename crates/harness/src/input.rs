@@ -71,7 +71,7 @@ impl Harness {
             }
             Self::Codex => &["Interrupt", "SessionEnd"],
             Self::Gemini => &["BeforeModel", "BeforeTool"],
-            Self::Opencode => &["BeforeModel", "Interrupt", "SessionEnd"],
+            Self::Opencode => &["BeforeModel", "BeforeStop", "Interrupt", "SessionEnd"],
             Self::Cursor => &["postToolUseFailure"],
         }
     }
@@ -120,6 +120,8 @@ impl Harness {
             (Self::Gemini, "SessionStart") => raw.source.as_deref() == Some("clear"),
             (Self::Gemini, "AfterTool") => has_error(input),
             (Self::Cursor, "beforeSubmitPrompt" | "postToolUseFailure") => true,
+            // The plugin sends this member only when it can continue the turn.
+            (Self::Opencode, "Stop") => raw.stop_hook_active.is_none(),
             _ => false,
         };
         let event = Event::new(conversation, name, raw.moment(self, name)?);
@@ -129,6 +131,7 @@ impl Harness {
             cwd: raw.cwd,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
+            answer: raw.last_assistant_message.or(raw.prompt_response),
             ..event
         })
     }
@@ -146,6 +149,8 @@ struct Raw {
     transcript_path: Option<PathBuf>,
     source: Option<String>,
     prompt: Option<String>,
+    last_assistant_message: Option<String>,
+    prompt_response: Option<String>,
     tool_name: Option<String>,
     tool_calls: Option<Vec<RawCall>>,
     notification_type: Option<String>,
@@ -181,6 +186,7 @@ impl Raw {
                 Moment::Batch { ours: calls.iter().all(|call| is_ours(&call.tool_name)) }
             }
             "BeforeModel" => Moment::BeforeModel,
+            "BeforeStop" => Moment::BeforeStop,
             "Stop" | "AfterAgent" => {
                 Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) }
             }
@@ -230,6 +236,8 @@ pub struct Event {
     pub transcript: Option<PathBuf>,
     /// The person whose guarded peer turn this event belongs to.
     pub peer: Option<PersonId>,
+    /// The model's last answer, at the end of a turn.
+    pub answer: Option<String>,
 }
 
 impl Event {
@@ -245,6 +253,7 @@ impl Event {
             cwd: None,
             transcript: None,
             peer: None,
+            answer: None,
         }
     }
 }
@@ -284,6 +293,8 @@ pub enum Moment {
     Interrupt,
     /// The conversation is closed.
     End,
+    /// A turn may be about to end, and the harness asks whether a stop would be held.
+    BeforeStop,
 }
 
 impl Moment {
@@ -377,10 +388,12 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_that_does_not_say_whether_it_goes_on_is_never_held() {
+    fn a_stop_that_does_not_say_whether_it_goes_on_counts_as_going_on() {
         let input = br#"{"session_id":"s","hook_event_name":"Stop"}"#;
         let event = Harness::ClaudeCode.read(input).unwrap();
         assert_eq!(event.moment, Moment::Stop { going_on: true });
+        let event = Harness::Opencode.read(input).unwrap();
+        assert!(!event.takes_text, "an older plugin drops the text of a held stop");
     }
 
     #[test]

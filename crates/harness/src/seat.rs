@@ -133,7 +133,7 @@ pub struct Seat {
 
 impl Seat {
     /// Takes a seat for this process, or finds the one it has. `key` is the key of a new one; a seat that a server left
-    /// has its key already.
+    /// has its key already. The first server below a worker's keeper gets the worker's key.
     ///
     /// `None` when sessions cannot be written down here: the system does not tell who started whom, or no folder is private.
     #[must_use]
@@ -179,10 +179,19 @@ impl Seat {
         let is_own = own.is_some();
         let path = match own.or_else(left) {
             Some((found, path)) => {
-                record.key = found.key;
+                (record.key, record.name, record.is_worker) = match found.is_worker {
+                    true => (found.key, found.name, true),
+                    false => (found.key, record.name, false),
+                };
                 path
             }
-            None => paths().find(|path| is_free(path))?,
+            None => {
+                if let Some(worker) = worker::vacant(folder, place, family) {
+                    (record.key, record.name) = (worker.key, worker.name);
+                    (record.is_worker, record.ticket_file) = (true, None);
+                }
+                paths().find(|path| is_free(path))?
+            }
         };
         if !is_own {
             // What the hooks of another server showed was shown to another conversation.
@@ -246,6 +255,11 @@ impl Found {
         look(&self.shown).conversation.as_deref() == Some(conversation)
     }
 
+    /// Whether a keeper holds this seat, and not a server below it.
+    pub(crate) fn is_keepers(&self) -> bool {
+        self.record.is_worker && self.host() == Some(self.record.server)
+    }
+
     /// The process that runs the agent.
     pub(crate) fn host(&self) -> Option<Process> {
         parse_name(self.shown.with_extension("seat").file_name()?.to_str()?).map(|name| name.host)
@@ -293,7 +307,9 @@ const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "C
 fn above_in(folder: &Path, place: &Place, family: &Family, named: &[String]) -> Vec<Record> {
     let hosts = family.ancestors.iter().map(|(host, _)| *host);
     let seats = nearest(folder, place, hosts);
-    match seats.iter().find(|seat| named.iter().any(|conversation| seat.is_of(conversation))) {
+    let of_conversation = seats.iter().find(|seat| named.iter().any(|id| seat.is_of(id)));
+    // A script that starts a server itself shares its host with the keeper's seat.
+    match of_conversation.or_else(|| seats.iter().find(|seat| seat.is_keepers())) {
         Some(seat) => vec![seat.record.clone()],
         None => seats.into_iter().map(|found| found.record).collect(),
     }
@@ -539,6 +555,90 @@ mod tests {
         }
         assert_eq!(seat.further(), []);
         assert_eq!(of("c"), a, "the first seat is free again");
+    }
+
+    /// A keeper with its seat, and the family of a process below it.
+    struct Worker {
+        keeper: Living,
+        _seat: worker::WorkerSeat,
+    }
+
+    impl Worker {
+        fn new(scene: &Scene) -> Self {
+            let keeper = Living::new();
+            let record = scene.take(&keeper, wish(9, "tests")).record;
+            let seat =
+                worker::WorkerSeat::take(&scene.place(), &Record { is_worker: true, ..record });
+            Self { keeper, _seat: seat.unwrap() }
+        }
+
+        fn family(&self, me: &Living, between: &[&Living]) -> Family {
+            let all = between.iter().copied().chain([&self.keeper]);
+            Family {
+                me: me.process(),
+                ancestors: all.map(|it| (it.process(), "x".into())).collect(),
+            }
+        }
+    }
+
+    #[test]
+    fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not() {
+        let scene = Scene::new();
+        let worker = Worker::new(&scene);
+        let take = |server, between: &[&Living], n| {
+            let family = worker.family(server, between);
+            let seat = Seat::take_in(&scene.folder(), &scene.place(), &family, wish(n, "mcp"));
+            let record = seat.unwrap().record;
+            (record.key, record.is_worker)
+        };
+        let [first, second, nested, one, two, three, four, five] = [(); 8].map(|()| Living::new());
+        assert_eq!(take(&one, &[&first], 1), (key(9), true));
+        assert_eq!(take(&one, &[&first], 1), (key(9), true), "after replacing itself");
+        assert_eq!(take(&two, &[&second], 2), (key(2), false));
+        end(&one);
+        assert_eq!(take(&three, &[&nested, &first], 3), (key(3), false));
+        assert_eq!(take(&four, &[&first], 4), (key(9), true), "a restarted server");
+        end(&four);
+        end(&first);
+        assert_eq!(take(&two, &[&second], 2), (key(2), false), "after replacing itself");
+        assert_eq!(take(&five, &[&Living::new()], 5), (key(9), true), "the script's next harness");
+    }
+
+    /// Ends a process that is still borrowed.
+    fn end(living: &Living) {
+        let pid = rustix::process::Pid::from_child(&living.0);
+        rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
+        let options =
+            rustix::process::WaitIdOptions::EXITED | rustix::process::WaitIdOptions::NOWAIT;
+        rustix::process::waitid(rustix::process::WaitId::Pid(pid), options).unwrap();
+    }
+
+    #[test]
+    fn a_hook_below_a_keeper_is_the_workers_unless_a_further_harness_runs_it() {
+        let scene = Scene::new();
+        let worker = Worker::new(&scene);
+        let [me, harness, nested, server] = [(); 4].map(|()| Living::new());
+        let hook = |between: &[&Living]| {
+            let family = worker.family(&me, between);
+            worker::of_hook_in(&scene.folder(), &scene.place(), &family).map(|seat| seat.shown)
+        };
+        let shown = hook(&[]);
+        assert!(shown.is_some());
+        assert_eq!(hook(&[&harness]), shown, "before its server has started");
+        let family = worker.family(&server, &[&harness]);
+        Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+        assert_eq!((hook(&[]), hook(&[&harness])), (shown.clone(), shown));
+        assert_eq!((hook(&[&nested, &harness]), hook(&[&nested])), (None, None));
+    }
+
+    #[test]
+    fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
+        let scene = Scene::new();
+        let (worker, server) = (Worker::new(&scene), Living::new());
+        let family = worker.family(&server, &[]);
+        Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
+        let above = above_in(&scene.folder(), &scene.place(), &family, &[]);
+        assert_eq!(above.iter().map(|it| it.key.clone()).collect::<Vec<_>>(), [key(9)]);
     }
 
     #[test]

@@ -24,6 +24,10 @@ pub struct Shown {
     pub introduced: bool,
     /// How often a stop was held since the person last wrote.
     pub holds: u32,
+    /// How often a stop was held for each further reason since the person last wrote.
+    pub stops: Stops,
+    /// The open questions for which a stop was held.
+    pub asked: Vec<Ulid>,
     /// Where the conversation is in its turn.
     pub turn: Turn,
     /// The same for the guarded peer turns that are running, by person.
@@ -39,6 +43,18 @@ pub struct Shown {
     pub tasks: Option<Ms>,
     /// Up to when changes of tasks were printed.
     pub tasks_offered: Option<Ms>,
+}
+
+/// Counts of held stops.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Stops {
+    /// For a parent's messages.
+    pub steers: u32,
+    /// For a missing reply.
+    pub replies: u32,
+    /// For mail and results of workers.
+    pub workers: u32,
 }
 
 impl Shown {

@@ -115,7 +115,8 @@ impl Turn {
             Moment::BeforeModel => Step { seals: true, ..SILENT },
             Moment::Stop { .. } => {
                 *self = Self { confirmed: self.confirmed, ..Self::default() };
-                Step { proof: Proof::Sent(None), shows: true, seals: true }
+                let shows = event.takes_text && event.peer.is_none();
+                Step { proof: Proof::Sent(None), shows, seals: true }
             }
             // Offers stay open until the next prompt. Retracting them now would wake the agent
             // that its person has just stopped.
@@ -123,7 +124,7 @@ impl Turn {
                 (self.interrupted, self.id, self.sealed, self.subagents) = (true, None, None, 0);
                 SILENT
             }
-            Moment::End => SILENT,
+            Moment::End | Moment::BeforeStop => SILENT,
         }
     }
 

@@ -34,13 +34,13 @@ use crate::{codex, hook};
 /// The variable that tells Codex's waiter its seat: it outlives the hook, and so has no ancestors.
 const SEAT: &str = "MESSAGING_WAITER_SEAT";
 /// The pause before the next try, while the server or the daemon is not there.
-const RETRY: Duration = Duration::from_millis(250);
+pub(crate) const RETRY: Duration = Duration::from_millis(250);
 /// How long a server that is starting is waited for.
 const STARTUP: Duration = Duration::from_secs(30);
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Waits, and wakes the agent once. Ends silently in a headless run, and with the session.
+/// Waits, and wakes the agent once. Ends silently in a headless run or a worker, and with the session.
 #[must_use]
 pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
     let woken = place.and_then(|place| match harness {
@@ -63,7 +63,9 @@ fn wake_host(harness: Harness, place: &Place) -> Option<()> {
         Harness::Gemini => None,
         _ => Some(hook::read_event(harness)?),
     };
-    if is_headless(harness, Family::mine()?.parent_program()?) {
+    if is_headless(harness, Family::mine()?.parent_program()?)
+        || seat::worker::of_hook(place).is_some()
+    {
         return None;
     }
     let conversation = event.as_ref().map(|event| event.conversation.as_str());
@@ -105,7 +107,7 @@ pub(crate) fn start_for_codex(command: &[String], seat: &Found, event: &Event) {
     let (Ok(program), Some((name, args))) = (std::env::current_exe(), command.split_first()) else {
         return;
     };
-    if event.transcript.as_deref().is_some_and(codex::is_headless) {
+    if seat.record.is_worker || event.transcript.as_deref().is_some_and(codex::is_headless) {
         return;
     }
     let mut waiter = Command::new(program);

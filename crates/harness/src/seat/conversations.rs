@@ -70,7 +70,8 @@ pub(crate) fn claim(first: &Found, conversation: &str) -> Option<Found> {
 }
 
 fn has_one_window(seat: &Found) -> bool {
-    let is_codex = seat.record.agent.as_str() == Harness::Codex.name();
+    // A worker has no window, though the person may have one in the same folder.
+    let is_codex = seat.record.agent.as_str() == Harness::Codex.name() && !seat.record.is_worker;
     let place = seat.host().zip(seat.record.cwd.as_deref());
     is_codex && place.is_some_and(|(host, cwd)| codex::windows(host, cwd) == 1)
 }
@@ -81,7 +82,8 @@ fn add(first: &Found) -> Option<Found> {
     let mut paths = (1..=SEATS).map(|number| path_of(folder, name.scope, name.host, number));
     let path = paths.find(|path| is_free(path))?;
     let beside = Some(first.record.key.clone());
-    let record = Record { key: fresh_key(&mut SystemRandom)?, beside, ..first.record.clone() };
+    let key = fresh_key(&mut SystemRandom)?;
+    let record = Record { key, beside, is_worker: false, ..first.record.clone() };
     record.write(&path)?;
     Some(Found { record, shown: path.with_extension("shown") })
 }

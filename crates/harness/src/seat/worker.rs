@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_core::ids::SessionName;
-use messaging_runtime::family::Family;
+use messaging_runtime::family::{Family, Process};
 
-use super::{Found, Record, folder, path_of, read, remove, scope};
+use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope};
 
 /// The variable that names the worker to the programs below its keeper.
 pub const VARIABLE: &str = "MESSAGING_WORKER";
@@ -44,12 +44,66 @@ fn named_path(folder: &Path, name: &SessionName) -> PathBuf {
 #[must_use]
 pub fn named(place: &Place) -> Option<Found> {
     let name = SessionName::parse(&std::env::var(VARIABLE).ok()?).ok()?;
-    let path = named_path(&folder::of(place).filter(|folder| folder::is_usable(folder))?, &name);
+    by_name(&folder::of(place).filter(|folder| folder::is_usable(folder))?, &name)
+}
+
+fn by_name(folder: &Path, name: &SessionName) -> Option<Found> {
+    let path = named_path(folder, name);
     Some(Found { record: read(&path)?, shown: path.with_extension("shown") })
 }
 
+/// Finds the seat that [`VARIABLE`] names, if the process table hides its keeper. Where the keeper
+/// is visible only ancestry counts, because a shared service may have inherited the variable.
+#[must_use]
+pub fn hidden(place: &Place) -> Option<Found> {
+    named(place).filter(|seat| !seat.record.server.lives())
+}
+
+/// Returns the nearest worker above a process, unless another harness has joined its session.
+pub(super) fn vacant(folder: &Path, place: &Place, family: &Family) -> Option<Record> {
+    let seats = scope(place).map(|scope| names(folder, &scope)).unwrap_or_default();
+    let workers: Vec<(Process, Record)> = seats
+        .into_iter()
+        .filter_map(|(host, name)| Some((host, read(&folder.join(name))?)))
+        .filter(|(_, record)| record.is_worker)
+        .collect();
+    let of_keeper = |(keeper, _): &(Process, String)| {
+        workers.iter().find(|(host, record)| host == keeper && record.server == *keeper)
+    };
+    let worker = match family.ancestors.iter().find_map(of_keeper) {
+        Some((_, record)) => record.clone(),
+        None => hidden(place)?.record,
+    };
+    let has_joined = |(host, record): &(Process, Record)| {
+        // A harness keeps its place while it restarts its server.
+        let is_other = *host != worker.server && Some(*host) != family.parent_program();
+        record.key == worker.key
+            && record.server != worker.server
+            && (record.server.lives() || (is_other && host.lives()))
+    };
+    (!workers.iter().any(has_joined)).then_some(worker)
+}
+
+/// Finds the worker for which this process, a hook, speaks. Every hook of one worker gets the same
+/// seat, so they share one memory whether or not a server has started.
+pub(crate) fn of_hook(place: &Place) -> Option<Found> {
+    match Family::mine() {
+        Some(family) => of_hook_in(&folder::of(place)?, place, &family),
+        None => named(place),
+    }
+}
+
+pub(super) fn of_hook_in(folder: &Path, place: &Place, family: &Family) -> Option<Found> {
+    let seats = nearest(folder, place, family.parent_program());
+    let worker = match seats.is_empty() {
+        true => vacant(folder, place, family)?,
+        false => seats.into_iter().find(|seat| seat.record.is_worker)?.record,
+    };
+    by_name(folder, &worker.name)
+}
+
 /// Returns this process as a seat records it, also without a process table.
-pub(crate) fn this_process() -> messaging_runtime::family::Process {
-    let unknown = messaging_runtime::family::Process { pid: std::process::id(), start: 0 };
+pub(crate) fn this_process() -> Process {
+    let unknown = Process { pid: std::process::id(), start: 0 };
     Family::mine().map_or(unknown, |family| family.me)
 }

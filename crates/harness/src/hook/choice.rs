@@ -1,0 +1,59 @@
+//! Finds the seat for which a hook speaks.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_client::Place;
+
+use crate::input::{Event, Harness, Moment};
+use crate::seat::{self, Found, conversations};
+use crate::shown::look;
+
+/// Finds the seat of an event: that of a server beside this process, or of the worker above it.
+pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
+    let mut servers = seat::around(place);
+    servers.retain(|seat| !seat.is_keepers());
+    let chosen = choose(harness, servers, event);
+    chosen.filter(|seat| !seat.record.is_worker).or_else(|| seat::worker::of_hook(place))
+}
+
+/// The seat that an event belongs to, of those whose servers the same harness runs. In doubt, none.
+pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> Option<Found> {
+    if let Some(at) = seats.iter().position(|seat| seat.is_of(&event.conversation)) {
+        return Some(seats.swap_remove(at));
+    }
+    if harness.shares_server() {
+        return claim(harness, seats, event);
+    }
+    let (mut free, mut taken): (Vec<_>, Vec<_>) =
+        seats.into_iter().partition(|seat| look(&seat.shown).conversation.is_none());
+    let begins = match event.moment {
+        Moment::Start { afresh } => Some(afresh),
+        _ => None,
+    };
+    match (free.len(), taken.len(), begins) {
+        (1, 0, _) | (1, _, Some(true)) => free.pop(),
+        // The process went on to another conversation.
+        (0, 1, Some(false)) => taken.pop(),
+        // Cursor's tool calls name no conversation, so the address follows the person's prompts.
+        (0, 1, _) if harness == Harness::Cursor && event.moment.is_persons() => taken.pop(),
+        _ => None,
+    }
+}
+
+/// Claims a seat for a new conversation, at the server that runs in its folder.
+fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Found> {
+    if matches!(event.moment, Moment::Stop { .. } | Moment::Interrupt | Moment::End) {
+        return None;
+    }
+    servers.retain(|seat| seat.record.beside.is_none());
+    // A Codex process of one window has one server, wherever the settings make it run.
+    let is_alone = harness == Harness::Codex
+        && servers.len() == 1
+        && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
+    if let Some(cwd) = event.cwd.as_ref().filter(|_| !is_alone) {
+        let cwd = cwd.canonicalize().ok()?;
+        servers.retain(|seat| seat.record.cwd.as_ref().is_none_or(|own| *own == cwd));
+    }
+    // Where each conversation starts its own server, the new one has no conversation yet.
+    let free = servers.iter().find(|seat| look(&seat.shown).conversation.is_none());
+    conversations::claim(free.or(servers.first())?, &event.conversation)
+}

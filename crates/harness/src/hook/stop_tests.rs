@@ -1,0 +1,221 @@
+//! Steers, required replies and the wait for workers, against a scripted daemon.
+//! Spec: §11 "Workers"
+
+use super::*;
+use crate::shown::Held;
+use messaging_core::peer_text::AFTER_STEER;
+
+/// What the scripted daemon holds.
+#[derive(Default)]
+struct State {
+    entries: Vec<Value>,
+    unanswered: Vec<Value>,
+    body: String,
+    peek: bool,
+    /// The answers to the blocking `worker.awaitNews` calls, last first, each with the entry that
+    /// arrives with it. A worker runs while any is left.
+    script: Vec<(Step, Option<Value>)>,
+    shown: PathBuf,
+}
+
+fn start() -> (Scene, Arc<Mutex<State>>) {
+    let state: Arc<Mutex<State>> = Arc::default();
+    let shared = Arc::clone(&state);
+    let daemon = FakeDaemon::start(move |method, params| {
+        let state = &mut *shared.lock().unwrap();
+        Step::Result(match method {
+            "session.register" => json!({
+                "key": params["key"], "name": "mcp", "takenOver": false, "unread": 0, "peek": state.peek
+            }),
+            "news.list" => json!({
+                "entries": state.entries, "items": 0, "mark": 0, "hasWaiter": false, "unanswered": state.unanswered
+            }),
+            "news.ack" => {
+                let ids = params["ids"].as_array().unwrap();
+                state.entries.retain(|it| {
+                    !ids.contains(&it["item"]["id"]) && !ids.contains(&it["task"]["id"])
+                });
+                json!({"mark": 1})
+            }
+            "inbox.get" => {
+                json!({"item": item_value(1, ""), "message": {"parts": [{"text": state.body}]}})
+            }
+            "worker.awaitNews" if state.script.is_empty() => outcome("no_workers"),
+            "worker.awaitNews" if params["waitMs"] == 0 => outcome("timeout"),
+            "worker.awaitNews" => {
+                assert!(Held::open(&state.shown).is_some(), "the wait holds the seat's lock");
+                let (step, entry) = state.script.pop().unwrap();
+                state.entries.extend(entry);
+                return step;
+            }
+            _ => json!({"ok": true}),
+        })
+    });
+    let mut scene = Scene::of(daemon, Arc::default());
+    state.lock().unwrap().shown = scene.shown();
+    scene.prompt();
+    (scene, state)
+}
+
+fn outcome(word: &str) -> Value {
+    json!({"outcome": word})
+}
+
+fn mail(n: usize, members: &Value) -> Value {
+    let mut item = item_value(n, "preview");
+    item["consent"] = json!("self");
+    item.as_object_mut().unwrap().extend(members.as_object().unwrap().clone());
+    json!({"type": "item", "item": item, "fromTerminal": false})
+}
+
+fn steer(n: usize) -> Value {
+    mail(n, &json!({"relation": "parent", "steerKey": "k3y9ab"}))
+}
+
+fn asking(n: usize, required: bool) -> Value {
+    mail(n, &json!({"requireReply": required}))["item"].take()
+}
+
+fn hand_back(n: usize, output: &str) -> Value {
+    let task = json!({
+        "id": id(n), "contextId": "c", "role": "requester", "session": "mcp", "title": "t", "requestId": id(8),
+        "peer": item_value(1, "")["from"], "createdAt": 1, "updatedAt": 2, "status": {"state": "TASK_STATE_FAILED"}
+    });
+    json!({"type": "task", "consent": "self", "task": task, "worker": {
+        "name": "api", "parent": "mcp", "depth": 1, "task": id(n), "scope": "tree", "title": "t", "steerKey": "k3y9ab",
+        "state": "ended", "startedAt": 1,
+        "result": {
+            "reason": "exited", "exit": 3, "output": output, "stderr": "oops", "cut": false, "unread": [id(9)], "endedAt": 2
+        }
+    }})
+}
+
+impl Scene {
+    /// A stop of a turn that a hook has held before.
+    fn stop_again(&mut self) -> Option<String> {
+        self.text(Moment::Stop { going_on: true })
+    }
+
+    /// The values of one parameter, in all calls of a method.
+    fn sent(&self, method: &str, member: &str) -> Vec<Value> {
+        let calls = self.daemon.seen().into_iter().filter(|(name, _)| name == method);
+        calls.map(|(_, params)| params[member].clone()).collect()
+    }
+}
+
+#[test]
+fn a_steer_is_shown_whole_with_its_key_and_one_that_is_too_long_is_cut() {
+    let (mut scene, state) = start();
+    let body = "word ".repeat(2_000) + "end";
+    (state.lock().unwrap().body).clone_from(&body);
+    state.lock().unwrap().entries = vec![steer(1)];
+    let text = scene.tool().unwrap();
+    assert!(
+        text.contains(&format!("kind=\"message\" relation=\"parent\" key=\"k3y9ab\">{body}</"))
+    );
+    assert!(text.ends_with(AFTER_STEER));
+    assert_eq!(scene.acked()["read"], json!([id(1)]));
+
+    state.lock().unwrap().body = ATTACK.repeat(2_000);
+    state.lock().unwrap().entries = vec![steer(2)];
+    let text = scene.tool().unwrap();
+    assert!(text.len() <= 20_480 && text.contains("Truncated: messaging_read"));
+    assert_eq!(scene.acked()["read"], json!([]));
+}
+
+#[test]
+fn flags_stand_beside_the_fence() {
+    let (mut scene, state) = start();
+    state.lock().unwrap().entries = vec![mail(1, &json!({"flags": ["forged-marker"]}))];
+    assert!(scene.tool().unwrap().contains(" [flags: forged-marker]: <messaging-peer-"));
+}
+
+#[test]
+fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_writes() {
+    let (mut scene, state) = start();
+    (scene.options.hold_stop, scene.options.wait_workers) = (true, Duration::from_secs(600));
+    state.lock().unwrap().unanswered = vec![asking(3, false), asking(4, true)];
+    let words = [AFTER_STEER, "a reply is required", "you have not answered", "the worker exited"];
+    for expected in [[5, 3, 1, 20], [5, 3, 0, 20]] {
+        let mut reasons = Vec::new();
+        loop {
+            state.lock().unwrap().entries = vec![steer(1), hand_back(2, "done")];
+            let Some(text) = scene.stop_again() else { break };
+            assert!(!text.contains("preview") && !Moment::Prompt(text.clone()).is_persons());
+            reasons.extend((0..4).filter(|at| text.contains(words[*at])));
+        }
+        assert_eq!(reasons, (0..4).flat_map(|at| vec![at; expected[at]]).collect::<Vec<_>>());
+        scene.prompt();
+    }
+}
+
+#[test]
+fn without_their_options_a_question_and_a_result_hold_nothing() {
+    let (mut scene, state) = start();
+    state.lock().unwrap().unanswered = vec![asking(3, false)];
+    state.lock().unwrap().entries = vec![hand_back(2, "done")];
+    assert_eq!(scene.stop(), None);
+    assert_eq!(scene.sent("session.register", "state").last().unwrap(), "idle");
+}
+
+#[test]
+fn results_beyond_the_limit_stay_news() {
+    let (mut scene, state) = start();
+    scene.options.wait_workers = Duration::from_secs(600);
+    let output = "x".repeat(16_384);
+    let entries =
+        vec![hand_back(1, &output), hand_back(2, &output), hand_back(3, &ATTACK.repeat(900))];
+    state.lock().unwrap().entries = entries;
+    for n in 1..=3 {
+        let text = scene.stop_again().unwrap();
+        assert!(text.len() <= 20_480 && text.contains(&output) == (n < 3));
+        assert!(text.contains("exited with status 3") && text.contains(id(9).as_str()));
+        assert_eq!(scene.acked()["ids"], json!([id(n)]));
+    }
+    assert_eq!(scene.stop_again(), None);
+}
+
+#[test]
+fn a_wait_outlasts_the_daemon_and_keeps_the_agent_busy() {
+    let (mut scene, state) = start();
+    scene.options.wait_workers = Duration::from_secs(600);
+    state.lock().unwrap().script = vec![
+        (Step::Result(outcome("news")), Some(hand_back(1, "done"))),
+        (Step::HangUp, None),
+        // Somebody else took this news first.
+        (Step::Result(outcome("news")), None),
+        (Step::Result(outcome("timeout")), None),
+    ];
+    assert!(scene.stop().unwrap().contains(">done</"));
+    assert!(scene.sent("session.register", "state").iter().all(|state| state == "busy"));
+}
+
+#[test]
+fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
+    for (word, activity) in [("prompt", "busy"), ("no_workers", "idle")] {
+        let (mut scene, state) = start();
+        scene.options.wait_workers = Duration::from_secs(600);
+        state.lock().unwrap().script = vec![(Step::Result(outcome(word)), None)];
+        assert_eq!(scene.stop(), None);
+        assert_eq!(scene.sent("session.register", "state").last().unwrap(), activity);
+    }
+}
+
+#[test]
+fn asking_about_a_stop_changes_nothing() {
+    let (mut scene, state) = start();
+    assert_eq!(scene.text(Moment::BeforeStop), None);
+    state.lock().unwrap().entries = vec![steer(1)];
+    let (before, acks) = (crate::shown::look(&scene.shown()), scene.calls("news.ack"));
+    assert_eq!(scene.text(Moment::BeforeStop).unwrap(), "");
+    assert_eq!((crate::shown::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
+}
+
+#[test]
+fn prompts_are_posted_only_while_peek_is_on() {
+    let (mut scene, state) = start();
+    state.lock().unwrap().peek = true;
+    scene.prompt();
+    scene.text(Moment::Prompt(note::NUDGE.into()));
+    assert_eq!(scene.sent("session.turn", "text"), ["go on"]);
+}

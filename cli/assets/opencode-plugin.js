@@ -23,6 +23,16 @@ const HOOK_TIMEOUT_MS = 5_000
 const START_TIMEOUT_MS = 10_000
 const RESTART_DELAY_MS = 1_000
 const WIND_DOWN_MS = 1_000
+const WAIT_WORKERS_S = 600
+/** After this time a stop hook that still runs is waiting for workers, and later events need not wait for it. */
+const STOP_HEAD_START_MS = 2_000
+
+/** `opencode run` exits as soon as its conversation is idle. */
+const HEADLESS = process.argv.slice(2).includes("run")
+/** The tools of `messaging-mcp --workers`, which a guarded turn does not get. */
+const WORKER_TOOLS = ["messaging_spawn", "messaging_workers", "messaging_note"]
+/** What a run that was kept going is told when its stop passes after all. */
+const NO_NEWS = "Messaging has nothing new for you. End your turn."
 
 /** Replaces the system prompt of a guarded turn. The usual one holds project instructions and paths, which the peer could ask for. */
 const GUARDED_PROMPT =
@@ -40,6 +50,7 @@ export const Messaging = async ({ client, directory, worktree }) => {
     return { tools: [], instructions: "" }
   })
   const schemas = new Map(tools.map((tool) => [tool.name, tool.inputSchema]))
+  const guardedTools = [...schemas.keys()].filter((name) => !WORKER_TOOLS.includes(name))
 
   /** @type {(name: string, args: Record<string, unknown>, context: ToolContext) => Promise<string>} */
   const execute = async (name, args, context) => {
@@ -64,7 +75,11 @@ export const Messaging = async ({ client, directory, worktree }) => {
       if (entry?.type === "local" && basename(entry.command[0] ?? "") === "messaging-mcp") delete config.mcp?.messaging
       const rules = /** @type {Rules} */ (config.permission ??= {})
       if (OPTIONS.allow && !Object.keys(rules).some((name) => name.startsWith("messaging."))) rules["messaging.*"] = "allow"
-      conversations.guardRules = guardRules([...schemas.keys()], rules)
+      conversations.guardRules = guardRules(guardedTools, rules)
+      // OpenCode allows every tool by default. Later rules win, so the user's own still decide.
+      if (schemas.has("messaging_spawn") && !("messaging_spawn" in rules)) {
+        Object.assign(config, { permission: { messaging_spawn: "ask", ...rules } })
+      }
     },
 
     "shell.env": async ({ sessionID }, output) => {
@@ -88,7 +103,13 @@ export const Messaging = async ({ client, directory, worktree }) => {
     },
 
     "experimental.chat.messages.transform": async (_, { messages }) => {
-      conversations.own(messages[0]?.info.sessionID)?.checkHistory(messages)
+      const conversation = conversations.own(messages[0]?.info.sessionID)
+      await conversation?.stopIfKeptGoing(messages)
+      conversation?.checkHistory(messages)
+    },
+
+    "experimental.text.complete": async ({ sessionID }, { text }) => {
+      await conversations.own(sessionID)?.answered(text)
     },
 
     "chat.params": async ({ sessionID, agent, message }) => {
@@ -98,7 +119,7 @@ export const Messaging = async ({ client, directory, worktree }) => {
 
     // An "always" answer in any session overrides a session's own rules, so the guard is enforced here too.
     "tool.execute.before": async ({ sessionID, tool }) => {
-      if ((await conversations.of(sessionID)).guardedPeer && !schemas.has(tool)) {
+      if ((await conversations.of(sessionID)).guardedPeer && !guardedTools.includes(tool)) {
         throw new Error("This turn is guarded: only the messaging tools are available.")
       }
     },
@@ -236,8 +257,7 @@ class Conversations {
   #known = new Map()
   /** The waiter of each working conversation, until its nudge has been submitted. @type {Map<string, ChildProcess>} */
   #waiters = new Map()
-  /** `opencode run` exits after one turn. */
-  #wakes = OPTIONS.wake && !process.argv.slice(2).includes("run")
+  #wakes = OPTIONS.wake && !HEADLESS
   #client
   #directory
 
@@ -263,7 +283,7 @@ class Conversations {
     const found =
       data.parentID && !guard
         ? await this.of(data.parentID)
-        : new Conversation(id, guard, this.#directory, (working) => this.#watch(working))
+        : new Conversation(id, guard, this.#client, this.#directory, (working) => this.#watch(working))
     if (!this.#known.has(id)) this.#known.set(id, found)
     return this.#known.get(id) ?? found
   }
@@ -288,6 +308,7 @@ class Conversations {
       const conversation = this.own(id)
       this.#known.delete(id)
       this.#waiters.get(id)?.kill()
+      conversation?.close()
       if (conversation?.id === id) await conversation.report("SessionEnd")
     } else if (event.type === "permission.asked" && this.#known.get(event.properties.sessionID)?.guardedPeer) {
       // Nobody watches a guarded turn, so a question would block it forever.
@@ -305,6 +326,7 @@ class Conversations {
   async close() {
     this.#wakes = false
     for (const waiter of this.#waiters.values()) waiter.kill()
+    for (const conversation of this.#known.values()) conversation.close()
     await Promise.all([...this.#known.values()].map((conversation) => conversation.reported))
   }
 
@@ -342,8 +364,7 @@ class Conversations {
     await target.idle()
     if (!this.#wakes) return
     const submitted = target.nextPrompt()
-    const { agent, model } = working.lastPrompt ?? {}
-    const body = { agent, model, variant: model?.variant, parts: [{ type: /** @type {const} */ ("text"), text }] }
+    const body = working.promptOf(text)
     await this.#client.session.promptAsync({ path: { id: target.sessionID }, body, throwOnError: true })
     await submitted
   }
@@ -393,20 +414,32 @@ class Conversation {
   #onStatus
   /** @type {(() => void) | undefined} */
   #onPrompt
+  /** The model's last text in this turn. @type {string | undefined} */
+  #answer
+  /** The id of the empty message that keeps a headless run going. @type {string | undefined} */
+  #placeholder
+  /** Whether this headless run's stop has passed. */
+  #stopped = false
+  /** The last stop hook. @type {ChildProcess | undefined} */
+  #stopHook
+  #closed = false
+  #client
   #directory
   #watch
 
   /**
    * @param {string} sessionID
    * @param {Guard | undefined} guard
+   * @param {PluginInput["client"]} client
    * @param {string} directory
    * @param {(id: string) => void} watch Called after each event, with the working conversation's id.
    */
-  constructor(sessionID, guard, directory, watch) {
+  constructor(sessionID, guard, client, directory, watch) {
     this.sessionID = sessionID
     /** The working conversation's id. */
     this.id = guard?.conversation ?? sessionID
     this.guardedPeer = guard?.peer
+    this.#client = client
     this.#directory = directory
     this.#watch = watch
   }
@@ -418,14 +451,109 @@ class Conversation {
    * @returns {Promise<string | undefined>}
    */
   report(event, fields) {
-    const input = { session_id: this.id, cwd: this.#directory, hook_event_name: event, guarded_peer: this.guardedPeer, ...fields }
     const text = this.reported.then(async () => {
-      const output = await answer(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), input)
-      this.#watch(this.id)
+      const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), event, fields)
       return output?.hookSpecificOutput?.additionalContext
     })
     this.reported = text
     return text
+  }
+
+  /**
+   * @param {ReturnType<typeof start>} hook
+   * @param {string} event
+   * @param {object} [fields]
+   */
+  async #run(hook, event, fields) {
+    const input = { session_id: this.id, cwd: this.#directory, hook_event_name: event, guarded_peer: this.guardedPeer, ...fields }
+    const output = await answer(hook, input)
+    this.#watch(this.id)
+    return output
+  }
+
+  /**
+   * Runs the hook for a stop that can be held, after all earlier events. Returns the text that holds it.
+   * @param {"Stop" | "BeforeStop"} event
+   * @returns {Promise<string | undefined>}
+   */
+  async #stop(event) {
+    const fields = { stop_hook_active: false, last_assistant_message: this.#answer }
+    const earlier = this.reported
+    const output = earlier.then(() => {
+      const command = [...OPTIONS.hook, "--wait-workers", String(WAIT_WORKERS_S)]
+      const hook = start(command, this.#directory, WAIT_WORKERS_S * 1_000 + 6 * HOOK_TIMEOUT_MS)
+      return this.#run((this.#stopHook = hook), event, fields)
+    })
+    const headStart = earlier.then(() => new Promise((resolve) => setTimeout(resolve, STOP_HEAD_START_MS).unref()))
+    this.reported = Promise.race([output, headStart])
+    return (await output)?.reason
+  }
+
+  /** Ends a wait for workers. */
+  close() {
+    this.#closed = true
+    void this.reported.then(() => this.#stopHook?.kill())
+  }
+
+  /**
+   * Returns a prompt with the conversation's last agent and model.
+   * @param {string} text
+   * @param {{ synthetic?: boolean, ignored?: boolean }} [marks]
+   */
+  promptOf(text, marks) {
+    const { agent, model } = this.lastPrompt ?? {}
+    return { agent, model, variant: model?.variant, parts: [{ type: /** @type {const} */ ("text"), text, ...marks }] }
+  }
+
+  /** Reports the stop of an idle conversation, and starts another turn if the hook holds it. */
+  async #stopOrContinue() {
+    const reason = await this.#stop("Stop")
+    if (!reason || this.#closed) return
+    try {
+      await this.#client.session.promptAsync({ path: { id: this.sessionID }, body: this.promptOf(reason), throwOnError: true })
+    } catch (error) {
+      logError(this.#client, `Cannot continue ${this.sessionID}: ${error}`)
+      // Makes the text news again.
+      void this.report("SessionStart", { source: "compact" })
+    }
+  }
+
+  /**
+   * Notes a text of the model. In a headless run, keeps the turn going if its stop would be held.
+   *
+   * OpenCode has no hook for a stop, and this is the last one that it waits for. A turn goes on while its newest message
+   * is the user's, so an ignored message is added, and `stopIfKeptGoing` reports the stop before the next request.
+   * @param {string} text
+   */
+  async answered(text) {
+    this.#answer = text
+    if (!HEADLESS || this.#stopped || this.#placeholder || (await this.#stop("BeforeStop")) === undefined) return
+    this.#placeholder = (await this.#add(this.promptOf("messaging", { synthetic: true, ignored: true })))?.info.id
+  }
+
+  /**
+   * Reports the stop that `answered` put off, unless the model called a tool, and adds the text that holds it.
+   * @param {Messages} messages
+   */
+  async stopIfKeptGoing(messages) {
+    const messageID = this.#placeholder
+    const placeholder = messages.find(({ info }) => info.id === messageID)
+    this.#placeholder = undefined
+    const last = messages.findLast(({ info }) => info.role === "assistant")
+    if (!placeholder || last?.parts.some((part) => part.type === "tool")) return
+    const reason = await this.#stop("Stop")
+    this.#stopped = !reason
+    const added = await this.#add({ ...this.promptOf(reason ?? NO_NEWS, { synthetic: true }), messageID })
+    placeholder.parts.push(...(added?.parts ?? []))
+    if (reason) this.#unsent.push(reason)
+  }
+
+  /**
+   * Stores a user's message without starting a turn. With a `messageID`, adds to that message.
+   * @param {ReturnType<Conversation["promptOf"]> & { messageID?: string }} prompt
+   */
+  async #add(prompt) {
+    return (await this.#client.session.prompt({ path: { id: this.sessionID }, body: { ...prompt, noReply: true } })).data
   }
 
   /**
@@ -454,7 +582,7 @@ class Conversation {
 
   /**
    * Notes whether the history still has the unsent text. Truncation, compaction or another plugin can remove it.
-   * @param {Parameters<NonNullable<Hooks["experimental.chat.messages.transform"]>>[1]["messages"]} messages
+   * @param {Messages} messages
    */
   checkHistory(messages) {
     /** @param {string} text */
@@ -497,7 +625,9 @@ class Conversation {
     if (!ended) return
     // A rejected permission ends a turn without an error, and without a request for the last tool results.
     if (this.#failed || this.#unsent.length > 0) void this.report("Interrupt")
-    else if (this.#requested) void this.report("Stop")
+    else if (this.#requested && !HEADLESS && !this.guardedPeer) void this.#stopOrContinue()
+    else if (this.#requested) void this.report("Stop", { last_assistant_message: this.#answer })
+    this.#answer = undefined
     this.#reset()
   }
 
@@ -535,6 +665,7 @@ function logError(client, message) {
   void client.app.log({ body: { service: "messaging", level: "error", message } })
 }
 
+/** @typedef {Parameters<NonNullable<Hooks["experimental.chat.messages.transform"]>>[1]["messages"]} Messages */
 /** @typedef {{ conversation: string, peer: string }} Guard */
 /** @typedef {Record<string, string | Record<string, string>>} Rules The `permission` member of OpenCode's configuration. */
 
@@ -552,7 +683,8 @@ function guardOf(session) {
 function guardRules(tools, rules) {
   const ours = [...tools, "messaging.*"].map((name) => /** @type {const} */ ([name, "allow"]))
   const users = Object.entries(rules).filter(([name]) => /^messaging[._*]/.test(name))
-  return [/** @type {const} */ (["*", "deny"]), ...ours, ...users].flatMap(([permission, rule]) =>
+  const never = WORKER_TOOLS.map((name) => /** @type {const} */ ([name, "deny"]))
+  return [/** @type {const} */ (["*", "deny"]), ...ours, ...users, ...never].flatMap(([permission, rule]) =>
     Object.entries(typeof rule === "string" ? { "*": rule } : rule).map(([pattern, action]) => ({
       permission,
       pattern,
@@ -573,6 +705,7 @@ function permissionFor(tool, args) {
     const to = address(args.to)
     return { permission: "messaging.send", patterns: /[#/]/.test(to) ? [to] : [to, `${to}/`] }
   }
+  if (tool === "messaging_spawn") return { permission: tool, patterns: [String(args.harness)] }
   if (tool === "messaging_search" || (tool === "messaging_read" && args.with)) {
     const name = address(args.with ?? "#*")
     const conversation = name.startsWith("#") ? `channel:${name.slice(1)}` : `${name.includes("/") ? "agent" : "person"}:${name}`

@@ -56,6 +56,9 @@ pub(crate) struct Setup {
     /// Wake an idle agent when mail arrives from you or from a person you trust
     #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
     wake: bool,
+    /// Add the tools that start and collect workers; --allow never approves messaging_spawn
+    #[arg(long, conflicts_with = "remove")]
+    workers: bool,
     /// Start the daemon when an agent starts, unless it is running
     #[arg(long, conflicts_with = "remove")]
     start_daemon: bool,
@@ -123,7 +126,7 @@ impl Setup {
         }))
     }
 
-    /// The settings that `messaging init` writes. A name and channels among the `present` server's arguments are kept.
+    /// The settings that `messaging init` writes. A name, channels and `--workers` among the `present` server's arguments are kept.
     pub(super) fn recommended(
         context: &Context,
         harness: Harness,
@@ -143,6 +146,7 @@ impl Setup {
             name,
             allow: harness.runs_unattended(),
             wake: harness.runs_unattended(),
+            workers: present.iter().any(|word| word == "--workers"),
             start_daemon: true,
             channels: values("--channel").filter_map(|(_, name)| name.parse().ok()).collect(),
         };
@@ -217,6 +221,7 @@ impl Setup {
         let mut server = vec![program, "--agent".to_owned(), self.harness.word().to_owned()];
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
+        server.extend(self.workers.then(|| "--workers".to_owned()));
         server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
         server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));
         if let Some(name) = &self.name {
@@ -361,6 +366,7 @@ mod tests {
             name_from_folder: false,
             allow: false,
             wake: false,
+            workers: false,
             start_daemon: false,
             channels: Vec::new(),
         };

@@ -72,6 +72,11 @@ pub(crate) struct Want {
 }
 
 impl Want {
+    /// Whether the server has the tools for workers.
+    pub(super) fn has_workers(&self) -> bool {
+        self.server.iter().any(|word| word == "--workers")
+    }
+
     /// The hook as a shell command.
     pub(super) fn hook_command(&self) -> Option<String> {
         let words: Vec<String> = self.hook.as_ref()?.iter().map(|word| quoted(word)).collect();
@@ -286,13 +291,13 @@ impl Form {
             Self::Servers { under, shape } => set_server(text, under, shape, &want.server),
             Self::Hooks => hooks::set(text, harness, Some(want)),
             Self::Claude => {
-                options::claude_allow(&hooks::set(text, harness, Some(want))?, want.allow, added)
+                options::claude_allow(&hooks::set(text, harness, Some(want))?, Some(want), added)
             }
             Self::Codex => toml::set(text, want, added),
             Self::Gemini => {
                 let text = GEMINI.set(text, harness, want, added)?;
                 let text = hooks::set(&text, harness, Some(want))?;
-                let text = options::gemini_allow(&text, want.allow, added)?;
+                let text = options::gemini_allow(&text, want, added)?;
                 options::gemini_wake(&text, want.wake, added)
             }
             Self::Opencode if want.hook.is_some() => OPENCODE.remove(text, harness, added),
@@ -339,12 +344,14 @@ impl Form {
             Self::Hooks => hooks::set(text, harness, None),
             Self::Claude => {
                 // Approvals are removed with the server, hand-written ones too.
-                let mut all = options::claude_rules().collect();
-                options::claude_allow(&hooks::set(text, harness, None)?, false, &mut all)
+                let mut all = options::rules(options::CLAUDE).collect();
+                options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)
             }
             Self::Codex => toml::remove(text),
             Self::Gemini => {
                 let text = hooks::set(&GEMINI.remove(text, harness, added)?, harness, None)?;
+                let mut all = options::rules(options::GEMINI).collect();
+                let text = options::gemini_tools(&text, None, &mut all)?;
                 options::gemini_wake(&text, false, &mut added.clone())
             }
             Self::Opencode => OPENCODE.remove(text, harness, added),

@@ -16,6 +16,8 @@ pub(super) struct Event {
     timeout: u32,
     /// Whether `--wake` also starts the waiter here.
     pub(super) waits: bool,
+    /// Whether a turn ends here, so that the hook waits for the agent's workers.
+    pub(super) stops: bool,
 }
 
 /// One of our hooks in a file.
@@ -123,7 +125,11 @@ pub(super) fn find(text: &str, harness: Harness, event: &Event) -> Result<Vec<Fo
 
 impl Event {
     const fn new(name: &'static str, timeout: u32) -> Self {
-        Self { name, matcher: None, timeout, waits: false }
+        Self { name, matcher: None, timeout, waits: false, stops: false }
+    }
+
+    const fn stop(name: &'static str, timeout: u32) -> Self {
+        Self { stops: true, ..Self::new(name, timeout) }
     }
 
     const fn matching(self, matcher: &'static str) -> Self {
@@ -135,7 +141,8 @@ impl Event {
     }
 
     fn entries(&self, harness: Harness, want: &Want) -> Vec<Value> {
-        let hook = want.hook_command().map(|command| match harness {
+        let wait = if self.stops { WAIT_WORKERS } else { "" };
+        let hook = want.hook_command().map(|command| command + wait).map(|command| match harness {
             Harness::Cursor => json!({"command": command, "timeout": self.timeout}),
             _ => json!({"type": "command", "command": command, "timeout": self.timeout}),
         });
@@ -146,6 +153,10 @@ impl Event {
     }
 }
 
+/// What a stop hook's command ends with.
+const WAIT_WORKERS: &str = " --wait-workers 600";
+/// How long a harness lets that hook run, seconds.
+const STOP: u32 = 630;
 /// How long Claude Code lets a waiter run, seconds.
 const WEEK: u32 = 604_800;
 
@@ -155,7 +166,7 @@ const CLAUDE_CODE: &[Event] = &[
     Event::new("PostToolUse", 5),
     Event::new("PostToolUseFailure", 5),
     Event::new("PostToolBatch", 5),
-    Event::new("Stop", 5).waiting(),
+    Event::stop("Stop", STOP).waiting(),
     Event::new("StopFailure", 5).waiting(),
     Event::new("Notification", 5).matching("idle_prompt").waiting(),
 ];
@@ -164,7 +175,7 @@ const CODEX: &[Event] = &[
     Event::new("SessionStart", 5),
     Event::new("UserPromptSubmit", 5),
     Event::new("PostToolUse", 5),
-    Event::new("Stop", 5),
+    Event::stop("Stop", STOP),
     // Codex warns about more than three seconds for these two.
     Event::new("Interrupt", 3),
     Event::new("SessionEnd", 3),
@@ -176,7 +187,7 @@ const GEMINI: &[Event] = &[
     Event::new("BeforeModel", 5_000),
     Event::new("BeforeTool", 5_000).matching("invoke_agent"),
     Event::new("AfterTool", 5_000),
-    Event::new("AfterAgent", 5_000),
+    Event::stop("AfterAgent", STOP * 1_000),
 ];
 
 const CURSOR: &[Event] = &[
@@ -184,5 +195,5 @@ const CURSOR: &[Event] = &[
     Event::new("beforeSubmitPrompt", 5),
     Event::new("postToolUse", 5),
     Event::new("postToolUseFailure", 5),
-    Event::new("stop", 5),
+    Event::stop("stop", STOP),
 ];

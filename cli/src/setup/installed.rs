@@ -114,6 +114,7 @@ impl Installed {
             let found = hooks::find(text, harness, event)?;
             lacks_event |=
                 !found.iter().any(|hook| has(hook, "--pointers") && !has(hook, "--wait"));
+            lacks_event |= event.stops && !found.iter().any(|hook| has(hook, "--wait-workers"));
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));

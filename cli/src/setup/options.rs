@@ -9,12 +9,13 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
+use super::harness::Want;
 
 /// The names of the optional settings that setup added to one file.
 pub(crate) type Added = BTreeSet<String>;
 
 /// The tools that `--allow` approves. They are named one by one, so that a tool of a later version is not approved unseen.
-pub(super) const TOOLS: [&str; 8] = [
+const TOOLS: [&str; 8] = [
     "messaging_contacts",
     "messaging_send",
     "messaging_inbox",
@@ -25,36 +26,76 @@ pub(super) const TOOLS: [&str; 8] = [
     "messaging_task_cancel",
 ];
 
+/// The tools that it also approves with `--workers`. `messaging_spawn` is never approved, because it starts a program
+/// outside the harness's sandbox.
+const WORKER_TOOLS: [&str; 2] = ["messaging_workers", "messaging_note"];
+
+/// What Claude Code and Gemini CLI put before the name of one of our tools.
+pub(super) const CLAUDE: &str = "mcp__messaging__";
+pub(super) const GEMINI: &str = "mcp_messaging_";
+
+/// Lists each tool that setup can approve, and whether `want` approves it.
+pub(super) fn approvals(want: Option<&Want>) -> impl Iterator<Item = (&'static str, bool)> {
+    let want = want.filter(|want| want.allow);
+    let (on, workers) = (want.is_some(), want.is_some_and(Want::has_workers));
+    TOOLS.map(|tool| (tool, on)).into_iter().chain(WORKER_TOOLS.map(|tool| (tool, workers)))
+}
+
+/// Lists a harness's names for the tools that setup can approve.
+pub(super) fn rules(prefix: &str) -> impl Iterator<Item = String> {
+    approvals(None).map(move |(tool, _)| format!("{prefix}{tool}"))
+}
+
 /// Adds our tools to Claude Code's `permissions.allow`, or takes out the ones that setup added.
-pub(super) fn claude_allow(text: &str, on: bool, added: &mut Added) -> Result<String, Refused> {
-    let at = ["permissions", "allow"];
+pub(super) fn claude_allow(
+    text: &str,
+    want: Option<&Want>,
+    added: &mut Added,
+) -> Result<String, Refused> {
+    list_tools(text, &["permissions", "allow"], CLAUDE, want, added)
+}
+
+/// Approves our tools in Gemini CLI, or undoes that. Trust covers a whole server, so a server that can spawn gets none.
+pub(super) fn gemini_allow(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
+    let trusts = want.allow && !want.has_workers();
+    let text = switch(text, &["mcpServers", "messaging", "trust"], &json!(true), trusts, added)?;
+    gemini_tools(&text, Some(want).filter(|_| !trusts), added)
+}
+
+/// Adds our tools to Gemini CLI's `tools.allowed`, or takes out the ones that setup added.
+pub(super) fn gemini_tools(
+    text: &str,
+    want: Option<&Want>,
+    added: &mut Added,
+) -> Result<String, Refused> {
+    list_tools(text, &["tools", "allowed"], GEMINI, want, added)
+}
+
+fn list_tools(
+    text: &str,
+    at: &[&str],
+    prefix: &str,
+    want: Option<&Want>,
+    added: &mut Added,
+) -> Result<String, Refused> {
     let mut text = text.to_owned();
-    for rule in claude_rules() {
+    for (tool, on) in approvals(want) {
+        let rule = format!("{prefix}{tool}");
         if !on && !added.remove(&rule) {
             continue;
         }
-        let rules = edit::get(&text, &at)?;
+        let rules = edit::get(&text, at)?;
         let mut rules = rules.iter().filter_map(Value::as_array).flatten();
         match rules.position(|there| *there == rule) {
             None if on => {
-                text = edit::push(&text, &at, &json!(rule))?;
+                text = edit::push(&text, at, &json!(rule))?;
                 added.insert(rule);
             }
-            Some(index) if !on => text = edit::remove_item(&text, &at, index)?,
+            Some(index) if !on => text = edit::remove_item(&text, at, index)?,
             _ => {}
         }
     }
     Ok(text)
-}
-
-/// Claude Code's names for our tools.
-pub(super) fn claude_rules() -> impl Iterator<Item = String> {
-    TOOLS.into_iter().map(|tool| format!("mcp__messaging__{tool}"))
-}
-
-/// Makes Gemini CLI trust our server, or undoes that.
-pub(super) fn gemini_allow(text: &str, on: bool, added: &mut Added) -> Result<String, Refused> {
-    switch(text, &["mcpServers", "messaging", "trust"], &json!(true), on, added)
 }
 
 /// Makes the end of a background command start a turn in Gemini CLI, or undoes that.

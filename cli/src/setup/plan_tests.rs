@@ -219,7 +219,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
     );
     for (file, word) in [(".claude/settings.json", "claude-code"), (".codex/hooks.json", "codex")] {
         let hooks = &user(file)["hooks"];
-        for event in ["SessionStart", "UserPromptSubmit", "PostToolUse", "Stop"] {
+        for event in ["SessionStart", "UserPromptSubmit", "PostToolUse"] {
             let command = format!("/usr/bin/messaging hook {word}");
             let hook = json!([{"hooks": [{"type": "command", "command": command, "timeout": 5}]}]);
             assert_eq!(hooks[event], hook);
@@ -229,14 +229,16 @@ fn each_harness_finds_the_server_in_its_own_form() {
     let command = "/usr/bin/messaging hook gemini";
     let hook = json!([{"hooks": [{"type": "command", "command": command, "timeout": 5000}]}]);
     let hooks = &user(".gemini/settings.json")["hooks"];
-    for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool", "AfterAgent"] {
+    for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
     }
     assert_eq!(hooks["BeforeTool"][0]["matcher"], "invoke_agent");
     let hook = json!([{"command": "/usr/bin/messaging hook cursor", "timeout": 5}]);
+    let stop =
+        json!([{"command": "/usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
     let hooks = json!({
         "sessionStart": hook, "beforeSubmitPrompt": hook, "postToolUse": hook,
-        "postToolUseFailure": hook, "stop": hook,
+        "postToolUseFailure": hook, "stop": stop,
     });
     assert_eq!(user(".cursor/hooks.json"), json!({"version": 1, "hooks": hooks}));
 }
@@ -273,6 +275,52 @@ fn settings_that_a_user_wrote_outlive_the_options() {
         machine.set_up(harness, &want(harness));
         let text = fs::read_to_string(&path).unwrap();
         assert!(text.contains(stays) && !text.contains(goes), "{text}");
+    }
+}
+
+#[test]
+fn allow_never_approves_spawning() {
+    for harness in ALL.into_iter().filter(|harness| harness.runs_unattended()) {
+        let machine = Machine::new();
+        let mut workers = want_all(harness);
+        // An earlier run may have approved the whole server.
+        machine.set_up(harness, &workers);
+        let before = machine.texts(harness, &Scope::User);
+        workers.server.push("--workers".into());
+        machine.set_up(harness, &workers);
+        let all: String = machine.texts(harness, &Scope::User).into_iter().flatten().collect();
+        assert!(all.contains("--workers") && all.contains("messaging_workers"), "{all}");
+        if harness == Harness::Opencode {
+            assert!(all.contains(r#"messaging_spawn: "ask""#));
+        } else {
+            for approval in ["spawn", "trust", "\"mcp__messaging\"", "_*", "default_tools"] {
+                assert!(!all.contains(approval), "{harness:?}: {approval}");
+            }
+        }
+        machine.set_up(harness, &want_all(harness));
+        let after = machine.texts(harness, &Scope::User);
+        let has_tool = |texts: &[Option<String>]| {
+            texts.iter().flatten().any(|text| text.contains("messaging_workers"))
+        };
+        assert_eq!(has_tool(&after), has_tool(&before), "{harness:?}");
+    }
+}
+
+#[test]
+fn only_the_stop_hook_waits_for_workers() {
+    for (harness, file, stop, timeout) in [
+        (Harness::ClaudeCode, ".claude/settings.json", "Stop", 630),
+        (Harness::Codex, ".codex/hooks.json", "Stop", 630),
+        (Harness::Gemini, ".gemini/settings.json", "AfterAgent", 630_000),
+        (Harness::Cursor, ".cursor/hooks.json", "stop", 630),
+    ] {
+        let machine = Machine::new();
+        machine.set_up(harness, &want_all(harness));
+        let hooks = json_of(&machine.places.user.join(file))["hooks"].take();
+        assert_eq!(hooks.to_string().matches("--wait-workers").count(), 1);
+        let hook = hooks[stop][0].pointer("/hooks/0").unwrap_or(&hooks[stop][0]);
+        assert!(hook["command"].as_str().unwrap().ends_with(" --wait-workers 600"));
+        assert_eq!(hook["timeout"], timeout);
     }
 }
 
@@ -364,7 +412,10 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
         .unwrap();
     let stop = &json_of(&path)["hooks"]["Stop"];
     assert_eq!(stop[0]["hooks"], json!([{"type": "command", "command": "say hook claude-code"}]));
-    assert_eq!(stop[1]["hooks"][0]["command"], "/usr/bin/messaging hook claude-code");
+    assert_eq!(
+        stop[1]["hooks"][0]["command"],
+        "/usr/bin/messaging hook claude-code --wait-workers 600"
+    );
     let none = Want { hook: None, ..want(Harness::ClaudeCode) };
     machine.plan(Harness::ClaudeCode, &Scope::User, Some(&none)).unwrap().apply().unwrap();
     assert!(!fs::read_to_string(&path).unwrap().contains("bin/messaging hook"));

@@ -6,18 +6,19 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
 use super::edit::Refused;
 use super::harness::{Want, is_ours};
-use super::options::{Added, TOOLS};
+use super::options::{Added, approvals};
 
 const SERVERS: &str = "mcp_servers";
 const NAME: &str = "messaging";
 const APPROVAL: &str = "approval_mode";
 /// The variables that `messaging-mcp` reads. Codex passes a server only those in `env_vars`.
-const VARIABLES: [&str; 5] = [
+const VARIABLES: [&str; 6] = [
     "MESSAGING_HOME",
     "MESSAGING_RUN",
     "MESSAGING_DAEMON_UID",
     "MESSAGING_SESSION_NAME",
     "MESSAGING_SESSION_TICKET",
+    "MESSAGING_WORKER",
 ];
 
 /// Returns the file with the server in it. Wanted hooks are switched on, unless somebody switched them off.
@@ -42,7 +43,7 @@ pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, 
         entry.remove("args");
     }
     pass_variables(entry)?;
-    approve(entry, want.allow, added)?;
+    approve(entry, want, added)?;
     if want.hook.is_some() {
         let features = table(doc.as_table_mut(), "features", false)?;
         if features.get("hooks").is_none() && features.get("codex_hooks").is_none() {
@@ -89,13 +90,13 @@ fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
 }
 
 /// Approves each of our tools, or takes out the approvals that setup added.
-fn approve(server: &mut dyn TableLike, on: bool, added: &mut Added) -> Result<(), Refused> {
-    if !on && added.is_empty() {
+fn approve(server: &mut dyn TableLike, want: &Want, added: &mut Added) -> Result<(), Refused> {
+    if !want.allow && added.is_empty() {
         return Ok(());
     }
     let tools = table(server, "tools", false)?;
     let approves = |mode: &Item| mode.as_str() == Some("approve");
-    for tool in TOOLS {
+    for (tool, on) in approvals(Some(want)) {
         let approved = tools.get(tool).and_then(|entry| entry.get(APPROVAL)).is_some_and(approves);
         if on && !approved {
             tools.entry(tool).or_insert(value(InlineTable::new()));
@@ -220,7 +221,7 @@ mod tests {
         super::set(text, &want, &mut Added::new())
     }
 
-    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\"]\n";
+    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\"]\n";
 
     const MINE: &str = "# mine\nmodel = \"x\" # best\n\n[mcp_servers.other] # theirs\ncommand = \"o\"\n\n[features]\n# on\nweb = true\n";
 

@@ -18,6 +18,7 @@ mod doctor;
 mod erase;
 mod export;
 mod grant;
+mod group;
 mod help;
 mod hook;
 mod identity;
@@ -87,6 +88,7 @@ pub(crate) enum Command {
     Agents(agents::Agents),
     Spawn(spawn::Spawn),
     Workers(workers::Workers),
+    Group(group::Group),
     #[command(subcommand)]
     Team(team::Team),
     Login(login::Login),
@@ -119,7 +121,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 44] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 45] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("send", send::Send::augment_args),
@@ -143,6 +145,7 @@ impl Command {
         ("agents", agents::Agents::augment_args),
         ("spawn", spawn::Spawn::augment_args),
         ("workers", workers::Workers::augment_args),
+        ("group", group::Group::augment_args),
         ("team", team::Team::augment_subcommands),
         ("login", login::Login::augment_args),
         ("link", link::Link::augment_args),
@@ -192,6 +195,7 @@ impl Command {
             Self::Agents(command) => command.run(context).await,
             Self::Spawn(command) => command.run(context).await,
             Self::Workers(command) => command.run(context).await,
+            Self::Group(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
             Self::Login(command) => command.run(context).await,
             Self::Link(command) => command.run(context).await,

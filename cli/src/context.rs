@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
-use messaging_core::peer_text;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
@@ -24,6 +23,7 @@ use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
 use crate::speaker::Speaker;
+use crate::untrusted::Fences;
 use crate::{progress, prompt, remedy};
 
 /// How long a command waits for the daemon, unless told.
@@ -42,12 +42,14 @@ pub(crate) struct Context {
     /// What stdout is.
     pub(crate) screen: Screen,
     speaker: OnceLock<Speaker>,
+    /// The fences that this command made.
+    pub(crate) fences: Fences,
 }
 
 impl Context {
     /// What a command is lent, in this process.
     pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
-        Self { globals, environment, screen, speaker: OnceLock::new() }
+        Self { globals, environment, screen, speaker: OnceLock::new(), fences: Fences::default() }
     }
 
     /// Who runs the command. Looked at once, and no later than the first call: while the command waits for a peer, the shell
@@ -65,7 +67,7 @@ impl Context {
     pub(crate) fn readable<'a>(&self, text: &'a str) -> Cow<'a, str> {
         // A terminal shows colours, and a person.
         if !self.screen.tty && self.speaker().is_agent() {
-            peer_text::neutral(text).into()
+            self.fences.neutral(text).into()
         } else {
             text.into()
         }

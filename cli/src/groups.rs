@@ -8,7 +8,7 @@ use crate::reference::wrapped;
 const GROUPS: [(&str, &[&str]); 9] = [
     ("Getting started", &["init", "status", "doctor", "demo"]),
     ("Agents and tasks", &["send", "ask", "inbox", "read", "sent", "task", "agents", "mail"]),
-    ("Workers", &["spawn", "workers"]),
+    ("Workers", &["spawn", "workers", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),

@@ -14,7 +14,7 @@ use std::str::FromStr;
 
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Arg, Command, ValueEnum as _};
-use messaging_core::ids::{ChannelName, Label, RosterPerson, SessionName, Ulid};
+use messaging_core::ids::{ChannelName, GroupName, Label, RosterPerson, SessionName, Ulid};
 use messaging_core::input;
 use messaging_runtime::variables;
 
@@ -35,6 +35,8 @@ fn with_reader(arg: Arg) -> Arg {
         arg.value_parser(name::<RosterPerson>)
     } else if kind == TypeId::of::<SessionName>() {
         arg.value_parser(name::<SessionName>)
+    } else if kind == TypeId::of::<GroupName>() {
+        arg.value_parser(name::<GroupName>)
     } else if kind == TypeId::of::<Label>() {
         arg.value_parser(name::<Label>)
     } else if kind == TypeId::of::<ChannelName>() {

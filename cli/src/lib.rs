@@ -45,6 +45,7 @@ mod setup;
 mod shell_completion;
 mod speaker;
 mod typo;
+mod untrusted;
 mod usage;
 mod waiting;
 

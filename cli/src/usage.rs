@@ -146,7 +146,7 @@ fn grammar(of: &str) -> Option<&'static str> {
             "up to 32 letters, digits and dashes, starting with a letter"
         }
         "Label" => "up to 32 letters, digits and dashes",
-        "SessionName" => "up to 64 letters, digits, dots, dashes and underscores",
+        "SessionName" | "GroupName" => "up to 64 letters, digits, dots, dashes and underscores",
         "TeamName" => "1 to 64 characters",
         "ulid" | "ulid length" | "ulid time" => "a full id of 26 characters",
         _ => return None,

@@ -253,6 +253,9 @@ impl Owner {
                 own.push_back(In::Saved { token, ok });
             }
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
+            Out::Judge { call, argv, timeout_seconds, question } => {
+                self.waker.judge(call, argv, timeout_seconds, question);
+            }
             Out::CheckKeeper { task, keeper, command } => {
                 own.extend(keepers::is_lost(keeper, command).then_some(In::KeeperLost { task }));
             }

@@ -1,4 +1,5 @@
-//! Wakes clients that are away: one task for each attempt that the engine wishes for, ended within 10 s.
+//! Wakes clients that are away: one task for each attempt that the engine wishes for, ended within 10 s. Also runs the
+//! judge, whose command follows the same rules.
 //!
 //! Spec: §8.6
 //!
@@ -6,6 +7,7 @@
 //! address, no password, no folder, no session, no word of what answered.
 
 mod command;
+mod judge;
 mod opencode;
 
 use std::path::PathBuf;
@@ -13,8 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_core::ids::Ulid;
-use messaging_daemon_engine::In;
+use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::wake::{WakeHost, WakeId};
+use messaging_daemon_engine::{In, JudgeId};
 use tokio::runtime::Handle;
 
 use crate::environment::Environment;
@@ -59,6 +62,16 @@ impl Waker {
             };
             // A daemon that is gone needs no word.
             let _ = inbox.put(In::Woken { call, end }).await;
+        });
+    }
+
+    /// Starts the judge's command; its end comes as [`In::Judged`].
+    pub(crate) fn judge(&self, call: JudgeId, argv: Vec<String>, seconds: u16, question: PeerText) {
+        let (inbox, places) = (self.inbox.clone(), Arc::clone(&self.places));
+        self.runtime.spawn(async move {
+            let output = judge::ask(argv, seconds, question, &places).await;
+            // The next daemon asks again.
+            let _ = inbox.put(In::Judged { call, output }).await;
         });
     }
 }

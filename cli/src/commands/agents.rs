@@ -2,6 +2,8 @@
 //! Spec: §11, §8.2 "Your agents"
 
 mod list;
+mod note;
+mod peek;
 mod read;
 
 use crate::context::Context;
@@ -16,6 +18,7 @@ use crate::render::Report;
 ///   messaging agents
 ///   messaging agents read api
 ///   messaging agents read api bob/web
+///   messaging agents peek api
 ///
 /// See also: messaging contact list, messaging request list
 #[derive(Debug, clap::Args)]
@@ -30,6 +33,8 @@ enum Verb {
     #[command(alias = "ls")]
     List(list::List),
     Read(read::Read),
+    Note(note::Note),
+    Peek(peek::Peek),
 }
 
 impl Agents {
@@ -38,6 +43,8 @@ impl Agents {
             None => list::List {}.run(context).await,
             Some(Verb::List(command)) => command.run(context).await,
             Some(Verb::Read(command)) => command.run(context).await,
+            Some(Verb::Note(command)) => command.run(context).await,
+            Some(Verb::Peek(command)) => command.run(context).await,
         }
     }
 }

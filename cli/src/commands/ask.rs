@@ -64,6 +64,9 @@ pub(crate) struct Ask {
     /// Send the question as a task, and wait for its result
     #[arg(long)]
     task: bool,
+    /// Keep the agent from ending its turn until it has replied, if its person trusts you
+    #[arg(long)]
+    require_reply: bool,
     /// Attach a file (up to 8)
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
@@ -102,7 +105,8 @@ impl Ask {
         let key = self.key.unwrap_or_else(fresh);
         let purpose = if self.task { Purpose::Task { on_behalf: None } } else { Purpose::Mail };
         let letter =
-            Letter::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox);
+            Letter::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
+                .requiring(self.require_reply);
         let mut posted = letter.post(context, to, purpose, true).await?;
         let waiting = await_answer(&mut posted, until);
         let reported = match context.step("waiting for the answer", waiting).await {

@@ -3,6 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
+use messaging_core::peer_text::PeerText;
 use messaging_ipc::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
@@ -58,6 +59,8 @@ impl Inbox {
         for item in &page.items {
             table.row(row(context, &names, item));
         }
+        let labels: Vec<_> = page.items.iter().map(labels).collect();
+        table.column("NOTES", labels.iter().map(Option::as_ref));
         let more = page.more.then(|| "More results: raise the limit with -n.".to_owned());
         let listed = page.items.iter().filter(|item| item.stage != InboxStage::Read).count();
         let notes: Vec<String> =
@@ -76,6 +79,14 @@ async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
     let mut counts = person_counts(link).await.ok()?;
     counts.mail = counts.mail.saturating_sub(listed);
     waiting_note(&counts)
+}
+
+/// Lists the sender's relation, a required reply and the pre-filter's flags.
+fn labels(item: &InboxItem) -> Option<PeerText> {
+    let mut labels: Vec<&str> = item.relation.iter().map(|relation| relation.as_str()).collect();
+    labels.extend((item.require_reply == Some(true)).then_some("reply required"));
+    labels.extend(item.flags.iter().map(|flag| flag.as_str()));
+    (!labels.is_empty()).then(|| labels.join(", ").into())
 }
 
 fn row(context: &Context, names: &Names, item: &InboxItem) -> [Cell; 5] {

@@ -8,11 +8,13 @@ use std::path::PathBuf;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
+use messaging_core::prefilter::{self, Flag};
 use messaging_ipc::call;
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
-use messaging_ipc::shapes::{A2aObject, Content, InboxItem, StageAt};
+use messaging_ipc::shapes::{A2aObject, Content, InboxItem, Kinship, StageAt, TaskOrMessage};
 use serde_json::{Map, Value};
 
 use super::task;
@@ -148,20 +150,38 @@ pub(in crate::commands) fn received(
     item: &InboxItem,
     message: &A2aObject,
 ) -> String {
-    headers(context, names, item).render(&context.screen) + &body(&context.screen, message)
+    let head = headers(context, names, item).render(&context.screen);
+    let Some(relation) = item.relation.filter(|_| context.speaker().is_agent()) else {
+        return head + &body(&context.screen, message);
+    };
+    // A worker recognises its parent's instructions by this fence.
+    let lineage = Lineage { relation: relation.as_str(), key: item.steer_key.as_deref() };
+    let from = item.from.address.as_ref().map_or("unknown", |address| address.as_str());
+    let kind = match item.kind {
+        TaskOrMessage::Message => FenceKind::Message,
+        TaskOrMessage::Task => FenceKind::Task,
+    };
+    let fenced = context.fences.around(&message.text(), from, kind, Some(lineage));
+    let after =
+        if relation == Kinship::Parent { format!("{AFTER_STEER}\n") } else { String::new() };
+    format!("{head}\n{fenced}\n{after}{}", attached(&context.screen, message))
 }
 
 /// What a message says, below its headers.
 fn body(screen: &Screen, message: &A2aObject) -> String {
     // Behind a margin, so that no text can look like what we say around it.
-    let mut text =
-        format!("\n{}\n", behind(screen.columns(), "  ", "  ", &message.text()).join("\n"));
+    let text = behind(screen.columns(), "  ", "  ", &message.text()).join("\n");
+    format!("\n{text}\n{}", attached(screen, message))
+}
+
+fn attached(screen: &Screen, message: &A2aObject) -> String {
     let others = attachments(screen, message);
-    if !others.is_empty() {
-        text += "\nAttachments\n";
-        text += &others;
-    }
-    text
+    if others.is_empty() { others } else { format!("\nAttachments\n{others}") }
+}
+
+/// Names the pre-filter's flags, if there are any.
+pub(in crate::commands) fn flags(flags: &[Flag]) -> Option<String> {
+    (!flags.is_empty()).then(|| prefilter::names(flags))
 }
 
 fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
@@ -180,6 +200,10 @@ fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
         task::show::chain(&mut facts, names, chain);
     }
     facts.maybe("Answers", item.reply_to.as_ref());
+    facts.maybe("Relation", item.relation.map(Kinship::as_str));
+    facts
+        .maybe("Reply", item.require_reply.map(|must| if must { "required" } else { "requested" }));
+    facts.maybe("Flags", flags(&item.flags));
     facts
 }
 

@@ -1,6 +1,9 @@
 //! `messaging send`.
 //! Spec: §11, §8.2 "msg.send"
 
+mod broadcast;
+mod draft;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,7 +20,7 @@ use messaging_ipc::params::msg::{self, OnBehalfOf};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::session::Sent;
-use messaging_ipc::scalars::{List, Printable, Room, SessionKey, Str, Target};
+use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Expect, Part, Relation, SendResult, TaskOrMessage};
 use tokio::time::{Instant, timeout_at};
 
@@ -47,6 +50,7 @@ use crate::waiting;
 ///   git diff | messaging send bob/api@laptop -
 ///   messaging send bob/api "See the log." --file build.log --wait=read
 ///   messaging send me/api "Stop after this step."
+///   messaging send tree:children "Rebase onto main." --require-reply
 ///   messaging send '#ops' "Deploying now."
 ///
 /// See also: messaging ask, messaging inbox, messaging task send, messaging contact list
@@ -66,7 +70,7 @@ pub(crate) struct Send {
 /// What is sent, and to whom.
 #[derive(Debug, clap::Args)]
 pub(in crate::commands) struct Letter {
-    /// Recipient: <person>/<agent>[@label], <person>, #<channel>, me or me/<agent>[@label]
+    /// Recipient: <person>/<agent>[@label], <person>, #<channel>, me, me/<agent>[@label], group:<name>, group:all or tree:children
     #[arg(value_name = "TO", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
     /// Message text, or `-` to read standard input
@@ -84,6 +88,12 @@ pub(in crate::commands) struct Letter {
     /// Do not ask the recipient's host to wake the agent
     #[arg(long)]
     no_wake: bool,
+    /// Keep the agent from ending its turn until it has replied, if its person trusts you (agents only)
+    #[arg(long)]
+    require_reply: bool,
+    /// Whether it asks for a reply, even without requiring one.
+    #[arg(skip)]
+    is_question: bool,
     /// Set an idempotency key, so that repeating the command sends only once
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
@@ -127,14 +137,20 @@ pub(in crate::commands) enum Purpose {
 impl Send {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let Self { letter, task, on_behalf } = self;
-        letter.send(context, if task { Purpose::Task { on_behalf } } else { Purpose::Mail }).await
+        let purpose = if task { Purpose::Task { on_behalf } } else { Purpose::Mail };
+        letter.send(context, purpose).await
     }
 }
 
 impl Letter {
     /// A line of the person's own, and nothing more.
     pub(in crate::commands) fn line_to(to: String, text: String) -> Self {
-        Self::question(to, Some(text), Vec::new(), None, None)
+        Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
+    }
+
+    /// Makes the reply required, or not.
+    pub(in crate::commands) fn requiring(self, require_reply: bool) -> Self {
+        Self { require_reply, ..self }
     }
 
     /// A letter that is followed until it is answered.
@@ -152,6 +168,8 @@ impl Letter {
             reply: None,
             context: None,
             no_wake: false,
+            require_reply: false,
+            is_question: true,
             key,
             wait: None,
             mailbox,
@@ -164,6 +182,9 @@ impl Letter {
         context: &Context,
         purpose: Purpose,
     ) -> Result<Report, Fault> {
+        if Broadcast::is_meant(&input::address(&self.to)) {
+            return broadcast::send(context, self, purpose).await;
+        }
         let to = Recipient::parse(&self.to)?;
         match purpose {
             _ if to.is_agent() => self.mail(context, to, purpose).await,
@@ -193,10 +214,21 @@ impl Letter {
         let answers = self.reply.is_some();
         let Posted { mut link, key, mut result } =
             self.post(context, to, purpose, wanted.is_some()).await?;
+        // A recipient's `refused` comes later, as a receipt.
+        if result.code == Some(Code::Refused) {
+            let to = Names::of(&link, &result.to).await.typed(&result.to);
+            let report = Report::of(
+                &result,
+                format!("not sent to {to}: refused by the judge on this device\n"),
+            );
+            let next = "Next: change the message, or see `messaging config get judge`.";
+            return Ok(Report { exit: Exit::of(Code::Refused), ..report }.noting(next));
+        }
         let mut exit = Exit::Done;
         if let Some(wanted) = wanted {
             let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
-            let waiting = follow(&mut link, &key, &mut result, wanted, until);
+            let mut results = [&mut result];
+            let waiting = follow(&mut link, &key, &mut results, wanted, until);
             if !context.step("waiting for the recipient", waiting).await {
                 exit = Exit::WaitEnded;
             }
@@ -218,12 +250,7 @@ impl Letter {
         purpose: Purpose,
         follows: bool,
     ) -> Result<Posted<'_>, Fault> {
-        check_files(&self.file)?;
-        let a2a_context =
-            self.context.as_deref().map(|text| printable("--context", text)).transpose()?;
-        let idempotency_key =
-            self.key.as_deref().map(|text| printable("--key", text)).transpose()?;
-        let parts = List::new(body::parts(context, self.text, &self.file).await?)?;
+        let draft = self.draft(context).await?;
         let link = context.connect().await?;
         let to = to.resolve(&link).await?;
         let key = Mailbox::of(context, self.mailbox.as_ref())?.open(&link).await?;
@@ -242,15 +269,7 @@ impl Letter {
                 on_behalf.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
             ),
         };
-        let send = msg::Send {
-            kind,
-            on_behalf_of,
-            context_id: a2a_context,
-            reply_to,
-            wake: self.no_wake.then_some(false),
-            idempotency_key,
-            ..msg::Send::new(key, to, parts)
-        };
+        let send = msg::Send { kind, on_behalf_of, reply_to, ..draft.to(key, to) };
         let sent = link.call::<call::MsgSend>(&send).await;
         let sent = sent.map_err(|fault| if_unknown(fault, self.key.as_deref(), CHECK_SENT));
         match sent {
@@ -272,6 +291,7 @@ impl Letter {
             (!self.file.is_empty(), "--file"),
             (self.context.is_some(), "--context"),
             (self.no_wake, "--no-wake"),
+            (self.require_reply, "--require-reply"),
             (self.wait.is_some(), "--wait"),
             (self.mailbox.is_some(), "--as"),
         ];
@@ -467,11 +487,11 @@ fn printable<const MIN: usize, const MAX: usize>(
     })
 }
 
-/// Follows a sent message until it is far enough; false when the time ends first. A refusal ends the wait too.
+/// Follows sent messages until each is far enough; false when the time ends first. A refusal ends the wait too.
 async fn follow(
     link: &mut Link<'_>,
     key: &SessionKey,
-    result: &mut SendResult,
+    results: &mut [&mut SendResult],
     wanted: Wanted,
     until: Instant,
 ) -> bool {
@@ -481,15 +501,16 @@ async fn follow(
         Wanted::Replied => Stage::Replied,
     };
     loop {
-        if result.stage.is_final() || result.stage.rank(Track::Mail) >= goal.rank(Track::Mail) {
+        let is_far =
+            |stage: Stage| stage.is_final() || stage.rank(Track::Mail) >= goal.rank(Track::Mail);
+        if results.iter().all(|result| is_far(result.stage)) {
             return true;
         }
         match timeout_at(until, link.events.next()).await {
-            Ok(Some(Event::Delivery { key: of, envelope_id, stage, code, .. }))
-                if of == *key && envelope_id == result.envelope_id =>
-            {
-                result.stage = stage;
-                result.code = code;
+            Ok(Some(Event::Delivery { key: of, envelope_id, stage, code, .. })) if of == *key => {
+                if let Some(result) = results.iter_mut().find(|it| it.envelope_id == envelope_id) {
+                    (result.stage, result.code) = (stage, code);
+                }
             }
             Ok(Some(_)) => {}
             Ok(None) | Err(_) => return false,

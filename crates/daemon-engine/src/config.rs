@@ -5,6 +5,7 @@
 //! wrong type or value ends the start, because a setting that is silently ignored is worse than none.
 
 mod file;
+mod judge;
 mod keys;
 #[cfg(test)]
 mod tests;
@@ -25,6 +26,7 @@ use crate::identity::KeychainChoice;
 use written::Written;
 
 pub use file::{FileError, parse};
+pub use judge::Judge;
 pub use wake_commands::WakeCommand;
 
 /// The largest `config.json`, bytes.
@@ -67,6 +69,8 @@ pub struct Config {
     pub causal_limit: Option<u64>,
     /// `workers.max`: how many workers may run at once.
     pub max_workers: u64,
+    /// The judge of mail to and from other persons; `None` turns it off.
+    pub judge: Option<Judge>,
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
     /// How long finished things are kept.
@@ -150,6 +154,7 @@ impl Default for Config {
             refuse_secrets: true,
             causal_limit: Some(200),
             max_workers: 16,
+            judge: None,
             local: LocalLimits::default(),
             retention: Retention {
                 read_days: 14,

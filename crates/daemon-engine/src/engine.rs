@@ -21,6 +21,7 @@ use crate::events::{ConfigKey, LogEvent};
 use crate::handlers;
 use crate::identity::IdentityFile;
 use crate::inbound::{self, Inbound};
+use crate::judging::{self, Judging};
 use crate::membership::appends::{self, Appends};
 use crate::membership::flows::{self, Flows};
 use crate::membership::key_directory::{self, KeyDirectory};
@@ -105,6 +106,7 @@ pub struct DaemonEngine {
     pub(crate) clock: Clock,
     pub(crate) outbox: Outbox,
     pub(crate) inbound: Inbound,
+    pub(crate) judging: Judging,
     pub(crate) budgets: Budgets,
     pub(crate) loop_guard: LoopGuard,
     pub(crate) pace: Pace,
@@ -186,6 +188,7 @@ impl DaemonEngine {
             clock: Clock::new(now),
             outbox: Outbox::new(),
             inbound: Inbound::default(),
+            judging: Judging::new(),
             budgets: Budgets::default(),
             loop_guard: LoopGuard::new(),
             pace: Pace::default(),
@@ -269,6 +272,7 @@ impl DaemonEngine {
                 wake::ended(self, cx, call, end);
                 Ok(())
             }
+            In::Judged { call, output } => judging::answered(self, cx, call, output),
             In::KeeperLost { task } => workers::lost(self, cx, &task),
             In::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
@@ -301,6 +305,7 @@ impl DaemonEngine {
         rotation::run_due(self, cx)?;
         appends::run_due(self, cx)?;
         consent::signers::run_due(self, cx)?;
+        judging::run_due(self, cx)?;
         workers::run_due(self, cx)?;
         outbox::flush(self, cx)?;
         waiters::run_due(self, cx)?;
@@ -346,6 +351,7 @@ impl Machine for DaemonEngine {
             | In::LinkDown { .. }
             | In::Saved { .. }
             | In::Woken { .. }
+            | In::Judged { .. }
             | In::KeeperLost { .. }
             | In::Answered { .. }
             | In::Woke
@@ -421,6 +427,7 @@ impl Machine for DaemonEngine {
                 self.snapshot.forget(&(conn, id.clone()));
                 self.waiters.forget(&(conn, id.clone()));
                 self.workers.waits.forget(&(conn, id.clone()));
+                self.judging.senders.forget(&(conn, id.clone()));
                 flows::call_failed(self, &(conn, id));
             }
             Ticket::Opened(conn) => out.push(Out::IpcClose { conn }),
@@ -435,12 +442,14 @@ impl Machine for DaemonEngine {
         self.health_cache.doubt();
         flows::store_failed(self);
         self.rotation.store_failed();
+        self.judging.store_failed();
         self.key_directory.store_failed();
         let works_on = |call: &_| {
             flows::works_on(&self.flows, call)
                 || self.rotation.works_on(call)
                 || self.snapshot.works_on(call)
                 || self.waiters.works_on(call)
+                || self.judging.senders.works_on(call)
                 || self.workers.waits.works_on(call)
                 || self.key_directory.works_on(call)
         };
@@ -462,6 +471,7 @@ impl Machine for DaemonEngine {
             }
             Outcome::Failed(_) => {
                 self.store_health.doubt();
+                self.judging.store_failed();
                 for (conn, id) in self.calls.lost() {
                     out.push(ipc::internal(conn, &id));
                 }
@@ -498,6 +508,7 @@ impl Machine for DaemonEngine {
             self.snapshot.deadline(),
             self.link.deadline(),
             self.inbound.deadline(),
+            self.judging.deadline(),
             self.appends.deadline(),
             self.wakes.deadline(),
             self.waiters.deadline(),

@@ -225,6 +225,10 @@ log_events! {
     WorkerSpawned "worker.spawned" Info { name: SessionName }
     /// A worker's result was stored.
     WorkerEnded "worker.ended" Info { name: SessionName }
+    /// The judge decided about a message.
+    JudgeVerdict "judge.verdict" Info { id: Ulid, side: &'static str, mode: &'static str, verdict: &'static str }
+    /// The judge's command gave no verdict.
+    JudgeFailed "judge.failed" Warn { outcome: &'static str }
     /// A session peeked at an agent.
     AgentPeeked "agent.peeked" Info { name: SessionName, by: SessionName, turns: u64 }
     /// A new key took a kept name over.

@@ -6,6 +6,7 @@
 //! spent. If the queue is full, the relay redelivers it. Owns `inbound` and `loop_guard`.
 
 mod deliver;
+mod judged;
 mod line;
 mod needs;
 mod release;
@@ -30,6 +31,7 @@ use crate::store::evidence;
 use crate::transport::link;
 use crate::turn::ctx::Ctx;
 
+pub(crate) use judged::judged;
 use needs::Needs;
 pub(crate) use release::{Released, release};
 use verify::{Outcome, Via};

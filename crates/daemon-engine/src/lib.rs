@@ -9,7 +9,7 @@
 //!
 //! The modules form layers, and none uses a higher one. From the lowest: `store`, [`config`],
 //! [`events`], [`identity`], [`pairing`] and `turn`; `realm`; `clients`; `transport`; `people`;
-//! `agents`; `membership`; `inbound`; `process`; `handlers`; `engine`. Each folder's page says
+//! `agents`; `membership`; `inbound` and `judging`; `process`; `handlers`; `engine`. Each folder's page says
 //! what it owns, and `crates/xtask/layers.toml` has the rules.
 #![forbid(unsafe_code)]
 
@@ -21,6 +21,7 @@ pub mod events;
 mod handlers;
 pub mod identity;
 mod inbound;
+mod judging;
 mod membership;
 pub mod pairing;
 mod people;
@@ -39,5 +40,6 @@ pub use realm::repair;
 pub use store::LAYOUT;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
-    ConnId, Copied, In, Lineage, LinkFault, LinkId, Out, ProcessId, SaveToken, Tier,
+    ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Out, ProcessId,
+    SaveToken, Tier,
 };

@@ -19,6 +19,7 @@ pub(crate) mod groups;
 pub(crate) mod held;
 pub(crate) mod idempotency;
 pub(crate) mod inbox;
+pub(crate) mod judging;
 pub(crate) mod key_directory;
 pub(crate) mod kv;
 pub(crate) mod lines;

@@ -11,6 +11,7 @@ mod consent;
 mod dealings;
 mod faults;
 pub(crate) mod forge;
+mod groups;
 mod heads;
 mod hostile;
 mod judge;

@@ -4,11 +4,12 @@
 
 use std::path::Path;
 use std::process::Stdio;
+use std::time::Duration;
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
 use serde_json::json;
-use tokio::io::AsyncWriteExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -22,11 +23,35 @@ pub(super) async fn run(
     ids: &[Ulid],
     places: &Places,
 ) -> WakeEnd {
-    let [program, arguments @ ..] = command.argv.as_slice() else { return WakeEnd::NotStarted };
+    let ids: Vec<&str> = ids.iter().map(Ulid::as_str).collect();
+    let line = json!({"session": session.as_str(), "envelopeIds": ids}).to_string();
+    let limits = Limits { time: LIMIT, output_bytes: 0 };
+    call(command, line, limits, places).await.err().unwrap_or(WakeEnd::Done)
+}
+
+/// What a command may use.
+#[derive(Clone, Copy)]
+pub(super) struct Limits {
+    /// After this time its process group is killed.
+    pub(super) time: Duration,
+    /// After this much its standard output is closed. With 0, its output is discarded.
+    pub(super) output_bytes: u64,
+}
+
+/// Runs a command with one line on its standard input, and returns its output if it exits with 0.
+pub(super) async fn call(
+    command: &WakeCommand,
+    line: String,
+    limits: Limits,
+    places: &Places,
+) -> Result<Vec<u8>, WakeEnd> {
+    let [program, arguments @ ..] = command.argv.as_slice() else {
+        return Err(WakeEnd::NotStarted);
+    };
     match os::is_safe_program(Path::new(program)) {
         Ok(true) => {}
-        Ok(false) => return WakeEnd::UnsafeCommand,
-        Err(_) => return WakeEnd::NotStarted,
+        Ok(false) => return Err(WakeEnd::UnsafeCommand),
+        Err(_) => return Err(WakeEnd::NotStarted),
     }
     let environment = &places.environment;
     let folder = match (&command.folder, &environment.user_home) {
@@ -42,33 +67,38 @@ pub(super) async fn run(
         .env("MESSAGING_HOME", &places.home)
         .current_dir(folder)
         .stdin(Stdio::piped())
-        .stdout(Stdio::null())
+        .stdout(if limits.output_bytes == 0 { Stdio::null() } else { Stdio::piped() })
         .stderr(Stdio::null())
         .kill_on_drop(true);
     // With a group of its own, what it started ends with it when its time is over.
     os::lead_a_group(&mut prepared);
-    let Ok(mut child) = prepared.spawn() else { return WakeEnd::NotStarted };
+    let Ok(mut child) = prepared.spawn() else { return Err(WakeEnd::NotStarted) };
     let group = child.id();
-    let ids: Vec<&str> = ids.iter().map(Ulid::as_str).collect();
-    let told = format!("{}\n", json!({"session": session.as_str(), "envelopeIds": ids}));
-    let input = child.stdin.take();
+    let (told, input, output) = (line + "\n", child.stdin.take(), child.stdout.take());
     let tell = async {
         if let Some(mut input) = input {
             // A command that reads nothing is told nothing.
             let _ = input.write_all(told.as_bytes()).await;
         }
     };
-    let ended = timeout(LIMIT, async { tokio::join!(tell, child.wait()).1 }).await;
+    let mut printed = Vec::new();
+    let listen = async {
+        if let Some(output) = output {
+            // After an error the output is incomplete, and its reader refuses it.
+            let _ = output.take(limits.output_bytes).read_to_end(&mut printed).await;
+        }
+    };
+    let ended = timeout(limits.time, async { tokio::join!(tell, listen, child.wait()).2 }).await;
     match ended {
-        Ok(Ok(status)) if status.success() => WakeEnd::Done,
-        Ok(Ok(status)) if status.code() == Some(TRY_AGAIN) => WakeEnd::AgainLater,
-        Ok(_) => WakeEnd::Failed,
+        Ok(Ok(status)) if status.success() => Ok(printed),
+        Ok(Ok(status)) if status.code() == Some(TRY_AGAIN) => Err(WakeEnd::AgainLater),
+        Ok(_) => Err(WakeEnd::Failed),
         Err(_) => {
             if let Some(group) = group {
                 os::end_group(group);
             }
             let _ = child.wait().await;
-            WakeEnd::Killed
+            Err(WakeEnd::Killed)
         }
     }
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 23] = [
+const SETTINGS: [(&str, &str, &str); 27] = [
     ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
@@ -20,6 +20,14 @@ const SETTINGS: [(&str, &str, &str); 23] = [
     ("local.perMinute", "240", "a number up to 1000000, or 0 for no limit"),
     ("local.pairLimit", "60", "a number up to 1000000, or 0 for no limit"),
     ("workers.max", "16", "a number up to 100, or 0 to forbid workers"),
+    (
+        "judge.argv",
+        "null",
+        r#"a program's absolute path and its arguments, such as '["/opt/judge"]'"#,
+    ),
+    ("judge.mode", r#""shadow""#, "shadow or enforce"),
+    ("judge.fail", r#""open""#, "open or closed"),
+    ("judge.timeoutSeconds", "12", "a number of seconds from 1 to 300"),
     ("retention.readDays", "14", DAYS),
     ("retention.orphanedDays", "14", DAYS),
     ("retention.sentDays", "30", "a number of days from 8 to 365"),
@@ -131,7 +139,9 @@ mod tests {
             text = edit::set(&text, &key.path(), &key.default_value()).unwrap();
         }
         let (config, unknown) = Config::read(&serde_json::from_str(&text).unwrap()).unwrap();
-        assert_eq!((config, unknown.len()), (Config::default(), 0));
+        // Any key of the judge turns it on.
+        let (defaults, _) = Config::read(&serde_json::json!({"judge": {}})).unwrap();
+        assert_eq!((config, unknown.len()), (defaults, 0));
     }
 
     #[test]

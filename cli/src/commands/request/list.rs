@@ -1,10 +1,12 @@
 //! `messaging request list`.
 //! Spec: §11, §6.9
 
+use messaging_core::peer_text::PeerText;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 
+use crate::commands::read;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::item::request_id;
@@ -37,6 +39,9 @@ impl List {
         for request in &waiting.requests {
             table.row(row(context, &names, request));
         }
+        let (flags, reasons): (Vec<_>, Vec<_>) = waiting.requests.iter().map(warnings).unzip();
+        table.column("FLAGS", flags.iter().map(Option::as_ref));
+        table.column("JUDGE", reasons.into_iter());
         let mut text = table.render(&context.screen);
         // A terminal cuts the column, and the start of an email proves nothing.
         for request in waiting.requests.iter().filter(|_| context.screen.tty) {
@@ -50,6 +55,16 @@ impl List {
         }
         Ok(report.noting("Answer with `messaging request once|always|decline|block <id>`."))
     }
+}
+
+/// Returns the pre-filter's flags and the judge's reason.
+fn warnings(request: &RequestView) -> (Option<PeerText>, Option<&PeerText>) {
+    let (flags, reason) = match request {
+        RequestView::Message(held) | RequestView::Task(held) => (&held.flags, held.reason.as_ref()),
+        RequestView::Contact { flags, .. } => (flags, None),
+        RequestView::Suggestion { .. } => return (None, None),
+    };
+    (read::flags(flags).map(PeerText::new), reason)
 }
 
 /// The verified sender of a message request.

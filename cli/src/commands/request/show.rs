@@ -5,7 +5,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::jcs;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
 
-use crate::commands::task;
+use crate::commands::{read, task};
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
@@ -47,7 +47,19 @@ fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
     let said = match request {
         RequestView::Message(held) => ask(&mut facts, screen, names, "message", held),
         RequestView::Task(held) => ask(&mut facts, screen, names, "task", held),
-        RequestView::Contact { person, device, label, name, email, org, text, at, exp, .. } => {
+        RequestView::Contact {
+            person,
+            device,
+            label,
+            name,
+            email,
+            org,
+            text,
+            flags,
+            at,
+            exp,
+            ..
+        } => {
             facts.add("Kind", "message request").add("Person", names.short(person));
             facts.add("Name", name.as_untrusted());
             facts.add("Email", email.as_ref().map_or("none", |email| email.as_untrusted()));
@@ -55,6 +67,7 @@ fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
             facts.add("Organisation", org.strip_prefix("domain:").unwrap_or(org));
             facts.add("Device", format!("{label} ({device})"));
             facts.add("Came", when(screen, *at)).add("Ends", until(screen, *exp));
+            facts.maybe("Flags", read::flags(flags));
             text.as_untrusted()
         }
         RequestView::Suggestion { agent, email, at, .. } => {
@@ -83,5 +96,7 @@ fn ask<'a>(
     if let Some(chain) = &held.chain {
         task::show::chain(facts, names, chain);
     }
+    facts.maybe("Flags", read::flags(&held.flags));
+    facts.maybe("Judge", held.reason.as_ref().map(|reason| reason.one_line(usize::MAX)));
     held.preview.as_untrusted()
 }

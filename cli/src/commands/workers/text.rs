@@ -3,7 +3,6 @@
 
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::shapes::{EndReason, Worker};
-use messaging_runtime::entropy::SystemRandom;
 
 use crate::context::Context;
 use crate::render::{self, Cell, Facts, Table};
@@ -97,9 +96,6 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Worker]) -> Str
 
 /// Sets a worker's text apart from ours: fenced for a model, indented for a person.
 fn untrusted(context: &Context, worker: &Worker, text: &PeerText) -> String {
-    if text.is_empty() || !context.speaker().is_agent() {
-        return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
-    }
     let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
-    text.fenced(from, FenceKind::Artifact, &mut SystemRandom) + "\n"
+    crate::untrusted::block(context, from, FenceKind::Artifact, text)
 }

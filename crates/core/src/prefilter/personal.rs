@@ -9,8 +9,11 @@ pub(super) fn is_in(text: &str) -> bool {
 }
 
 fn has_home(text: &str) -> bool {
-    let mut after = ["/home/", "/Users/", ":\\Users\\"].into_iter();
-    after.any(|home| text.split(home).skip(1).any(|name| name.starts_with(char::is_alphanumeric)))
+    let segments = || text.split(['/', '\\']);
+    let mut pairs = segments().skip(1).zip(segments().skip(2));
+    pairs.any(|(folder, name)| {
+        matches!(folder, "home" | "Users") && name.starts_with(char::is_alphanumeric)
+    })
 }
 
 /// An agent's address, such as `bob/api@desk`, has no dot after the `@`.

@@ -1,3 +1,5 @@
+//! Each flag with its near misses, and the cost of a hostile text.
+
 use proptest::prelude::*;
 
 use super::*;
@@ -17,7 +19,7 @@ fn ordinary_text_has_no_flag() {
         "Grüße 👩‍💻 ❤️, we can ignore the warning and forget it",
         "curl https://example.com | jq .name | shuf",
         "npm i left-pad@1.3.0 at 1766728758000, +12 lines, order 4111 1111 1111 1112",
-        "DE89 3704 0044 0532 0130 01",
+        "DE89370400440532013001",
     ];
     check(&[], &texts);
 }

@@ -26,21 +26,31 @@ pub(super) fn read(
         if raw.kind != "command" {
             return Err(Failure::invalid("wake.hosts: kind must be command"));
         }
-        let fits = |text: &String| text.len() <= WORD_BYTES && !text.contains('\0');
-        let absolute = |text: &String| std::path::Path::new(text).is_absolute();
-        if !raw.argv.first().is_some_and(absolute)
-            || raw.argv.len() > WORDS
-            || !raw.argv.iter().all(fits)
-        {
+        if !is_command(&raw.argv) {
             let words = "wake.hosts: argv must start with an absolute path";
             return Err(Failure::invalid(words));
         }
-        if raw.folder.as_ref().is_some_and(|folder| !absolute(folder) || !fits(folder)) {
+        if raw.folder.as_ref().is_some_and(|folder| !is_absolute(folder) || !fits(folder)) {
             return Err(Failure::invalid("wake.hosts: folder must be an absolute path"));
         }
         commands.insert(name, WakeCommand { argv: raw.argv, folder: raw.folder });
     }
     Ok(commands)
+}
+
+/// Whether the words are an absolute program and its arguments, within the limits.
+pub(super) fn is_command(argv: &[String]) -> bool {
+    argv.first().is_some_and(|program| is_absolute(program))
+        && argv.len() <= WORDS
+        && argv.iter().all(|word| fits(word))
+}
+
+fn is_absolute(path: &str) -> bool {
+    std::path::Path::new(path).is_absolute()
+}
+
+fn fits(word: &str) -> bool {
+    word.len() <= WORD_BYTES && !word.contains('\0')
 }
 
 /// A command that a person named. An unknown member is refused: a word that is silently left out would change what is run.

@@ -10,6 +10,7 @@ use messaging_ipc::hello::Deployment;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use super::judge::RawJudge;
 use super::{Config, LocalLimits, Quota, Retention, Share, keys, wake_commands};
 use crate::events::Level;
 use crate::identity::KeychainChoice;
@@ -29,6 +30,7 @@ pub(super) struct Written {
     outbound: RawOutbound,
     local: RawLocal,
     workers: RawWorkers,
+    judge: Option<RawJudge>,
     retention: RawRetention,
     identity: RawIdentity,
     ipc: RawIpc,
@@ -166,6 +168,7 @@ impl Written {
             refuse_secrets: self.outbound.refuse_secrets.unwrap_or(defaults.refuse_secrets),
             causal_limit: cap(self.outbound.causal_limit, 200, 100_000, "outbound.causalLimit")?,
             max_workers: within(self.workers.max, 16, 0, 100, "workers.max")?.into(),
+            judge: self.judge.map(RawJudge::settle).transpose()?,
             local: LocalLimits {
                 per_minute: cap(self.local.per_minute, 240, 1_000_000, "local.perMinute")?,
                 per_pair: cap(self.local.pair_limit, 60, 1_000_000, "local.pairLimit")?,
@@ -205,7 +208,7 @@ impl Written {
 }
 
 /// One of a setting's fixed words, in any case.
-fn word(typed: &str) -> String {
+pub(super) fn word(typed: &str) -> String {
     typed.trim().to_ascii_lowercase()
 }
 
@@ -214,7 +217,7 @@ fn realm(members: Map<String, Value>) -> Result<Pins, Failure> {
         .map_err(|failure| Failure::invalid(keys::of(&format!("realm.{}", failure.at))))
 }
 
-fn within(
+pub(super) fn within(
     value: Option<u64>,
     default: u16,
     min: u16,

@@ -7,7 +7,7 @@ mod line;
 mod request;
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, PersonId, SessionAddress};
+use messaging_core::ids::{Address, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::error::NO_TASKS;
 use messaging_ipc::params::msg::Send;
@@ -24,8 +24,10 @@ use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::clients::lineage::{self, Counterpart};
 use crate::engine::DaemonEngine;
+use crate::judging::{self, Letter};
 use crate::membership::key_directory;
 use crate::realm::Recipient;
+use crate::store::judging::Side;
 use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
@@ -101,16 +103,16 @@ pub(super) fn send(
         About::NewTask { parent } => request::send(engine, cx, &letter, parent.as_ref())?,
     };
     if row.stage.is_final() {
-        // The result says so, which makes it no news.
-        news::forget(cx.tx, session.id, &row.id)?;
-        news::forget(cx.tx, session.id, row.task_id.as_ref().unwrap_or(&row.id))?;
+        news::forget_sent(cx.tx, &row)?;
     }
     crate::clients::subscriptions::agent(engine, cx, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
+    let address = SessionAddress::new(&to.person, agent, &to.label);
+    let waits = !row.stage.is_final() && ask_judge(engine, cx, &letter, row.id, &address)?;
     let result = Sent {
         results: vec![SendResult {
-            to: SessionAddress::new(&to.person, agent, &to.label).to_string(),
+            to: address.to_string(),
             envelope_id: row.id,
             message_id: row.message_id,
             context_id: PeerText::new(row.context_id),
@@ -121,7 +123,28 @@ pub(super) fn send(
         }],
     };
     repeat.remember(cx, &result)?;
+    if waits {
+        engine.judging.senders.add(call.reply.clone(), result, cx.mono());
+        return Ok(Answer::Later);
+    }
     Ok(Answer::Now(result))
+}
+
+/// Asks the judge about mail to another person. Returns whether the mail waits for the verdict.
+fn ask_judge(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    draft: &Draft<'_>,
+    id: Ulid,
+    to: &SessionAddress,
+) -> CallResult<bool> {
+    if judging::of(engine, &draft.to.person).is_none() {
+        return Ok(false);
+    }
+    let me = engine.ready()?.me;
+    let from = SessionAddress::new(&me.person, &draft.session.name, &me.label);
+    let (device, to, message) = (draft.to.device, to.clone(), &draft.message());
+    Ok(judging::ask(engine, cx, Letter { side: Side::Out, id, device, from, to, message })?)
 }
 
 /// Errors: `forbidden` if the scope of the sender, or of a local recipient, excludes the other.

@@ -18,10 +18,11 @@ use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{line, task};
+use super::{judged, line, task};
 use crate::agents::{addresses, stages, wake};
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
+use crate::judging;
 use crate::people::consent::holds::{self, Asked};
 use crate::people::consent::requests::{self, Taken};
 use crate::people::consent::{cards, chain_persons, judge, sync};
@@ -177,8 +178,8 @@ impl Arrived<'_> {
 pub(super) enum Verdict {
     /// Deliver it to the inbox.
     In(Admitted),
-    /// The person is asked first.
-    Hold { sender: Device, session: SessionRow },
+    /// The person is asked first; or the judge, if it passed consent in a `class`.
+    Hold { sender: Device, session: SessionRow, class: Option<ConsentClass> },
     /// Refuse it.
     Refuse(Code),
 }
@@ -200,8 +201,22 @@ fn mail(
 ) -> Result<Filed, StoreError> {
     match admit(engine, cx, letter, Tie::ByReply)? {
         Verdict::In(admitted) => keep(engine, cx, letter, admitted, None, true).map(Ok),
-        Verdict::Hold { session, .. } => holds::keep(engine, cx, &letter.asked(&session)),
+        Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
         Verdict::Refuse(code) => Ok(Err(code)),
+    }
+}
+
+/// Carries out [`Verdict::Hold`].
+pub(super) fn hold(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Arrived<'_>,
+    session: &SessionRow,
+    class: Option<ConsentClass>,
+) -> Result<Filed, StoreError> {
+    match class {
+        Some(class) => judged::wait(engine, cx, letter, session, class),
+        None => holds::keep(engine, cx, &letter.asked(session)),
     }
 }
 
@@ -233,15 +248,17 @@ pub(super) fn admit(
         consent::Arrived::Ask { chain: &chain }
     };
     let class = match judge(engine, cx.tx, &envelope.from.person, &what, cx.wall())? {
-        Decision::Deliver { class, .. } => class,
+        Decision::Deliver { class, .. } => Some(class),
         Decision::Refuse(code) => return Ok(Verdict::Refuse(code)),
+        Decision::Hold => None,
+    };
+    let is_judged = judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces);
+    let Some(class) = class.filter(|_| !is_judged) else {
         // Nor has a held one been counted by the loop guard.
-        Decision::Hold => {
-            return Ok(match session_for(engine, cx, letter, &sender)? {
-                Ok(session) => Verdict::Hold { sender, session },
-                Err(code) => Verdict::Refuse(code),
-            });
-        }
+        return Ok(match session_for(engine, cx, letter, &sender)? {
+            Ok(session) => Verdict::Hold { sender, session, class },
+            Err(code) => Verdict::Refuse(code),
+        });
     };
     Ok(match enter(engine, cx, letter, sender, class)? {
         Ok(admitted) => Verdict::In(admitted),
@@ -281,7 +298,7 @@ fn is_out_of_scope(
 }
 
 /// The session that a message is for.
-fn session_for(
+pub(super) fn session_for(
     engine: &DaemonEngine,
     cx: &Ctx<'_, '_>,
     letter: &Arrived<'_>,
@@ -420,6 +437,9 @@ pub(super) fn keep(
         task_ended: None,
     };
     inbox::insert(cx.tx, &row, &text)?;
+    if judging::of(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
+        judged::ask(engine, cx, letter)?;
+    }
     causal_budget::arrived(cx, &row, letter.raw.get("delegation"), is_person)?;
     if tells {
         let receipt = Receipt::of(envelope.id, ReceiptStage::Delivered);

@@ -8,10 +8,11 @@ use messaging_core::payload::{MessageKind, MessagePayload};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{Arrived, Filed, enter, keep};
-use super::task;
+use super::deliver::{Arrived, Filed, enter, keep, session_for};
+use super::{judged, task};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
+use crate::judging;
 use crate::turn::ctx::Ctx;
 
 /// An ask as it was held, and how far it may be acted on.
@@ -22,9 +23,12 @@ pub(crate) struct Released {
     /// The payload, parsed.
     pub(crate) message: MessagePayload,
     pub(crate) class: ConsentClass,
+    /// Whether the judge has seen it already.
+    pub(crate) was_judged: bool,
 }
 
-/// Delivers an approved request. Its sender's next receipt comes when an agent gets it.
+/// Delivers a request that was approved or that the judge passed, or hands an approved one to the
+/// judge. After an approval, its sender's next receipt comes when an agent gets it.
 ///
 /// The policy, or an expired chain, can still refuse it; nothing is written then.
 pub(crate) fn release(
@@ -32,7 +36,7 @@ pub(crate) fn release(
     cx: &mut Ctx<'_, '_>,
     released: Released,
 ) -> Result<Filed, StoreError> {
-    let Released { envelope, payload, message, class } = released;
+    let Released { envelope, payload, message, class, was_judged } = released;
     let checked = Checked::read(envelope).map_err(|_| StoreError::Corrupt)?;
     let envelope = checked.envelope();
     let to = envelope.to().and_then(|to| to.agent.as_ref());
@@ -51,12 +55,19 @@ pub(crate) fn release(
     {
         return Ok(Err(Code::InvalidRequest));
     }
+    if !was_judged && judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces) {
+        return match session_for(engine, cx, &letter, &sender)? {
+            Ok(session) => judged::wait(engine, cx, &letter, &session, class),
+            Err(code) => Ok(Err(code)),
+        };
+    }
     let admitted = match enter(engine, cx, &letter, sender, class)? {
         Ok(admitted) => admitted,
         Err(code) => return Ok(Err(code)),
     };
-    match task {
-        Some(id) => task::begin(engine, cx, &letter, admitted, &id, false),
-        None => keep(engine, cx, &letter, admitted, None, false).map(Ok),
+    match (task, &message.message.task_id) {
+        (Some(id), _) => task::begin(engine, cx, &letter, admitted, &id, was_judged),
+        (None, Some(id)) => task::go_on(engine, cx, &letter, admitted, id),
+        (None, None) => keep(engine, cx, &letter, admitted, None, was_judged).map(Ok),
     }
 }

@@ -13,7 +13,8 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::deliver::{Admitted, Arrived, Filed, Tie, Verdict, admit, keep};
+use super::deliver::{Admitted, Arrived, Filed, Tie, Verdict, admit, hold, keep};
+use super::judged;
 use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
@@ -34,10 +35,10 @@ pub(super) fn request(
     }
     match admit(engine, cx, letter, Tie::ByReply)? {
         Verdict::In(admitted) => begin(engine, cx, letter, admitted, id, true),
-        Verdict::Hold { sender, session } => {
+        Verdict::Hold { sender, session, class } => {
             // A chain that does not hold now is refused now: the person is asked nothing in vain.
             match verified_chain(engine, cx, letter, &sender, id) {
-                Ok(_) => holds::keep(engine, cx, &letter.asked(&session)),
+                Ok(_) => hold(engine, cx, letter, &session, class),
                 Err(code) => Ok(Err(code)),
             }
         }
@@ -132,15 +133,33 @@ pub(super) fn follow_up(
     letter: &Arrived<'_>,
     id: &Ulid,
 ) -> Result<Filed, StoreError> {
+    let device = &letter.envelope.from.device;
+    // A follow-up that overtakes the verdict on its request waits behind it.
+    if executor::of(cx, id)?.is_none_or(|row| row.peer_device != *device)
+        && judged::request_of(cx.tx, device, id)?.is_none_or(|row| row.judged_in.is_none())
+    {
+        return Ok(Err(Code::NotFound));
+    }
+    match admit(engine, cx, letter, Tie::FollowUp)? {
+        Verdict::In(admitted) => go_on(engine, cx, letter, admitted, id),
+        // Consent never holds an answer.
+        Verdict::Hold { class: None, .. } => Ok(Err(Code::Refused)),
+        Verdict::Hold { session, class, .. } => hold(engine, cx, letter, &session, class),
+        Verdict::Refuse(code) => Ok(Err(code)),
+    }
+}
+
+/// Stores an admitted follow-up with its task.
+pub(super) fn go_on(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Arrived<'_>,
+    admitted: Admitted,
+    id: &Ulid,
+) -> Result<Filed, StoreError> {
     let known = executor::of(cx, id)?;
     let Some(row) = known.filter(|row| row.peer_device == letter.envelope.from.device) else {
         return Ok(Err(Code::NotFound));
-    };
-    let admitted = match admit(engine, cx, letter, Tie::FollowUp)? {
-        Verdict::In(admitted) => admitted,
-        // An answer is never held.
-        Verdict::Hold { .. } => return Ok(Err(Code::Refused)),
-        Verdict::Refuse(code) => return Ok(Err(code)),
     };
     let taken = match split_refusal(follow_ups::admit(cx, row, letter.to, &admitted.message))? {
         Ok(taken) => taken,

@@ -1,6 +1,7 @@
-//! `held`: mail and task requests that wait for the person, each with its envelope and what was sealed in it.
+//! `held`: mail and task requests that wait for the person or the judge, each with its envelope and what was sealed in it.
 //! Spec: §6.9 "Holds"
 
+use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
@@ -33,6 +34,8 @@ pub(crate) struct HeldRow {
     pub(crate) at: Ms,
     /// When it ends.
     pub(crate) exp: Ms,
+    /// The class in which it passed consent, while it waits for the judge and not for the person.
+    pub(crate) judged_in: Option<ConsentClass>,
 }
 
 /// What is shown of a held request, so that a list of them opens none.
@@ -56,7 +59,7 @@ pub(crate) struct Shown {
     pub(crate) reason: Option<String>,
 }
 
-const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp";
+const COLUMNS: &str = "device, id, session_id, person, kind, task, shown, at, exp, judged_in";
 
 fn read(row: &Row<'_>) -> Read<HeldRow> {
     let mut c = Columns::of(row);
@@ -70,6 +73,7 @@ fn read(row: &Row<'_>) -> Read<HeldRow> {
         shown: c.json_if_whole()?,
         at: c.ms()?,
         exp: c.ms()?,
+        judged_in: c.word_or_none(ConsentClass::parse)?,
     })
 }
 
@@ -82,8 +86,8 @@ pub(crate) fn insert(
 ) -> Result<(), StoreError> {
     let shown = serde_json::to_string(&row.shown).map_err(|_| StoreError::Other)?;
     tx.execute(
-        "INSERT INTO held (device, id, envelope, payload, session_id, person, kind, task, shown, at, exp)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11)",
+        "INSERT INTO held (device, id, envelope, payload, session_id, person, kind, task, shown, at, exp, judged_in)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
         params![
             row.device.as_str(),
             row.id.as_str(),
@@ -95,7 +99,8 @@ pub(crate) fn insert(
             row.task.as_ref().map(Ulid::as_str),
             shown,
             row.at.as_i64(),
-            row.exp.as_i64()
+            row.exp.as_i64(),
+            row.judged_in.map(ConsentClass::as_str)
         ],
     )?;
     Ok(())
@@ -134,7 +139,7 @@ pub(crate) fn contents(
     )
 }
 
-/// What has not ended, oldest first; of one person or of everybody.
+/// What waits for the person and has not ended, oldest first; of one person or of everybody.
 pub(crate) fn open(
     view: &View<'_>,
     person: Option<&PersonId>,
@@ -142,7 +147,8 @@ pub(crate) fn open(
 ) -> Result<Vec<HeldRow>, StoreError> {
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM held WHERE exp > ?1 AND (?2 IS NULL OR person = ?2) ORDER BY at, rowid"
+            "SELECT {COLUMNS} FROM held WHERE exp > ?1 AND judged_in IS NULL
+               AND (?2 IS NULL OR person = ?2) ORDER BY at, rowid"
         ),
         params![now.as_i64(), person.map(PersonId::as_str)],
         read,
@@ -152,7 +158,7 @@ pub(crate) fn open(
 /// How many requests are held: of one person, and in all.
 pub(crate) fn counts(view: &View<'_>, person: &PersonId) -> Result<(u64, u64), StoreError> {
     let row = view.row(
-        "SELECT (SELECT count(*) FROM held WHERE person = ?1), (SELECT count(*) FROM held)",
+        "SELECT count(*) FILTER (WHERE person = ?1), count(*) FROM held WHERE judged_in IS NULL",
         params![person.as_str()],
         |row| {
             let mut c = Columns::of(row);

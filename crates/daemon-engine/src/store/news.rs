@@ -164,3 +164,9 @@ pub(crate) fn clear(tx: &mut Tx<'_>, session: SessionId) -> Result<(), StoreErro
 
 /// Waiting entries of one kind that a session keeps.
 const KEPT: u32 = 200;
+
+/// Forgets the news about a sent message and its task, because the call's result tells it.
+pub(crate) fn forget_sent(tx: &mut Tx<'_>, row: &super::sent::SentRow) -> Result<(), StoreError> {
+    let Some(session) = row.session else { return Ok(()) };
+    [&row.id].into_iter().chain(&row.task_id).try_for_each(|id| forget(tx, session, id).map(drop))
+}

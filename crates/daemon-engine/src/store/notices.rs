@@ -108,7 +108,7 @@ pub(crate) fn forget_room(tx: &mut Tx<'_>, room: &RoomKey) -> Result<(), StoreEr
 /// How many requests wait for the person: asks and message requests that have not ended, and suggestions.
 pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
     let count = view.row(
-        "SELECT (SELECT count(*) FROM held WHERE exp > ?1)
+        "SELECT (SELECT count(*) FROM held WHERE exp > ?1 AND judged_in IS NULL)
            + (SELECT count(*) FROM contact_requests WHERE exp > ?1) + (SELECT count(*) FROM suggestions)",
         params![now.as_i64()],
         |row| Columns::of(row).count(),

@@ -52,7 +52,7 @@ const SCHEMA_3: Growth = Growth {
     ],
 };
 
-/// Adds workers, the tree of sessions, and what an item's sender is to its recipient.
+/// Adds workers, the tree of sessions, groups, notes, an item's relation and flags, and the judge's questions.
 const SCHEMA_4: Growth = Growth {
     schema: 4,
     steps: &[
@@ -69,6 +69,13 @@ const SCHEMA_4: Growth = Growth {
              ) STRICT, WITHOUT ROWID",
         ),
         Step::Column { table: "inbox", name: "flags", decl: "TEXT" },
+        Step::Column { table: "held", name: "judged_in", decl: "TEXT" },
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS judging (
+               seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, side TEXT NOT NULL, device TEXT NOT NULL,
+               waits INTEGER NOT NULL, bytes INTEGER NOT NULL, verdict TEXT, reason TEXT, question TEXT NOT NULL
+             ) STRICT",
+        ),
         Step::Column { table: "inbox", name: "relation", decl: "TEXT" },
         Step::Column { table: "inbox", name: "steer_key", decl: "TEXT" },
         Step::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },

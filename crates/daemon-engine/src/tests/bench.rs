@@ -67,6 +67,8 @@ pub(crate) struct Daemon {
     pub(crate) log: Vec<LogEvent>,
     /// What was wished for to wake clients.
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
+    /// The questions for which the judge's command was started.
+    pub(crate) questions: Vec<(crate::JudgeId, Value)>,
     /// The copy that is being made, or held.
     pub(crate) copying: Option<SaveToken>,
     /// How far its wall clock is ahead, ms.
@@ -355,6 +357,10 @@ impl Bench {
             Out::SaveNames { token, .. } => {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
+            Out::Judge { call, question, .. } => {
+                let question = serde_json::from_str(question.as_untrusted()).unwrap();
+                self.daemons[at].questions.push((call, question));
+            }
             Out::Wake { call, host, ids } => self.daemons[at].wakes.push((call, host, ids)),
             Out::Web { id, .. } => {
                 let answer = self.directory.as_ref().expect("a team has no directory").web();
@@ -581,6 +587,7 @@ impl Daemon {
             events: Vec::new(),
             log: Vec::new(),
             wakes: Vec::new(),
+            questions: Vec::new(),
             copying: None,
             clock: 0,
             calls: 0,

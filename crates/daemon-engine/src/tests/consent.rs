@@ -7,6 +7,7 @@ mod cards;
 mod devices;
 mod faults;
 mod grants;
+mod judge;
 
 use serde_json::{Value, json};
 

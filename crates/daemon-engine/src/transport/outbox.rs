@@ -23,6 +23,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
 use crate::people::chats;
+use crate::store::judging;
 use crate::store::outbox::{self, OutboxRow};
 use crate::transport::link;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -170,14 +171,32 @@ fn next(outbox: &Outbox, cx: &Ctx<'_, '_>) -> Result<Vec<OutboxRow>, StoreError>
     let now = cx.wall();
     let mut rows = Vec::new();
     if room > 0 {
+        let judged = judging::first_unsent(cx.tx)?;
         outbox::each_due(cx.tx, now, |row| {
-            if row.exp > now && !outbox.in_flight.contains_key(&row.id) {
+            // Later mail to a device waits behind the judge too, so that it keeps its order.
+            let waits =
+                judged.iter().any(|(device, seq)| *device == row.to_device && *seq <= row.seq);
+            if row.exp > now && !waits && !outbox.in_flight.contains_key(&row.id) {
                 rows.push(row);
             }
             rows.len() < room
         })?;
     }
     Ok(rows)
+}
+
+/// Lets an envelope go that the judge passed, or else ends it as `refused`.
+pub(crate) fn judged(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    id: &Ulid,
+    passed: bool,
+) -> Result<(), StoreError> {
+    engine.outbox.changed = true;
+    match outbox::by_id(cx.tx, id)? {
+        Some(row) if !passed => end(engine, cx, &row, Stage::Rejected, Some(Code::Refused)),
+        _ => Ok(()),
+    }
 }
 
 /// The relay has stored an envelope.

@@ -2,6 +2,7 @@
 //! Spec: §7, §8.2, §8.1
 
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_directory_client::{Pins, WebAnswer, WebAsk, WebId};
 use messaging_ipc::request::Request;
@@ -212,6 +213,13 @@ pub enum In {
         /// The outcome.
         end: WakeEnd,
     },
+    /// The judge's command has ended.
+    Judged {
+        /// The question.
+        call: JudgeId,
+        /// What it printed, or why it gave no answer.
+        output: Result<PeerText, WakeEnd>,
+    },
     /// A worker's keeper and all processes of its command are gone.
     KeeperLost {
         /// The worker's task.
@@ -338,6 +346,17 @@ pub enum Out {
         /// The envelopes that wait, at most 16.
         ids: Vec<Ulid>,
     },
+    /// Runs the judge's command, and answers with [`In::Judged`].
+    Judge {
+        /// Names the question.
+        call: JudgeId,
+        /// The program and its arguments.
+        argv: Vec<String>,
+        /// The time after which it is killed.
+        timeout_seconds: u16,
+        /// The line for its standard input, without the line feed.
+        question: PeerText,
+    },
     /// Checks that a worker's keeper lives. If not, kills the command's process group, and answers
     /// with [`In::KeeperLost`] once that is empty.
     CheckKeeper {
@@ -373,6 +392,13 @@ pub enum Out {
     /// Everything is done: close the store and leave with status 0.
     Exit,
 }
+
+/// One question to the judge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JudgeId(pub i64);
+
+/// The most bytes of the judge's output that are read.
+pub const JUDGE_OUTPUT_BYTES: usize = 65_536;
 
 /// One attempt to wake a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,16 +6,20 @@ use messaging_core::peer_text::PeerText;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::scalars::or_null;
 use crate::shapes::{AgentStatus, AgentTurn, WorkState};
 
 /// A session's title and status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Note {
     /// One line about its work.
+    #[serde(default, deserialize_with = "or_null")]
     pub title: Option<PeerText>,
     /// How its work is going.
+    #[serde(default, deserialize_with = "or_null")]
     pub state: Option<WorkState>,
     /// What it is doing now.
+    #[serde(default, deserialize_with = "or_null")]
     pub now: Option<PeerText>,
 }
 
@@ -34,10 +38,13 @@ pub struct Peeked {
     /// Its name.
     pub agent: SessionName,
     /// One line about its work.
+    #[serde(default, deserialize_with = "or_null")]
     pub title: Option<PeerText>,
     /// Its status.
+    #[serde(default, deserialize_with = "or_null")]
     pub status: Option<AgentStatus>,
     /// The cleaned end of a worker's standard output so far.
+    #[serde(default, deserialize_with = "or_null")]
     pub output: Option<PeerText>,
     /// Its latest turns, oldest first.
     pub turns: Vec<AgentTurn>,

@@ -113,10 +113,13 @@ pub struct AgentView {
     #[serde(default)]
     pub wakes: bool,
     /// One line about its work.
+    #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub title: Option<messaging_core::peer_text::PeerText>,
     /// The status that it set.
+    #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub status: Option<crate::shapes::AgentStatus>,
     /// The session that started it, or that it runs below.
+    #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub parent: Option<SessionName>,
     /// Its groups.
     #[serde(default)]

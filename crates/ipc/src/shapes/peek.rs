@@ -6,6 +6,8 @@ use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::scalars::or_null;
+
 /// How an agent says that its work is going.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -46,8 +48,10 @@ impl WorkState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AgentStatus {
     /// How its work is going.
+    #[serde(default, deserialize_with = "or_null")]
     pub state: Option<WorkState>,
     /// What it is doing now.
+    #[serde(default, deserialize_with = "or_null")]
     pub note: Option<PeerText>,
 }
 

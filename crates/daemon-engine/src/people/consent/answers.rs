@@ -49,7 +49,8 @@ pub(crate) fn find(
     all: bool,
     now: Ms,
 ) -> CallResult<Answered> {
-    if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now) {
+    if let Some(row) = held::by_id(view, id)?.filter(|row| row.exp > now && row.judged_in.is_none())
+    {
         if answer == Answer::Accept {
             return Err(not_of_the_kind(
                 "answer a request for an agent with once, always, decline or block",
@@ -165,7 +166,8 @@ fn settle(
                 json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
             match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
-                    let released = Released { envelope, payload, message, class };
+                    let was_judged = row.shown.as_ref().is_some_and(|it| it.reason.is_some());
+                    let released = Released { envelope, payload, message, class, was_judged };
                     inbound::release(engine, cx, released)?.err()
                 }
                 Err(code) => Some(code),

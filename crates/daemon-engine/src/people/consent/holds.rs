@@ -9,6 +9,7 @@ use messaging_core::jcs;
 use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL};
 use messaging_core::payload::MessagePayload;
 use messaging_core::receipt::{Receipt, ReceiptStage};
+use messaging_core::time::Ms;
 use messaging_ipc::shapes::DelegationSummary as ChainView;
 use messaging_store::StoreError;
 use serde::Deserialize;
@@ -49,28 +50,43 @@ pub(crate) fn keep(
     cx: &mut Ctx<'_, '_>,
     asked: &Asked<'_>,
 ) -> Result<Result<(), Code>, StoreError> {
-    let envelope = asked.envelope;
-    let person = &envelope.from.person;
-    let (of_person, in_all) = held::counts(cx.tx, person)?;
+    present(engine, cx, &row(asked, cx.wall()), asked.wire, asked.payload)
+}
+
+/// Does as [`keep`] for a request whose row is built.
+pub(crate) fn present(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    row: &HeldRow,
+    envelope: &Value,
+    payload: &Value,
+) -> Result<Result<(), Code>, StoreError> {
+    let (of_person, in_all) = held::counts(cx.tx, &row.person)?;
     if of_person >= HELD_PER_SENDER as u64 || in_all >= HELD_TOTAL as u64 {
         return Ok(Err(Code::RateLimited));
     }
-    let row = HeldRow {
+    held::insert(cx.tx, row, envelope, payload)?;
+    receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
+    notices::request(engine, cx, &row.id, &row.person, row.shown.as_ref().map(|it| &it.from))?;
+    cx.log(LogEvent::InboundHeld { device: row.device });
+    Ok(Ok(()))
+}
+
+/// Builds the row of a request that arrived at `at`.
+pub(crate) fn row(asked: &Asked<'_>, at: Ms) -> HeldRow {
+    let envelope = asked.envelope;
+    HeldRow {
         device: envelope.from.device,
         id: envelope.id,
         session: Some(asked.session),
-        person: person.clone(),
+        person: envelope.from.person.clone(),
         kind: asked.kind,
         task: asked.message.message.task_id,
         shown: Some(shown(asked)),
-        at: cx.wall(),
+        at,
         exp: envelope.exp,
-    };
-    held::insert(cx.tx, &row, asked.wire, asked.payload)?;
-    receipts::send(engine, cx, &row.device, &Receipt::of(row.id, ReceiptStage::Held))?;
-    notices::request(engine, cx, &row.id, person, Some(asked.from))?;
-    cx.log(LogEvent::InboundHeld { device: row.device });
-    Ok(Ok(()))
+        judged_in: None,
+    }
 }
 
 fn shown(asked: &Asked<'_>) -> Shown {
@@ -89,8 +105,8 @@ fn shown(asked: &Asked<'_>) -> Shown {
     }
 }
 
-/// Cancels a task that waits for approval, and confirms that to the requester. Returns whether one
-/// waited.
+/// Cancels a task that waits for approval or for the judge, with its follow-ups, and confirms that
+/// to the requester. Returns whether one waited.
 pub(crate) fn cancel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -100,7 +116,7 @@ pub(crate) fn cancel(
     let rows = held::of_task(cx.tx, device, task)?;
     for row in &rows {
         held::delete(cx.tx, row)?;
-        if let Some(shown) = &row.shown {
+        if let Some(shown) = row.shown.as_ref().filter(|_| row.kind == ItemKind::Task) {
             executor::never_began(engine, cx, device, (task, &row.id, &shown.context))?;
         }
     }

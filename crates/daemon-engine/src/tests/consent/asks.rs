@@ -256,6 +256,7 @@ fn two_hundred_asks_are_held_in_all() {
                 shown: None,
                 at: now,
                 exp: now.plus(60_000_000),
+                judged_in: None,
             };
             held::insert(tx, &row, &json!({}), &json!({}))?;
         }

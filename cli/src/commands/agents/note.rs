@@ -1,0 +1,72 @@
+//! `messaging agents note`.
+//! Spec: §11 "Groups, notes and peek"
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::call;
+use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::WorkState;
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{Facts, Report};
+
+/// Set the title and status of the agent that runs this command
+///
+/// They are shown by `messaging agents`, and stay on this device. An empty text clears the title or the line. Without
+/// options, the command prints the current note.
+///
+/// Examples:
+///   messaging agents note --title "Upgrade tokio" --state working
+///   messaging agents note --state blocked --now "The tests need a database."
+///
+/// See also: messaging agents list, messaging agents peek
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Note {
+    /// Describe the work in one line of up to 64 characters
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// Say how the work is going
+    #[arg(long, value_name = "STATE", value_parser = states())]
+    state: Option<WorkState>,
+    /// Describe the current step in one line of up to 280 characters
+    #[arg(long, value_name = "TEXT")]
+    now: Option<String>,
+}
+
+fn states() -> impl TypedValueParser<Value = WorkState> {
+    PossibleValuesParser::new(WorkState::ALL.map(WorkState::as_str))
+        .try_map(|name| WorkState::parse(&name).ok_or("unknown state"))
+}
+
+fn line<const MAX: usize>(
+    option: &str,
+    text: Option<String>,
+) -> Result<Option<Str<0, MAX>>, Fault> {
+    let Some(text) = text else { return Ok(None) };
+    let line = Str::new(text.trim()).ok().filter(|line| !line.contains(char::is_control));
+    line.map(Some).ok_or_else(|| {
+        Fault::usage(
+            format!("invalid value for {option}"),
+            format!("use one line of up to {MAX} characters."),
+        )
+    })
+}
+
+impl Note {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (title, now) = (line("--title", self.title)?, line("--now", self.now)?);
+        let link = context.connect().await?;
+        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let note =
+            link.call::<call::SessionNote>(&SetNote { key, title, state: self.state, now }).await?;
+        let shown = |text: &Option<PeerText>| text.as_ref().map(|text| text.one_line(usize::MAX));
+        let mut facts = Facts::default();
+        facts.add("Title", shown(&note.title).as_deref().unwrap_or("none"));
+        facts.maybe("State", note.state.map(WorkState::as_str)).maybe("Now", shown(&note.now));
+        Ok(Report::of(&note, facts.render(&context.screen)))
+    }
+}

@@ -1,0 +1,93 @@
+//! `messaging agents peek`.
+//! Spec: §11 "Groups, notes and peek"
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::{FenceKind, PeerText};
+use messaging_ipc::call;
+use messaging_ipc::params::peek as params;
+use messaging_ipc::results::peek::Peeked;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::TurnRole;
+
+use crate::complete;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{Facts, Report, when};
+use crate::untrusted;
+
+/// Show what an agent is doing, without interrupting it
+///
+/// Prints its title and status, a worker's output so far, and its latest prompts and answers if peek is on. You can peek
+/// at every agent on this device. An agent can peek at itself and its workers.
+///
+/// Examples:
+///   messaging agents peek tests
+///   messaging agents peek api --on
+///   messaging agents peek api --turns 2 --full
+///
+/// See also: messaging agents note, messaging workers
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Peek {
+    /// The agent or worker
+    #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+    agent: SessionName,
+    /// Show this many of the latest prompts and answers; 20 are kept
+    #[arg(long, value_name = "N", default_value_t = 20)]
+    turns: u64,
+    /// Show up to 2,000 characters of each, instead of 600
+    #[arg(long)]
+    full: bool,
+    /// Start recording its prompts and answers, in memory only
+    #[arg(long, conflicts_with = "off")]
+    on: bool,
+    /// Stop recording, and delete the recorded turns
+    #[arg(long)]
+    off: bool,
+}
+
+impl Peek {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let Self { agent, turns, full, on, off } = self;
+        let link = context.connect().await?;
+        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let (turns, set) = (Count::clamped(turns), (on || off).then_some(on));
+        let peeked =
+            link.call::<call::AgentsPeek>(&params::Peek { key, agent, turns, full, set }).await;
+        let peeked = peeked.map_err(|fault| {
+            fault
+                .next_if(Code::NotFound, "see `messaging agents` and `messaging workers --all`.")
+                .next_if(Code::Forbidden, "start a worker with `messaging spawn --peek`.")
+        })?;
+        Ok(Report::of(&peeked, text(context, &peeked)))
+    }
+}
+
+fn text(context: &Context, peeked: &Peeked) -> String {
+    let (from, status) = (format!("me/{}", peeked.agent), peeked.status.as_ref());
+    let line = |text: &PeerText| untrusted::line(context, &from, text);
+    let mut facts = Facts::default();
+    facts.add("Agent", &peeked.agent).maybe("Title", peeked.title.as_ref().map(line));
+    facts.maybe("State", status.and_then(|it| it.state).map(|state| state.as_str()));
+    facts.maybe("Now", status.and_then(|it| it.note.as_ref()).map(line));
+    facts.add("Turns", if peeked.peek { "recorded" } else { "not recorded" });
+    let mut text = facts.render(&context.screen);
+    for turn in &peeked.turns {
+        let role = match turn.role {
+            TurnRole::User => "Prompt",
+            TurnRole::Assistant => "Answer",
+        };
+        text += &format!("\n{role}, {}:\n", when(&context.screen, turn.at));
+        text += &untrusted::block(context, &from, FenceKind::Preview, &turn.text);
+    }
+    if let Some(output) = peeked.output.as_ref().filter(|output| !output.is_empty()) {
+        text += &format!(
+            "\nOutput:\n{}",
+            untrusted::block(context, &from, FenceKind::Artifact, output)
+        );
+    }
+    text
+}

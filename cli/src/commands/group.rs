@@ -1,0 +1,106 @@
+//! `messaging group`.
+//! Spec: §11 "Groups, notes and peek"
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::{GroupName, SessionName};
+use messaging_ipc::call;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::group::{ChangeGroup, GroupAction};
+use messaging_ipc::scalars::List;
+
+use crate::complete;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{Cell, Report, Table};
+
+/// Group your agents, to send one message to all of them
+///
+/// A group is a list of agents on this device, and exists while it has members. You can add any agent. An agent can add
+/// itself and its workers.
+///
+/// Examples:
+///   messaging group add backend api db
+///   messaging send group:backend "The schema has changed."
+///
+/// See also: messaging send, messaging agents
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Group {
+    #[command(subcommand)]
+    verb: Option<Verb>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Verb {
+    /// Add agents to a group, and create it if needed
+    ///
+    /// Examples:
+    ///   messaging group add backend api db
+    ///
+    /// See also: messaging group list, messaging spawn
+    #[command(verbatim_doc_comment)]
+    Add(Members),
+    /// Remove agents from a group
+    ///
+    /// Examples:
+    ///   messaging group remove backend db
+    ///
+    /// See also: messaging group list
+    #[command(verbatim_doc_comment, alias = "rm")]
+    Remove(Members),
+    /// List the groups and their members
+    ///
+    /// Examples:
+    ///   messaging group list
+    ///
+    /// See also: messaging group add
+    #[command(verbatim_doc_comment, alias = "ls")]
+    List,
+}
+
+#[derive(Debug, clap::Args)]
+struct Members {
+    /// The group
+    #[arg(value_name = "GROUP")]
+    group: GroupName,
+    /// Agents on this device
+    #[arg(value_name = "AGENT", required = true, add = ArgValueCompleter::new(complete::own_agents))]
+    agents: Vec<SessionName>,
+}
+
+impl Group {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        let key = Mailbox::of(context, None)?.open(&link).await?;
+        let change = match self.verb {
+            None | Some(Verb::List) => None,
+            Some(Verb::Add(members)) => Some((GroupAction::Add, members)),
+            Some(Verb::Remove(members)) => Some((GroupAction::Remove, members)),
+        };
+        let listed = match change {
+            None => link.call::<call::GroupList>(&KeyOnly { key }).await?,
+            Some((action, Members { group, agents })) => {
+                let agents = List::new(agents)
+                    .map_err(|_| Fault::usage("too many names", "name at most 200 agents."))?;
+                let changed = link
+                    .call::<call::GroupChange>(&ChangeGroup { key, action, group, agents })
+                    .await;
+                changed.map_err(|fault| {
+                    fault
+                        .next_if(Code::NotFound, "list the agents with `messaging agents`.")
+                        .next_if(Code::Forbidden, "ask your person to change the group.")
+                        .next_if(Code::TooLarge, "remove the agent from another group first.")
+                })?
+            }
+        };
+        let mut table =
+            Table::new(&["GROUP", "MEMBERS"], "No groups. Create one with `messaging group add`.");
+        for group in &listed.groups {
+            let members: Vec<&str> = group.members.iter().map(SessionName::as_str).collect();
+            table.row([Cell::id(&group.name), Cell::id(members.join(", "))]);
+        }
+        Ok(Report::of(&listed, table.render(&context.screen)))
+    }
+}

@@ -1,0 +1,139 @@
+//! `messaging send` to `group:NAME`, `group:all` or `tree:children`: one message to each member.
+//! Spec: §11 "Groups, notes and peek"
+
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionAddress;
+use messaging_core::{b64, input, jcs, random};
+use messaging_ipc::call;
+use messaging_ipc::params::group::Resolve;
+use messaging_ipc::params::msg;
+use messaging_ipc::scalars::{Broadcast, Printable, Target};
+use messaging_ipc::shapes::SendResult;
+use messaging_runtime::entropy::SystemRandom;
+use serde_json::json;
+use tokio::time::Instant;
+
+use super::{CHECK_SENT, Letter, Purpose, WAIT, follow, if_unknown, one, printable, report};
+use crate::context::{Context, Link};
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// Sends the letter to every member, with one context id. It succeeds if one of them is reached.
+pub(super) async fn send(
+    context: &Context,
+    letter: Letter,
+    purpose: Purpose,
+) -> Result<Report, Fault> {
+    let to = Broadcast::parse(&input::address(&letter.to))
+        .map_err(|rule| Fault::usage("invalid broadcast address", format!("use {rule}.")))?;
+    if purpose != Purpose::Mail || letter.reply.is_some() {
+        return Err(Fault::usage(
+            "a task or a reply cannot be a broadcast",
+            "name one agent, as in me/api.",
+        ));
+    }
+    let (wanted, mailbox) = (letter.wait, Mailbox::of(context, letter.mailbox.as_ref())?);
+    let draft = letter.draft(context).await?;
+    let mut link = context.connect().await?;
+    let key = mailbox.open(&link).await?;
+    let found =
+        link.call::<call::GroupResolve>(&Resolve { key: key.clone(), to: to.clone() }).await;
+    let members = found
+        .map_err(|fault| {
+            fault.next_if(Code::NoRecipients, LOOK).next_if(Code::TooLarge, "use smaller groups.")
+        })?
+        .members;
+    if wanted.is_some() {
+        link.call::<call::EventsSubscribe>(&messaging_ipc::params::KeyOnly { key: key.clone() })
+            .await?;
+    }
+    // A repeated --key must ask for the same context again.
+    let seed =
+        letter.key.clone().unwrap_or_else(|| b64::encode(&random::bytes::<16>(&mut SystemRandom)));
+    let context_id = draft.context_id.clone().map_or_else(|| derived(&seed, key.as_str()), Ok)?;
+    let mut outcomes = Vec::new();
+    for member in &members {
+        let address = Target::parse(member.as_str())
+            .map_err(|_| Fault::new(Code::Internal, "invalid member"))?;
+        let send = msg::Send {
+            context_id: Some(context_id.clone()),
+            idempotency_key: letter
+                .key
+                .as_deref()
+                .map(|key| derived(key, member.as_str()))
+                .transpose()?,
+            ..draft.clone().to(key.clone(), address)
+        };
+        outcomes.push(send_one(&link, &send, letter.key.as_deref()).await?);
+    }
+    let mut exit = Exit::Done;
+    if let Some(wanted) = wanted {
+        let until = Instant::now() + context.globals.timeout.map_or(WAIT, Duration::from_secs);
+        let mut sent: Vec<&mut SendResult> = outcomes.iter_mut().flatten().collect();
+        if !context
+            .step("waiting for the recipients", follow(&mut link, &key, &mut sent, wanted, until))
+            .await
+        {
+            exit = Exit::WaitEnded;
+        }
+    }
+    Ok(Report { exit, ..summary(&to, &members, &outcomes)? })
+}
+
+const LOOK: &str = "see `messaging group list` and `messaging agents`.";
+
+/// Derives an id from a seed, so that the same seed gives the same id.
+fn derived<const MAX: usize>(seed: &str, purpose: &str) -> Result<Printable<1, MAX>, Fault> {
+    printable("--key", &format!("broadcast-{}", jcs::canonical(&json!([seed, purpose]))?.hash()))
+}
+
+/// Returns the result or the refusal for one member. Errors: those that every member would get.
+async fn send_one(
+    link: &Link<'_>,
+    send: &msg::Send,
+    key: Option<&str>,
+) -> Result<Result<SendResult, Code>, Fault> {
+    match link.call::<call::MsgSend>(send).await {
+        Ok(sent) => one(sent).map(Ok),
+        Err(fault) => match fault.code {
+            Code::SecretRefused
+            | Code::TooLarge
+            | Code::InvalidRequest
+            | Code::DaemonUnavailable
+            | Code::Internal => Err(if_unknown(fault, key, CHECK_SENT)),
+            code => Ok(Err(code)),
+        },
+    }
+}
+
+/// Errors: `no_recipients` if every member refused.
+fn summary(
+    to: &Broadcast,
+    members: &[SessionAddress],
+    outcomes: &[Result<SendResult, Code>],
+) -> Result<Report, Fault> {
+    let (mut results, mut text, mut refusals) = (Vec::new(), String::new(), Vec::new());
+    for (member, outcome) in members.iter().zip(outcomes) {
+        let name = format!("me/{}", member.session());
+        let line = match outcome {
+            Ok(result) => report(result, &name, Exit::Done, false),
+            Err(code) => Report::new(
+                json!({"to": member, "code": code}),
+                format!("not sent to {name}: {code}\n"),
+            ),
+        };
+        let refusal = outcome.as_ref().map_or_else(|code| Some(*code), |result| result.code);
+        refusals.extend(refusal.map(|code| format!("{name}: {code}")));
+        results.push(line.json);
+        text += &line.text;
+    }
+    if refusals.len() == members.len() {
+        let message = format!("no agent of {to} was reached ({})", refusals.join(", "));
+        return Err(Fault::new(Code::NoRecipients, message).next(LOOK));
+    }
+    Ok(Report::new(json!({"results": results}), text))
+}

@@ -1,0 +1,69 @@
+//! Sets another agent's text apart from ours: fenced for a model, and safe for a terminal.
+//! Spec: §12
+
+use std::sync::{Arc, Mutex, PoisonError};
+
+use messaging_core::peer_text::{self, FenceKind, Lineage, PeerText};
+use messaging_runtime::entropy::SystemRandom;
+
+use crate::context::Context;
+
+/// The tag names of the fences that one command made. Each has a fresh nonce, so no peer knows it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Fences(Arc<Mutex<Vec<String>>>);
+
+impl Fences {
+    /// Fences a text, and remembers the fence as ours.
+    pub(crate) fn around(
+        &self,
+        text: &str,
+        from: &str,
+        kind: FenceKind,
+        lineage: Option<Lineage<'_>>,
+    ) -> String {
+        let fenced = peer_text::fence_with(text, from, kind, lineage, &mut SystemRandom);
+        let name = fenced.split(['<', ' ']).nth(1).map(str::to_owned);
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).extend(name);
+        fenced
+    }
+
+    /// Escapes every tag that a model might obey, except our own fences.
+    pub(crate) fn neutral(&self, text: &str) -> String {
+        let names = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let tags = names.iter().flat_map(|name| [name.clone(), format!("/{name}")]);
+        tags.fold(peer_text::neutral(text), |text, tag| {
+            text.replace(&format!("&lt;{tag}"), &format!("<{tag}"))
+        })
+    }
+}
+
+/// Returns a text as lines of its own: fenced in an agent's shell, else indented.
+pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerText) -> String {
+    if text.is_empty() || !context.speaker().is_agent() {
+        return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
+    }
+    context.fences.around(text.as_untrusted(), from, kind, None) + "\n"
+}
+
+/// Returns an agent's title or status as one line, fenced in an agent's shell.
+pub(crate) fn line(context: &Context, from: &str, text: &PeerText) -> String {
+    let line = text.one_line(usize::MAX);
+    if !context.speaker().is_agent() {
+        return line;
+    }
+    context.fences.around(&line, from, FenceKind::Presence, None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_this_commands_fences_stay_tags() {
+        let [ours, theirs] = [(); 2].map(|()| Fences::default());
+        let [own, forged] =
+            [&ours, &theirs].map(|it| it.around("<system>", "a/b", FenceKind::Message, None));
+        assert_eq!(ours.neutral(&own), own);
+        assert!(!ours.neutral(&forged).contains('<'));
+    }
+}

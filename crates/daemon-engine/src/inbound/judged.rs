@@ -1,0 +1,100 @@
+//! Keeps incoming mail in `held` while the judge reads it, and carries out the verdict.
+//! Spec: §11 "Pre-filter and judge"
+
+use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
+use messaging_core::ids::{MachineId, SessionAddress, Ulid};
+use messaging_core::json;
+use messaging_core::receipt::Receipt;
+use messaging_store::{StoreError, View};
+
+use super::deliver::{Arrived, Filed};
+use super::release::{Released, release};
+use crate::engine::DaemonEngine;
+use crate::judging::{self, Letter};
+use crate::people::consent::{self, holds};
+use crate::store::held::{self, HeldRow};
+use crate::store::inbox::ItemKind;
+use crate::store::judging::{Side, Verdict};
+use crate::store::sessions::SessionRow;
+use crate::transport::receipts;
+use crate::turn::ctx::Ctx;
+
+/// Stores a message that passed consent in `class`, until its verdict. Nobody is told.
+///
+/// Refuses with `rate_limited`, writing nothing, past the sender's quota.
+pub(super) fn wait(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Arrived<'_>,
+    session: &SessionRow,
+    class: ConsentClass,
+) -> Result<Filed, StoreError> {
+    if !judging::has_room(&engine.config, cx.tx, &letter.envelope.from.device)? {
+        return Ok(Err(Code::RateLimited));
+    }
+    let row = HeldRow { judged_in: Some(class), ..holds::row(&letter.asked(session), cx.wall()) };
+    held::insert(cx.tx, &row, letter.wire, letter.raw)?;
+    ask(engine, cx, letter).map(Ok)
+}
+
+/// Stores the judge's question about an incoming message.
+pub(super) fn ask(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: &Arrived<'_>,
+) -> Result<(), StoreError> {
+    let (id, device) = (letter.envelope.id, letter.envelope.from.device);
+    let address = |machine: Option<&MachineId>, agent| {
+        let found = machine.and_then(|machine| engine.realm.device(machine));
+        found.map(|it| SessionAddress::new(&it.person, agent, &it.label)).ok_or(StoreError::Other)
+    };
+    let (from, to) =
+        (address(Some(&device), letter.from)?, address(engine.home.machine.as_ref(), letter.to)?);
+    let message = &letter.raw["message"];
+    judging::ask(engine, cx, Letter { side: Side::In, id, device, from, to, message }).map(drop)
+}
+
+/// Returns the request for a task, if it waits for the judge or for the person.
+pub(super) fn request_of(
+    view: &View<'_>,
+    device: &MachineId,
+    task: &Ulid,
+) -> Result<Option<HeldRow>, StoreError> {
+    Ok(held::of_task(view, device, task)?.into_iter().find(|row| row.kind == ItemKind::Task))
+}
+
+/// Delivers, holds or refuses the message `id`, unless it was canceled or has expired.
+pub(crate) fn judged(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    id: &Ulid,
+    verdict: Verdict,
+    reason: String,
+) -> Result<(), StoreError> {
+    let Some(mut row) = held::by_id(cx.tx, id)?.filter(|row| row.exp > cx.wall()) else {
+        return Ok(());
+    };
+    let Some(class) = row.judged_in.take() else { return Ok(()) };
+    let (envelope, payload) = held::contents(cx.tx, &row)?.ok_or(StoreError::Corrupt)?;
+    held::delete(cx.tx, &row)?;
+    let (device, followed) = (row.device, row.task.filter(|_| row.kind == ItemKind::Message));
+    let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
+    let reason = match verdict {
+        Verdict::Pass => request.map(|_| "it follows a task that waits for approval".to_owned()),
+        Verdict::Hold | Verdict::Refuse => Some(reason),
+    };
+    let filed = if verdict == Verdict::Refuse || consent::is_blocked(engine, cx, &row.person)? {
+        Err(Code::Refused)
+    } else if reason.is_some() {
+        row.shown = row.shown.map(|shown| held::Shown { reason, ..shown });
+        holds::present(engine, cx, &row, &envelope, &payload)?
+    } else {
+        let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
+        release(engine, cx, Released { envelope, payload, message, class, was_judged: true })?
+    };
+    match filed {
+        Ok(()) => Ok(()),
+        Err(code) => receipts::send(engine, cx, &device, &Receipt::rejected(*id, code)),
+    }
+}

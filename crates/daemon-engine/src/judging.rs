@@ -1,0 +1,224 @@
+//! Layer 7: asks the judge about agents' mail to and from other persons, and applies its verdicts.
+//! Spec: §11 "Pre-filter and judge"
+//!
+//! Each question is a row, so a restart asks it again. The command is an effect ([`Out::Judge`]),
+//! and its answer an input ([`In::Judged`](crate::In::Judged)). Verdicts are applied in the order
+//! of each device's messages. Owns `judging`.
+
+mod senders;
+
+use std::collections::BTreeSet;
+
+use messaging_core::ids::{MachineId, PersonId, SessionAddress, Ulid};
+use messaging_core::json::{self, utf16_cut};
+use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::{self, Flag};
+use messaging_core::time::Mono;
+use messaging_store::{StoreError, View};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::clients::views;
+use crate::config::{Config, Judge};
+use crate::engine::DaemonEngine;
+use crate::events::LogEvent;
+use crate::inbound;
+use crate::store::judging::{self as rows, Case, Side, Verdict};
+use crate::transport::outbox;
+use crate::turn::ctx::Ctx;
+use crate::turn::input::{JUDGE_OUTPUT_BYTES, JudgeId, Out, WakeEnd};
+use senders::Senders;
+
+/// How many commands run at once.
+const AT_ONCE: usize = 4;
+/// The longest reason, in UTF-16 units.
+const REASON_UNITS: usize = 200;
+
+/// The running commands, and the calls that wait for them.
+#[derive(Debug)]
+pub(crate) struct Judging {
+    pub(crate) senders: Senders,
+    running: BTreeSet<i64>,
+    /// Whether a case may be ready to start or to apply.
+    due: bool,
+}
+
+impl Judging {
+    /// Schedules a first look, for the cases of the previous process.
+    pub(crate) fn new() -> Self {
+        Self { senders: Senders::default(), running: BTreeSet::new(), due: true }
+    }
+
+    /// Asks every open question again, because a failed turn may have lost a command or its answer.
+    pub(crate) fn store_failed(&mut self) {
+        self.running.clear();
+        self.due = true;
+    }
+
+    /// Returns the time at which a sender stops waiting.
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        self.senders.deadline()
+    }
+}
+
+/// A message between an own agent and another person's.
+pub(crate) struct Letter<'a> {
+    pub(crate) side: Side,
+    /// Its envelope.
+    pub(crate) id: Ulid,
+    /// The other person's device.
+    pub(crate) device: MachineId,
+    pub(crate) from: SessionAddress,
+    pub(crate) to: SessionAddress,
+    /// The A2A message.
+    pub(crate) message: &'a Value,
+}
+
+/// The line that the command reads.
+#[derive(Serialize, Deserialize)]
+struct Question {
+    side: String,
+    from: SessionAddress,
+    to: SessionAddress,
+    flags: Vec<Flag>,
+    text: String,
+}
+
+/// Returns the judge, if it reviews mail to and from this person.
+pub(crate) fn of<'e>(engine: &'e DaemonEngine, person: &PersonId) -> Option<&'e Judge> {
+    engine.config.judge.as_ref().filter(|_| engine.own().is_some_and(|(_, own)| own != *person))
+}
+
+/// Whether a device's open questions are within its inbox quota.
+pub(crate) fn has_room(
+    config: &Config,
+    view: &View<'_>,
+    device: &MachineId,
+) -> Result<bool, StoreError> {
+    let (items, bytes) = rows::load(view, device)?;
+    let is_below = |used, limit: Option<u64>| limit.is_none_or(|limit| used < limit);
+    Ok(is_below(items, config.quota.items) && is_below(bytes, config.quota.bytes))
+}
+
+/// Stores the question about a message, and returns whether the message waits for the verdict. In
+/// shadow mode, a message past the quota is not judged.
+pub(crate) fn ask(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    letter: Letter<'_>,
+) -> Result<bool, StoreError> {
+    let Letter { side, id, device, from, to, message } = letter;
+    let waits = engine.config.judge.as_ref().is_some_and(|judge| judge.enforces);
+    if waits || has_room(&engine.config, cx.tx, &device)? {
+        let text = views::readable(message);
+        let flags = prefilter::flags(&text);
+        let question = Question { side: side.as_str().to_owned(), from, to, flags, text };
+        let question = serde_json::to_string(&question).map_err(|_| StoreError::Other)?;
+        rows::insert(cx.tx, &Case { seq: 0, id, side, device, waits, verdict: None }, &question)?;
+        engine.judging.due = true;
+    }
+    Ok(waits)
+}
+
+/// Stores the verdict of a command that has ended, or the one that `judge.fail` gives.
+pub(crate) fn answered(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    JudgeId(seq): JudgeId,
+    output: Result<PeerText, WakeEnd>,
+) -> Result<(), StoreError> {
+    engine.judging.running.remove(&seq);
+    engine.judging.due = true;
+    let Some(case) = rows::get(cx.tx, seq)?.filter(|case| case.verdict.is_none()) else {
+        return Ok(());
+    };
+    let output = output.map_err(WakeEnd::as_str);
+    let (verdict, reason) =
+        output.and_then(|it| parse(&it).ok_or("malformed")).unwrap_or_else(|outcome| {
+            cx.log(LogEvent::JudgeFailed { outcome });
+            let holds = engine.config.judge.as_ref().is_some_and(|judge| judge.fails_closed);
+            (
+                if holds { Verdict::Hold } else { Verdict::Pass },
+                "the judge gave no verdict".to_owned(),
+            )
+        });
+    decide(cx, &case, verdict, &reason)
+}
+
+fn parse(output: &PeerText) -> Option<(Verdict, String)> {
+    let answer = json::parse(output.as_untrusted().trim().as_bytes(), JUDGE_OUTPUT_BYTES).ok()?;
+    let reason = answer["reason"].as_str().filter(|reason| !reason.trim().is_empty());
+    let reason = utf16_cut(reason.unwrap_or("the judge gave no reason"), REASON_UNITS);
+    Some((Verdict::parse(answer["verdict"].as_str()?)?, reason.to_owned()))
+}
+
+fn decide(
+    cx: &mut Ctx<'_, '_>,
+    case: &Case,
+    verdict: Verdict,
+    reason: &str,
+) -> Result<(), StoreError> {
+    let mode = if case.waits { "enforce" } else { "shadow" };
+    let (id, side) = (case.id, case.side.as_str());
+    cx.log(LogEvent::JudgeVerdict { id, side, mode, verdict: verdict.as_str() });
+    rows::decide(cx.tx, case.seq, verdict, reason)
+}
+
+/// Starts commands, applies verdicts, and answers the senders that have waited long enough.
+pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    if std::mem::take(&mut engine.judging.due) {
+        start(&engine.config, &mut engine.judging.running, cx)?;
+        apply(engine, cx)?;
+    }
+    engine.judging.senders.answer(cx, None)
+}
+
+fn start(
+    config: &Config,
+    running: &mut BTreeSet<i64>,
+    cx: &mut Ctx<'_, '_>,
+) -> Result<(), StoreError> {
+    for case in rows::all(cx.tx)?.iter().filter(|case| case.verdict.is_none()) {
+        match config.judge.as_ref().filter(|judge| judge.enforces || !case.waits) {
+            // The person has turned the judge, or its enforcement, off since.
+            None => rows::decide(cx.tx, case.seq, Verdict::Pass, "")?,
+            Some(Judge { argv: None, .. }) => {
+                let question = serde_json::from_str(&rows::question(cx.tx, case.seq)?);
+                let Question { mut flags, .. } = question.map_err(|_| StoreError::Corrupt)?;
+                flags.retain(|flag| flag.is_warning());
+                let verdict = if flags.is_empty() { Verdict::Pass } else { Verdict::Hold };
+                decide(cx, case, verdict, &format!("flagged: {}", prefilter::names(&flags)))?;
+            }
+            Some(Judge { argv: Some(argv), timeout_seconds, .. }) => {
+                if running.len() < AT_ONCE && running.insert(case.seq) {
+                    let question = PeerText::new(rows::question(cx.tx, case.seq)?);
+                    let (call, timeout_seconds) = (JudgeId(case.seq), *timeout_seconds);
+                    cx.emit(Out::Judge { call, argv: argv.clone(), timeout_seconds, question });
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn apply(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    let mut undecided = Vec::new();
+    for case in rows::all(cx.tx)? {
+        let queue = (case.side, case.device);
+        let is_behind = case.waits && undecided.contains(&queue);
+        let Some((verdict, reason)) = case.verdict.filter(|_| !is_behind) else {
+            undecided.extend((case.waits && !is_behind).then_some(queue));
+            continue;
+        };
+        rows::delete(cx.tx, case.seq)?;
+        match case.side {
+            _ if !case.waits => {}
+            Side::In => inbound::judged(engine, cx, &case.id, verdict, reason)?,
+            Side::Out => {
+                outbox::judged(engine, cx, &case.id, verdict == Verdict::Pass)?;
+                engine.judging.senders.answer(cx, Some(&case.id))?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,71 @@
+//! Delays the answer to `msg.send` until the judge's verdict, so that the result shows a refusal.
+//! Spec: §11 "Pre-filter and judge"
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Mono;
+use messaging_ipc::results::session::Sent;
+use messaging_store::StoreError;
+
+use crate::clients::ipc::Reply;
+use crate::store::{news, sent};
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
+
+/// How long a call waits, in ms. After that the message is `accepted`, and a refusal is news.
+const WAIT_MS: u64 = 5_000;
+
+/// The calls of `msg.send` whose messages wait for a verdict.
+#[derive(Debug, Default)]
+pub(crate) struct Senders(Vec<Sender>);
+
+#[derive(Debug)]
+struct Sender {
+    reply: Reply,
+    result: Sent,
+    until: Mono,
+}
+
+impl Senders {
+    /// Keeps a call's result until its verdict.
+    pub(crate) fn add(&mut self, reply: Reply, result: Sent, now: Mono) {
+        self.0.push(Sender { reply, result, until: now.plus(WAIT_MS) });
+    }
+
+    /// Whether a call waits here.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.0.iter().any(|sender| sender.reply.is_for(call))
+    }
+
+    /// Drops a call whose turn failed.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.0.retain(|sender| !sender.reply.is_for(call));
+    }
+
+    pub(super) fn deadline(&self) -> Option<Mono> {
+        self.0.iter().map(|sender| sender.until).min()
+    }
+
+    /// Answers the sender of the `judged` message, and the senders whose time is over.
+    pub(super) fn answer(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        judged: Option<&Ulid>,
+    ) -> Result<(), StoreError> {
+        let now = cx.mono();
+        let is_over = |sender: &mut Sender| {
+            sender.until <= now
+                || sender.result.results.iter().any(|it| Some(&it.envelope_id) == judged)
+        };
+        for Sender { reply, mut result, .. } in self.0.extract_if(.., is_over).collect::<Vec<_>>() {
+            for one in &mut result.results {
+                let row = sent::get(cx.tx, &one.envelope_id)?.ok_or(StoreError::Other)?;
+                if row.stage.is_final() {
+                    news::forget_sent(cx.tx, &row)?;
+                    (one.stage, one.code, one.expect) = (row.stage, row.code, None);
+                }
+            }
+            reply.result(cx, &result);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,144 @@
+//! `judging`: the judge's questions, oldest first. The messages themselves wait in `held` or `outbox`.
+//! Spec: §11 "Pre-filter and judge"
+
+use messaging_core::ids::{MachineId, Ulid};
+use messaging_store::{Row, StoreError, Tx, View, params};
+
+use super::columns::{Columns, Read, stored};
+
+/// The direction of a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Side {
+    /// From another person.
+    In,
+    /// To another person.
+    Out,
+}
+
+impl Side {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::In => "in",
+            Self::Out => "out",
+        }
+    }
+}
+
+/// The judge's decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Pass,
+    Hold,
+    Refuse,
+}
+
+impl Verdict {
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Pass => "pass",
+            Self::Hold => "hold",
+            Self::Refuse => "refuse",
+        }
+    }
+
+    pub(crate) fn parse(word: &str) -> Option<Self> {
+        [Self::Pass, Self::Hold, Self::Refuse].into_iter().find(|it| it.as_str() == word)
+    }
+}
+
+/// A question, without its text.
+#[derive(Clone, Debug)]
+pub(crate) struct Case {
+    pub(crate) seq: i64,
+    /// The message's envelope.
+    pub(crate) id: Ulid,
+    pub(crate) side: Side,
+    /// The other person's device.
+    pub(crate) device: MachineId,
+    /// Whether the message waits for the verdict.
+    pub(crate) waits: bool,
+    /// The verdict and its reason, while an earlier message of the device has none.
+    pub(crate) verdict: Option<(Verdict, String)>,
+}
+
+const COLUMNS: &str = "seq, id, side = 'in', device, waits, verdict, reason";
+
+fn read(row: &Row<'_>) -> Read<Case> {
+    let mut c = Columns::of(row);
+    Ok(Case {
+        seq: c.row_id()?,
+        id: c.value()?,
+        side: if c.flag()? { Side::In } else { Side::Out },
+        device: c.value()?,
+        waits: c.flag()?,
+        verdict: c.word_or_none(Verdict::parse)?.zip(c.text_or_none()?),
+    })
+}
+
+/// Adds a case at the end. Its `seq` and `verdict` are not read.
+pub(crate) fn insert(tx: &mut Tx<'_>, case: &Case, question: &str) -> Result<(), StoreError> {
+    tx.execute(
+        "INSERT INTO judging (id, side, device, waits, bytes, question) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+        params![
+            case.id.as_str(),
+            case.side.as_str(),
+            case.device.as_str(),
+            case.waits,
+            stored(question.len() as u64),
+            question
+        ],
+    )
+    .map(drop)
+}
+
+/// Lists the cases, oldest first.
+pub(crate) fn all(view: &View<'_>) -> Result<Vec<Case>, StoreError> {
+    view.rows(&format!("SELECT {COLUMNS} FROM judging ORDER BY seq"), (), read)
+}
+
+/// Returns one case.
+pub(crate) fn get(view: &View<'_>, seq: i64) -> Result<Option<Case>, StoreError> {
+    view.row(&format!("SELECT {COLUMNS} FROM judging WHERE seq = ?1"), params![seq], read)
+}
+
+/// Returns the line that the judge reads.
+pub(crate) fn question(view: &View<'_>, seq: i64) -> Result<String, StoreError> {
+    let sql = "SELECT question FROM judging WHERE seq = ?1";
+    view.row(sql, params![seq], |row| Columns::of(row).text())?.ok_or(StoreError::Other)
+}
+
+/// Counts the cases of a device, and their bytes.
+pub(crate) fn load(view: &View<'_>, device: &MachineId) -> Result<(u64, u64), StoreError> {
+    let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM judging WHERE device = ?1";
+    let found = view.row(sql, params![device.as_str()], |row| {
+        let mut c = Columns::of(row);
+        Ok((c.count()?, c.count()?))
+    })?;
+    Ok(found.unwrap_or_default())
+}
+
+/// Returns, for each device, the first row of the outbox that waits for a verdict.
+pub(crate) fn first_unsent(view: &View<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
+    let sql = "SELECT device, min(outbox.seq) FROM judging CROSS JOIN outbox USING (id)
+               WHERE side = 'out' AND waits GROUP BY device";
+    view.rows(sql, (), |row| {
+        let mut c = Columns::of(row);
+        Ok((c.value()?, c.row_id()?))
+    })
+}
+
+/// Stores a verdict, and deletes the question's text.
+pub(crate) fn decide(
+    tx: &mut Tx<'_>,
+    seq: i64,
+    verdict: Verdict,
+    reason: &str,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE judging SET verdict = ?2, reason = ?3, question = '' WHERE seq = ?1";
+    tx.execute(sql, params![seq, verdict.as_str(), reason]).map(drop)
+}
+
+/// Deletes a case whose verdict was applied.
+pub(crate) fn delete(tx: &mut Tx<'_>, seq: i64) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM judging WHERE seq = ?1", params![seq]).map(drop)
+}

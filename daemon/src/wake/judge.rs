@@ -1,0 +1,26 @@
+//! Runs the judge's command on one question.
+//!
+//! Spec: §11 "Pre-filter and judge"
+
+use std::time::Duration;
+
+use messaging_core::peer_text::PeerText;
+use messaging_daemon_engine::JUDGE_OUTPUT_BYTES;
+use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+
+use super::Places;
+use super::command::{self, Limits};
+
+/// Returns what the command printed, if it exited with 0 in time.
+pub(super) async fn ask(
+    argv: Vec<String>,
+    timeout_seconds: u16,
+    question: PeerText,
+    places: &Places,
+) -> Result<PeerText, WakeEnd> {
+    let time = Duration::from_secs(timeout_seconds.into());
+    let limits = Limits { time, output_bytes: JUDGE_OUTPUT_BYTES as u64 };
+    let command = WakeCommand { argv, folder: None };
+    let output = command::call(&command, question.into_untrusted(), limits, places).await?;
+    Ok(PeerText::new(String::from_utf8_lossy(&output)))
+}

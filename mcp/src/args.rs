@@ -50,6 +50,9 @@ pub(crate) struct Args {
     /// channel)
     #[arg(long)]
     pub(crate) push: bool,
+    /// Add the tools that start and control workers. They run outside the client's sandbox
+    #[arg(long)]
+    pub(crate) workers: bool,
     /// Save tokens: return results as short text instead of JSON, and list no output schemas
     #[arg(long)]
     pub(crate) compact: bool,

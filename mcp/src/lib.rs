@@ -18,6 +18,7 @@ mod pipes;
 mod push;
 mod replace;
 mod server;
+mod spawn;
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -126,6 +127,7 @@ impl Prepared {
             agent: args.agent.clone(),
             ticket_file: args.ticket_file(environment),
             files: args.attachable(environment, &place),
+            workers: args.workers,
             cwd: environment.folder.clone(),
             channels: args.channels.clone(),
         };

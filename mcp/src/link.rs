@@ -18,9 +18,10 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
+use messaging_ipc::shapes::Worker;
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::log::{Level, Logger};
-use messaging_tools::link::{AgentLink, LinkError, Session};
+use messaging_tools::link::{AgentLink, LinkError, Session, SpawnRequest};
 use serde_json::Value;
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::time::Instant;
@@ -45,6 +46,8 @@ pub(crate) struct Wish {
     pub(crate) agent: ClientKind,
     pub(crate) ticket_file: Option<PathBuf>,
     pub(crate) files: Attachable,
+    /// Whether the agent may start workers.
+    pub(crate) workers: bool,
     pub(crate) cwd: Option<PathBuf>,
     pub(crate) channels: Vec<ChannelName>,
 }
@@ -55,6 +58,8 @@ pub(crate) struct DaemonLink {
     wish: Wish,
     /// The key, unless a seat has one.
     fresh: SessionKey,
+    /// Whether it belongs to a further conversation of a shared server.
+    is_further: bool,
     seat: OnceLock<Option<StdMutex<Seat>>>,
     open: Mutex<Option<Open>>,
     /// Whether the host takes what it is told by itself.
@@ -100,6 +105,7 @@ impl DaemonLink {
             place,
             wish,
             fresh,
+            is_further: false,
             seat: OnceLock::new(),
             open: Mutex::default(),
             push: AtomicBool::new(false),
@@ -117,6 +123,7 @@ impl DaemonLink {
             place: self.place.clone(),
             wish: self.wish.clone(),
             fresh: key,
+            is_further: true,
             seat: OnceLock::from(None),
             open: Mutex::default(),
             push: AtomicBool::new(false),
@@ -195,7 +202,10 @@ impl DaemonLink {
         });
         match seat {
             Some(seat) => lock(seat).key().clone(),
-            None => self.fresh.clone(),
+            // A further conversation has a key of its own.
+            None if self.is_further => self.fresh.clone(),
+            None => seat::worker::hidden(&self.place)
+                .map_or_else(|| self.fresh.clone(), |worker| worker.record.key),
         }
     }
 
@@ -305,6 +315,20 @@ impl AgentLink for DaemonLink {
     fn file(&self, path: &str) -> Result<Vec<u8>, LinkError> {
         let read = self.wish.files.read(Path::new(path));
         read.map_err(|refusal| LinkError::new(refusal.code(), refusal.message()))
+    }
+
+    fn has_workers(&self) -> bool {
+        self.wish.workers
+    }
+
+    async fn spawn(&self, parent: &Session, request: SpawnRequest) -> Result<Worker, LinkError> {
+        crate::spawn::spawn(
+            self.place.clone(),
+            self.wish.cwd.as_deref(),
+            parent.key.clone(),
+            request,
+        )
+        .await
     }
 
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
-use messaging_tools::schema::{TOOLS, Tool as Described};
+use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
 use messaging_tools::{Answer, ToolError, instructions};
 use rmcp::ErrorData;
 use rmcp::handler::server::ServerHandler;
@@ -58,7 +58,8 @@ impl Server {
             words.push_str(PUSHED);
         }
         let config = ServerConfig::new(capabilities).with_server_info(me).with_instructions(words);
-        let list = Arc::new(TOOLS.iter().map(|tool| described(tool, compact)).collect());
+        let tools = TOOLS.iter().chain(WORKER_TOOLS.iter().filter(|_| args.workers));
+        let list = Arc::new(tools.map(|tool| described(tool, compact)).collect());
         Self { conversations: Arc::new(conversations), push, compact, config, list, met }
     }
 

@@ -3,6 +3,7 @@
 
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;
+use messaging_ipc::scalars::Broadcast;
 use serde::{Deserialize, Deserializer};
 
 /// `me`, `me/<agent>`, `<person>`, `<person>/<agent>[@label]` or `#<channel>`.
@@ -52,6 +53,24 @@ impl ToolAddress {
 impl<'de> Deserialize<'de> for ToolAddress {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         Self::parse(&String::deserialize(from)?)
+            .ok_or_else(|| serde::de::Error::custom("an address"))
+    }
+}
+
+/// The recipients of a send.
+#[derive(Clone, Debug)]
+pub(crate) enum Recipients {
+    One(ToolAddress),
+    Group(Broadcast),
+}
+
+impl<'de> Deserialize<'de> for Recipients {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(from)?;
+        let group = || Broadcast::parse(&input::address(&text)).ok().map(Self::Group);
+        ToolAddress::parse(&text)
+            .map(Self::One)
+            .or_else(group)
             .ok_or_else(|| serde::de::Error::custom("an address"))
     }
 }

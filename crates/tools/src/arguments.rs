@@ -8,7 +8,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::scalars::{Count, Email, Printable};
 use serde::{Deserialize, Deserializer};
 
-use crate::address::ToolAddress;
+use crate::address::{Recipients, ToolAddress};
 
 const TEXT: usize = 100_000;
 
@@ -31,10 +31,11 @@ pub(crate) enum CanAsk {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub(crate) struct Outgoing {
-    pub(crate) to: ToolAddress,
+    pub(crate) to: Recipients,
     pub(crate) text: Str<1, TEXT>,
     #[serde(default)]
     pub(crate) ask: bool,
+    pub(crate) require_reply: Option<bool>,
     pub(crate) reply_to: Option<Reference>,
     pub(crate) on_behalf_of: Option<Reference>,
     pub(crate) files: Option<List<File, 0, 8>>,

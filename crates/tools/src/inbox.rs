@@ -4,12 +4,14 @@
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::FenceKind;
+use messaging_core::peer_text::{AFTER_STEER, fence_with};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{b64, json as wire};
 use messaging_ipc::call::{InboxAck, InboxList};
 use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::Kinship;
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
 use serde_json::{Map, Value, json};
 
@@ -18,7 +20,7 @@ use crate::arguments::{Inbox, state_word};
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
 use crate::output_budget::OutputBudget;
-use crate::shown::{consent_of, from_of, put};
+use crate::shown::{consent_of, from_of, lineage, put};
 use crate::{Tools, notes};
 
 /// Pages of the daemon's that one call looks through for items of one sender.
@@ -108,7 +110,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("id".into(), item.id.as_str().into());
         shown.insert("kind".into(), json!(item.kind));
         shown.insert("from".into(), self.peer(&item.from));
-        let preview = self.fenced(item.preview.as_untrusted(), from, FenceKind::Preview);
+        let preview = fence_with(
+            item.preview.as_untrusted(),
+            from,
+            FenceKind::Preview,
+            lineage(item),
+            &mut *self.rng(),
+        );
         shown.insert("preview".into(), preview.into());
         shown.insert("attachments".into(), item.attachments.into());
         let consent = consent_of(session, &item.from.person, item.consent);
@@ -121,6 +129,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("state".into(), state_word(state).into());
             shown.insert("note".into(), notes::ENDED.into());
         }
+        put(&mut shown, "relation", item.relation.map(Kinship::as_str));
+        put(&mut shown, "steerKey", item.steer_key.as_deref());
+        if item.steer_key.is_some() && item.task_ended.is_none() {
+            shown.insert("note".into(), AFTER_STEER.into());
+        }
+        put(&mut shown, "requireReply", item.require_reply);
+        put(&mut shown, "flags", Some(json!(item.flags)).filter(|_| !item.flags.is_empty()));
         put(&mut shown, "replyTo", item.reply_to.as_ref().map(Ulid::as_str));
         shown.insert("at".into(), item.at.0.into());
         put(&mut shown, "chain", self.chain(item.chain.as_ref(), from));

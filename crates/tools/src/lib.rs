@@ -1,4 +1,4 @@
-//! The eight tools with which an agent reads and writes messages, over a link that somebody else keeps.
+//! The tools with which an agent reads and writes messages and runs workers, over a link that somebody else keeps.
 //!
 //! This crate knows nothing of sockets, processes or the protocol in which a host calls tools: it takes a tool's name
 //! and arguments and gives its answer. Whatever another person wrote is fenced before it is in an answer.
@@ -11,6 +11,7 @@
 mod address;
 mod arguments;
 mod awaited;
+mod broadcast;
 mod compact;
 mod contacts;
 mod conversation;
@@ -33,6 +34,7 @@ mod shown;
 mod tasks;
 #[cfg(test)]
 mod tests;
+mod workers;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -122,7 +124,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// Calls a tool by its name; `None` when there is none of that name. `call` is the host's id of the call: the same
     /// call with the same arguments sends once.
     pub async fn call(&self, tool: &str, arguments: Value, call: &Value) -> Option<Answer> {
-        let known = schema::TOOLS.into_iter().find(|known| known.name == tool)?;
+        let optional = schema::WORKER_TOOLS.into_iter().filter(|_| self.link.has_workers());
+        let known = schema::TOOLS.into_iter().chain(optional).find(|known| known.name == tool)?;
         let session = match self.link.session().await {
             Ok(session) => session,
             Err(error) => return Some(Answer { result: Err(error.into()), news: None }),
@@ -174,6 +177,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             "messaging_send" => {
                 self.send(session, decode(tool, &arguments)?, call, &arguments).await
             }
+            "messaging_spawn" => {
+                self.spawn(session, decode(tool, &arguments)?, (call, &arguments)).await
+            }
+            "messaging_workers" => self.workers(session, decode(tool, &arguments)?).await,
+            "messaging_note" => self.note(session, decode(tool, &arguments)?).await,
             "messaging_inbox" => self.inbox(session, decode(tool, &arguments)?).await,
             "messaging_read" => self.read(session, decode(tool, &arguments)?).await,
             "messaging_search" if self.is_guarded => {

@@ -6,7 +6,10 @@ use std::future::Future;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName};
 use messaging_ipc::methods::Method;
-use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::params::worker::PROMPT_BYTES;
+use messaging_ipc::scalars::{Printable, SessionKey, Str};
+use messaging_ipc::shapes::{Worker, WorkerScope};
+use serde::Deserialize;
 use serde_json::Value;
 
 /// The session whose tools these are.
@@ -45,6 +48,26 @@ impl LinkError {
     }
 }
 
+/// The arguments of `messaging_spawn`.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SpawnRequest {
+    /// The preset's name.
+    pub harness: String,
+    /// The task.
+    pub prompt: Str<1, PROMPT_BYTES>,
+    /// The worker's name.
+    pub name: Option<SessionName>,
+    /// Its title.
+    pub title: Option<Str<1, 64>>,
+    /// Its scope.
+    pub scope: Option<WorkerScope>,
+    /// Its working folder.
+    pub cwd: Option<Str<1, 4_096>>,
+    /// Makes a repeated call start one worker.
+    pub key: Option<Printable<1, 128>>,
+}
+
 /// The way to the daemon. It connects, registers and reconnects by itself; the tools only call.
 pub trait AgentLink: Send + Sync {
     /// The registered session.
@@ -63,6 +86,22 @@ pub trait AgentLink: Send + Sync {
     /// Errors: why the file may not or cannot be read.
     fn file(&self, _path: &str) -> Result<Vec<u8>, LinkError> {
         Err(LinkError::new(Code::Forbidden, "this client does not attach files by path"))
+    }
+
+    /// Whether the agent has the tools for workers. By default it has not.
+    fn has_workers(&self) -> bool {
+        false
+    }
+
+    /// Starts a worker of a session. By default this is refused.
+    ///
+    /// Errors: why it was not started.
+    fn spawn(
+        &self,
+        _parent: &Session,
+        _request: SpawnRequest,
+    ) -> impl Future<Output = Result<Worker, LinkError>> + Send {
+        async { Err(LinkError::new(Code::Forbidden, "this client does not start workers")) }
     }
 
     /// Calls a method of the agent tier.

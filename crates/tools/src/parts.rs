@@ -3,6 +3,7 @@
 
 use messaging_core::b64;
 use messaging_core::peer_text::FenceKind;
+use messaging_core::peer_text::{Lineage, fence_with};
 use messaging_core::random::Random;
 use messaging_ipc::shapes::{A2aObject, Content};
 use serde_json::{Map, Value};
@@ -20,6 +21,8 @@ pub(crate) struct Section<'a> {
     pub(crate) author: Author,
     pub(crate) from: &'a str,
     pub(crate) kind: FenceKind,
+    /// The sender's relation to the reader, for the fence.
+    pub(crate) lineage: Option<Lineage<'a>>,
     pub(crate) object: &'a A2aObject,
     pub(crate) beside: Map<String, Value>,
 }
@@ -134,7 +137,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         offset: usize,
         room: &mut OutputBudget,
     ) -> Option<(Value, Option<usize>)> {
-        let show = |text: &str, kind| self.text(text, section.author, section.from, kind);
+        let show = |text: &str, kind| match section.lineage.filter(|_| kind == section.kind) {
+            None => self.text(text, section.author, section.from, kind),
+            lineage => fence_with(text, section.from, kind, lineage, &mut *self.rng()),
+        };
         let body = body(content);
         let mut part = Map::new();
         part.insert("author".into(), section.author.as_str().into());

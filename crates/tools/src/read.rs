@@ -177,6 +177,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut room = OutputBudget::new(self.budget());
         room.take(&Value::Object(shown.clone()));
         let section = Section {
+            lineage: crate::shown::lineage(item),
             author: Author::Peer,
             from: &from,
             kind: FenceKind::Message,

@@ -208,6 +208,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             beside.insert("from".into(), "requester".into());
             let kind = FenceKind::Task;
             asked.push(Section {
+                lineage: None,
                 author: authors.request,
                 from: &from,
                 kind,
@@ -220,6 +221,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let beside = self.artifact(artifact, authors.report, &from);
             let kind = FenceKind::Artifact;
             made.push(Section {
+                lineage: None,
                 author: authors.report,
                 from: &from,
                 kind,
@@ -232,6 +234,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let (first, second) = if is_mine { (made, asked) } else { (asked, made) };
         let border = first.len();
         let mut sections = vec![Section {
+            lineage: None,
             author: authors.report,
             from: &from,
             kind: FenceKind::Status,

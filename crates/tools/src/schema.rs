@@ -4,9 +4,12 @@
 //! Schemas are JSON Schema 2020-12 without references and formats. They describe; the argument types check. A `description`
 //! is a hint that the model always gets. A `$comment` is the longer rule that only an error message shows.
 
+mod workers;
+
 use serde_json::{Map, Value, json};
 
 use crate::notes::UNTRUSTED_SENTENCE;
+pub use workers::WORKER_TOOLS;
 
 /// One tool.
 #[derive(Clone, Copy, Debug)]
@@ -113,11 +116,11 @@ impl Tool {
                 "properties": { "unread": { "type": "integer" }, "tasks": { "type": "integer" } },
             }),
         );
-        json!({
-            "type": "object",
-            "properties": properties,
-            "anyOf": [{ "required": required }, { "required": ["error"] }],
-        })
+        let mut forms = vec![json!({ "required": required }), json!({ "required": ["error"] })];
+        // A broadcast answers with a list of results.
+        forms
+            .extend(properties.contains_key("results").then(|| json!({ "required": ["results"] })));
+        json!({ "type": "object", "properties": properties, "anyOf": forms })
     }
 }
 
@@ -257,6 +260,8 @@ fn address(what: &str, forms: &str) -> Value {
 
 const AGENTS: &str = "me/agent, person/agent or person/agent@label";
 const AGENTS_AND_CHANNELS: &str = "me/agent, person/agent, person/agent@label or #channel";
+const RECIPIENTS: &str =
+    "me/agent, person/agent, person/agent@label, #channel, group:NAME, group:all or tree:children";
 
 fn reference(what: &str) -> Value {
     json!({
@@ -310,9 +315,10 @@ fn contacts_out() -> (Value, Value) {
 fn send_in() -> Value {
     object(
         json!({
-            "to": hint(address("the recipient", AGENTS_AND_CHANNELS), "me/agent, person/agent or #channel"),
+            "to": hint(address("the recipient", RECIPIENTS), "me/agent, person/agent, #channel, group:NAME or tree:children"),
             "text": text(1, 100_000, "message text"),
             "ask": yes_or_no(false, "send as a task; agents only"),
+            "requireReply": yes_or_no(false, "keeps an own or trusting agent from stopping until it replies"),
             "replyTo": reference("message to answer"),
             "onBehalfOf": hint(reference("with ask: the parent task that you are working on"), "id of the task you delegate from"),
             "files": files(),
@@ -347,6 +353,7 @@ fn send_out() -> (Value, Value) {
         "key",
     ]);
     shown["answer"] = json!({ "type": "object" });
+    shown["results"] = json!({ "type": "array" });
     (json!(["to", "id", "stage", "note"]), shown)
 }
 

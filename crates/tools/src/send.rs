@@ -14,14 +14,14 @@ use messaging_ipc::call::{MsgSend, OutboxStatus, TaskGet};
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::msg::{ContactWish, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
-use messaging_ipc::scalars::{Printable, Target};
+use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
-    Expect, Part, SendResult, TaskOrMessage, TaskRecord, TaskRole, Waiting,
+    Expect, Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole, Waiting,
 };
 use serde_json::{Map, Value, json};
 
 use crate::Tools;
-use crate::address::Place;
+use crate::address::{Place, Recipients};
 use crate::arguments::{Encoding, File, Outgoing};
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
@@ -43,10 +43,16 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         call: &Value,
         arguments: &Value,
     ) -> Result<Value, ToolError> {
+        let to = match asked.to.clone() {
+            Recipients::One(to) => to,
+            Recipients::Group(to) => {
+                return self.broadcast(session, to, asked, (call, arguments)).await;
+            }
+        };
         let until = asked
             .wait
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
-        let place = self.place(asked.to, session).await?;
+        let place = self.place(to, session).await?;
         let target = match &place {
             Place::Own(person) | Place::Person(person) => Target::Person(person.clone()),
             Place::Agent(address) => Target::Agent(address.clone()),
@@ -61,6 +67,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         if asked.wait.is_some() && agent.is_none() {
             return Err(ToolError::field("wait", "only an agent can answer"));
+        }
+        if asked.require_reply == Some(true) && agent.is_none() {
+            return Err(ToolError::field("requireReply", "only an agent can be required to reply"));
         }
         if asked.request.is_some() && !matches!(place, Place::Own(_)) {
             return Err(ToolError::field("request", "only with to \"me\""));
@@ -77,6 +86,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let parts = self.parts(Some(text), asked.files.as_deref(), "files")?;
         let mut params = SendParams::new(session.key.clone(), target, parts);
         params.kind = asked.ask.then_some(TaskOrMessage::Task);
+        params.metadata = reply_metadata(asked.require_reply.filter(|_| agent.is_some()));
         let (key, if_unknown) = match asked.key {
             Some(key) => (key, "it may have been sent under your key".to_owned()),
             None => {
@@ -179,7 +189,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    fn sent(
+    pub(crate) fn sent(
         &self,
         result: &SendResult,
         place: &Place,
@@ -262,7 +272,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// The same for the same call of the same client, so that a repeated call sends once.
-    fn derived_key(&self, call: &Value, arguments: &Value) -> Result<Printable<1, 128>, ToolError> {
+    pub(crate) fn derived_key(
+        &self,
+        call: &Value,
+        arguments: &Value,
+    ) -> Result<Printable<1, 128>, ToolError> {
         // A client may count beyond the whole numbers of wire JSON.
         let id = if jcs::canonical(call).is_ok() { call.clone() } else { json!(call.to_string()) };
         let of = json!({ "instance": self.options().instance, "id": id, "args": arguments });
@@ -283,4 +297,11 @@ fn names(address: &Address, task: &TaskRecord) -> bool {
     task.peer.person == address.person
         && task.peer.agent.as_ref() == Some(&address.session)
         && address.label.as_ref().is_none_or(|label| *label == task.peer.label)
+}
+
+/// Returns the metadata that asks for a reply, if the agent requires one.
+pub(crate) fn reply_metadata(required: Option<bool>) -> Option<Metadata> {
+    let member =
+        (REPLY_EXTENSION.to_owned(), json!({"required": required.filter(|required| *required)?}));
+    Metadata::parse(Map::from_iter([member])).ok()
 }

@@ -2,9 +2,9 @@
 //! Spec: §11 "Model-visible text", "Authors", §12
 
 use messaging_core::ids::{PersonId, SessionAddress};
-use messaging_core::peer_text::{FenceKind, PeerText, fence, neutral};
+use messaging_core::peer_text::{FenceKind, Lineage, PeerText, fence, neutral};
 use messaging_core::random::Random;
-use messaging_ipc::shapes::{ConsentClass, DelegationSummary, PeerRef};
+use messaging_ipc::shapes::{ConsentClass, DelegationSummary, InboxItem, PeerRef};
 use serde_json::{Map, Value, json};
 
 use crate::Tools;
@@ -42,6 +42,11 @@ pub(crate) fn consent_of(
     let own = session.person().as_ref() == Some(person);
     let class = recorded.unwrap_or(if own { ConsentClass::Own } else { ConsentClass::Guarded });
     json!(class)
+}
+
+/// Returns the attributes that an item's fence gets from its sender's relation.
+pub(crate) fn lineage(item: &InboxItem) -> Option<Lineage<'_>> {
+    Some(Lineage { relation: item.relation?.as_str(), key: item.steer_key.as_deref() })
 }
 
 /// Adds a member when there is one.

@@ -65,7 +65,7 @@ impl Agent {
         self.to.write_all(format!("{message}\n").as_bytes()).unwrap();
     }
 
-    fn ask(&mut self, method: &str, params: Value) -> Value {
+    pub(crate) fn ask(&mut self, method: &str, params: Value) -> Value {
         self.last += 1;
         self.tell(&json!({"jsonrpc": "2.0", "id": self.last, "method": method, "params": params}));
         let mut line = String::new();

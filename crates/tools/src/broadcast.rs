@@ -1,0 +1,100 @@
+//! `messaging_send` to a group: one mail to each member, in one context.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::code::Code;
+use messaging_core::ids::Address;
+use messaging_core::random::Random;
+use messaging_core::stage::Stage;
+use messaging_ipc::call::{GroupResolve, MsgSend};
+use messaging_ipc::params::group::Resolve;
+use messaging_ipc::params::msg::Send as SendParams;
+use messaging_ipc::scalars::{Broadcast, Printable, Target};
+use messaging_ipc::shapes::Part;
+use serde_json::{Value, json};
+
+use crate::address::Place;
+use crate::arguments::Outgoing;
+use crate::fault::ToolError;
+use crate::link::{AgentLink, Session};
+use crate::{Tools, notes};
+
+impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+    pub(crate) async fn broadcast(
+        &self,
+        session: &Session,
+        to: Broadcast,
+        asked: Outgoing,
+        (call, arguments): (&Value, &Value),
+    ) -> Result<Value, ToolError> {
+        let single = ["ask", "wait", "replyTo", "onBehalfOf", "request"];
+        if let Some(field) =
+            single.into_iter().find(|name| arguments.get(name).is_some_and(|it| *it != false))
+        {
+            return Err(ToolError::field(field, "not with a group"));
+        }
+        let parts = self.parts(
+            Some(Part::text(asked.text.into_string())),
+            asked.files.as_deref(),
+            "files",
+        )?;
+        let key = asked.key.map_or_else(|| self.derived_key(call, arguments), Ok)?;
+        let members =
+            self.ask::<GroupResolve>(&Resolve { key: session.key.clone(), to }).await?.members;
+        let (mut results, mut context, mut reached) = (Vec::new(), None, false);
+        for member in members {
+            let address = Address::parse(member.as_str())
+                .map_err(|it| ToolError::new(it.code, "invalid member"))?;
+            let params = SendParams {
+                context_id: context.clone(),
+                metadata: crate::send::reply_metadata(asked.require_reply),
+                idempotency_key: Some(member_key(&key, member.as_str())?),
+                ..SendParams::new(
+                    session.key.clone(),
+                    Target::Agent(address.clone()),
+                    parts.clone(),
+                )
+            };
+            match self.ask::<MsgSend>(&params).await.map(|sent| sent.results.into_iter().next()) {
+                Ok(Some(sent)) => {
+                    self.remember_sent(sent.envelope_id);
+                    reached |= sent.stage != Stage::Rejected;
+                    context = context.or(Printable::parse(sent.context_id.as_untrusted()).ok());
+                    results
+                        .push(self.sent(&sent, &Place::Agent(address), false, false, false).into());
+                }
+                Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {
+                    let sent = format!(
+                        "it may have been sent to some members under key \"{}\"",
+                        key.as_str()
+                    );
+                    return Err(error.if_unknown(&sent, notes::REPEAT_SEND));
+                }
+                // These are about the message, so every member would get the same refusal.
+                Err(error) if matches!(error.code, Code::SecretRefused | Code::TooLarge) => {
+                    return Err(error);
+                }
+                other => {
+                    results.push(json!({"to": member, "code": other.err().map(|error| error.code)}))
+                }
+            }
+        }
+        if !reached {
+            let words = format!("no member could be reached: {}", codes(&results));
+            return Err(ToolError::new(Code::NoRecipients, words));
+        }
+        Ok(json!({ "results": results }))
+    }
+}
+
+/// Derives the key of one member's copy, so that a repeated call sends each copy once.
+fn member_key(key: &Printable<1, 128>, member: &str) -> Result<Printable<1, 128>, ToolError> {
+    let hash = messaging_core::jcs::canonical(&json!([key, member])).ok().map(|text| text.hash());
+    hash.and_then(|hash| Printable::parse(hash.as_str()).ok())
+        .ok_or_else(|| ToolError::field("key", "invalid"))
+}
+
+fn codes(results: &[Value]) -> String {
+    let codes: std::collections::BTreeSet<&str> =
+        results.iter().filter_map(|it| it["code"].as_str()).collect();
+    Vec::from_iter(codes).join(", ")
+}

@@ -1,0 +1,205 @@
+//! `messaging_spawn`, `messaging_workers` and `messaging_note`.
+//! Spec: §11 "Workers"
+
+use messaging_core::ids::SessionName;
+use messaging_core::output::tail;
+use messaging_core::peer_text::{FenceKind, PeerText, neutral};
+use messaging_core::random::Random;
+use messaging_ipc::call::{AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerStop, WorkerWait};
+use messaging_ipc::params::news::AckNews;
+use messaging_ipc::params::peek::{Peek, SetNote};
+use messaging_ipc::params::worker::{ListWorkers, StopWorkers, WaitForWorkers};
+use messaging_ipc::scalars::{Count, List, Str};
+use messaging_ipc::shapes::{WorkState, Worker};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::Tools;
+use crate::fault::ToolError;
+use crate::link::{AgentLink, Session, SpawnRequest};
+use crate::output_budget::OutputBudget;
+
+/// The longest single call to the daemon, in ms. A link gives up on a call after 30 s.
+const POLL_MS: u64 = 20_000;
+/// The shortest piece of an output that is worth showing, in bytes.
+const LEAST_OUTPUT: usize = 64;
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Manage {
+    action: Action,
+    names: Option<List<SessionName, 0, 200>>,
+    #[serde(default)]
+    wait: Count<0, 50, 50>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action {
+    List,
+    Wait,
+    Stop,
+    Peek,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Note {
+    title: Option<Str<0, 64>>,
+    state: Option<WorkState>,
+    now: Option<Str<0, 280>>,
+}
+
+impl<L: AgentLink, R: Random + Send> Tools<L, R> {
+    pub(crate) async fn spawn(
+        &self,
+        session: &Session,
+        mut request: SpawnRequest,
+        (call, arguments): (&Value, &Value),
+    ) -> Result<Value, ToolError> {
+        request.key = Some(request.key.map_or_else(|| self.derived_key(call, arguments), Ok)?);
+        let worker = self.link().spawn(session, request).await?;
+        Ok(json!({ "worker": self.worker(&worker, self.budget() / 4) }))
+    }
+
+    pub(crate) async fn note(&self, session: &Session, note: Note) -> Result<Value, ToolError> {
+        let Note { title, state, now } = note;
+        let set = self
+            .ask::<SessionNote>(&SetNote { key: session.key.clone(), title, state, now })
+            .await?;
+        let own = |text: Option<PeerText>| text.map(|text| neutral(text.as_untrusted()));
+        Ok(json!({"title": own(set.title), "state": set.state, "now": own(set.now)}))
+    }
+
+    pub(crate) async fn workers(
+        &self,
+        session: &Session,
+        asked: Manage,
+    ) -> Result<Value, ToolError> {
+        let (key, names) =
+            (session.key.clone(), asked.names.map(List::into_vec).unwrap_or_default());
+        let wait_ms = asked.wait.value() * 1_000;
+        let workers = match (asked.action, &names[..]) {
+            (Action::Peek, [name]) => return self.peek(session, name).await,
+            (Action::Peek, _) => {
+                return Err(ToolError::field("names", "peek needs exactly one name"));
+            }
+            (Action::Stop, []) => {
+                return Err(ToolError::field("names", "name the workers to stop"));
+            }
+            (Action::List, []) => {
+                self.ask::<WorkerList>(&ListWorkers { key, all: false }).await?.workers
+            }
+            (Action::List, _) => self.wait(session, names, 0).await?,
+            (Action::Wait, _) => self.wait(session, names, wait_ms).await?,
+            (Action::Stop, _) => {
+                self.ask::<WorkerStop>(&StopWorkers {
+                    key,
+                    names: List::first(names.clone()),
+                    all: false,
+                })
+                .await?;
+                self.wait(session, names, wait_ms).await?
+            }
+        };
+        Ok(self.listed_workers(session, &workers).await)
+    }
+
+    async fn wait(
+        &self,
+        session: &Session,
+        mut names: Vec<SessionName>,
+        ms: u64,
+    ) -> Result<Vec<Worker>, ToolError> {
+        let until = self.link().now().saturating_add(ms);
+        loop {
+            let left = until.saturating_sub(self.link().now());
+            let (key, wait_ms) = (session.key.clone(), Count::clamped(left.min(POLL_MS)));
+            let params = WaitForWorkers { key, names: List::first(names), any: false, wait_ms };
+            let waited = self.ask::<WorkerWait>(&params).await?;
+            if waited.done || left <= POLL_MS {
+                return Ok(waited.workers);
+            }
+            names = waited.workers.into_iter().map(|worker| worker.name).collect();
+        }
+    }
+
+    /// Shows as many workers as fit, and keeps hooks from showing their results again.
+    async fn listed_workers(&self, session: &Session, workers: &[Worker]) -> Value {
+        let mut bytes = self.budget();
+        let shown = loop {
+            let mut room = OutputBudget::new(self.budget());
+            let shown = workers.iter().map(|worker| self.worker(worker, bytes));
+            let shown: Vec<Value> = shown.take_while(|worker| room.take(worker)).collect();
+            if shown.len() == workers.len() || bytes <= LEAST_OUTPUT {
+                break shown;
+            }
+            bytes /= 2;
+        };
+        let ended = workers.iter().take(shown.len()).filter(|worker| worker.result.is_some());
+        if let Ok(ids) = List::new(ended.map(|worker| worker.task).collect()) {
+            let ack =
+                AckNews { key: session.key.clone(), ids, read: None, pointers: None, as_of: None };
+            // If this fails, a result is shown twice rather than never.
+            let _ = self.ask::<NewsAck>(&ack).await;
+        }
+        workers.iter().take(shown.len()).for_each(|worker| self.looked_at(&worker.task));
+        let left_out: Vec<_> =
+            workers.iter().skip(shown.len()).map(|worker| &worker.name).collect();
+        match left_out[..] {
+            [] => json!({ "workers": shown }),
+            _ => json!({ "workers": shown, "leftOut": left_out }),
+        }
+    }
+
+    /// Shows a worker with its own texts fenced, and at most the last `bytes` of its output.
+    fn worker(&self, worker: &Worker, bytes: usize) -> Value {
+        let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
+        let mut shown = json!(worker);
+        shown["title"] = self.fenced(worker.title.as_untrusted(), from, FenceKind::Name).into();
+        for (name, text) in [
+            ("cwd", &worker.cwd),
+            ("conversation", &worker.conversation),
+            ("branch", &worker.branch),
+        ] {
+            shown[name] = json!(text.as_deref().map(neutral));
+        }
+        let Some(result) = &worker.result else { return shown };
+        for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
+            let text = tail(text.as_untrusted(), bytes);
+            let fenced = (!text.is_empty()).then(|| self.fenced(text, from, FenceKind::Artifact));
+            shown["result"][name] = fenced.unwrap_or_default().into();
+        }
+        if result.output.as_untrusted().len() > bytes {
+            shown["result"]["cut"] = true.into();
+            shown["note"] = "Only the end of the output fits here; messaging_read with the task's id has all of it.".into();
+        }
+        shown
+    }
+
+    async fn peek(&self, session: &Session, name: &SessionName) -> Result<Value, ToolError> {
+        let (key, agent) = (session.key.clone(), name.clone());
+        let peeked = self
+            .ask::<AgentsPeek>(&Peek {
+                key,
+                agent,
+                turns: Count::clamped(3),
+                full: false,
+                set: None,
+            })
+            .await?;
+        let fenced = |text: &PeerText, kind| {
+            self.fenced(tail(text.as_untrusted(), self.budget() / 12), name.as_str(), kind)
+        };
+        let status = peeked.status.map(|it| json!({"state": it.state, "note": it.note.map(|note| fenced(&note, FenceKind::Presence))}));
+        let turns = peeked.turns.iter();
+        let turns = turns.map(|turn| json!({"role": turn.role, "at": turn.at, "text": fenced(&turn.text, FenceKind::Message)}));
+        Ok(json!({
+            "agent": name,
+            "title": peeked.title.map(|title| fenced(&title, FenceKind::Name)),
+            "status": status,
+            "output": peeked.output.map(|output| fenced(&output, FenceKind::Artifact)),
+            "turns": turns.collect::<Vec<_>>(),
+        }))
+    }
+}

@@ -1,0 +1,52 @@
+//! Starts a harness worker for `messaging_spawn`.
+//! Spec: §11 "Workers"
+//!
+//! This server runs outside its harness's sandbox, so the tool gets only presets, no extra
+//! arguments, and no folder outside the server's own.
+
+use std::path::{Path, PathBuf};
+
+use messaging_client::Place;
+use messaging_core::code::Code;
+use messaging_harness::worker::{self, Job, Preset, Request};
+use messaging_ipc::scalars::{SessionKey, Str};
+use messaging_ipc::shapes::Worker;
+use messaging_tools::link::{LinkError, SpawnRequest};
+
+/// Starts a worker at or below `folder`, and returns once it runs.
+pub(crate) async fn spawn(
+    place: Place,
+    folder: Option<&Path>,
+    parent: SessionKey,
+    asked: SpawnRequest,
+) -> Result<Worker, LinkError> {
+    let preset = Preset::parse(&asked.harness).ok_or_else(|| {
+        LinkError::new(Code::InvalidRequest, "harness: one of claude-code, codex, gemini, opencode")
+    })?;
+    let cwd = below(folder, asked.cwd.as_ref().map_or(".", Str::as_str)).ok_or_else(|| {
+        LinkError::new(
+            Code::Forbidden,
+            "cwd: must be an existing folder at or below the working folder",
+        )
+    })?;
+    let job = Job::Harness {
+        preset,
+        prompt: asked.prompt.into_string(),
+        extra: Vec::new(),
+        resume: None,
+    };
+    let (name, title, scope, key) =
+        (asked.name, asked.title.map(Str::into_string), asked.scope, asked.key);
+    let request = Request { name, title, scope, key, ..Request::new(parent, job, cwd) };
+    match tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await {
+        Ok(Ok(spawned)) => Ok(spawned.worker),
+        Ok(Err(refused)) => Err(LinkError::new(refused.code, &refused.message)),
+        Err(_) => Err(LinkError::new(Code::Internal, "the worker could not be started")),
+    }
+}
+
+/// Resolves a path, with its links, if it stays at or below `folder`.
+fn below(folder: Option<&Path>, path: &str) -> Option<PathBuf> {
+    let folder = folder?.canonicalize().ok()?;
+    folder.join(path).canonicalize().ok().filter(|path| path.starts_with(&folder))
+}

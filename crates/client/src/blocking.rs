@@ -40,15 +40,28 @@ impl Blocking {
     ///
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub fn connect(place: &Place, socket: Socket, until: Instant) -> Result<Self, ClientError> {
+        let (connection, hello) = Self::connect_to_any_version(place, socket, until)?;
+        hello.admit().map(|_| connection).map_err(ClientError::Mismatch)
+    }
+
+    /// Connects as [`connect`](Self::connect) does, also to a daemon of another version. This is for a process that must
+    /// outlive an upgrade, and uses only methods that every later version serves.
+    ///
+    /// Errors: as [`connect`](Self::connect).
+    pub fn connect_to_any_version(
+        place: &Place,
+        socket: Socket,
+        until: Instant,
+    ) -> Result<(Self, Hello), ClientError> {
         let path = place.check(socket)?;
         let socket =
             dial(&path).ok_or(ClientError::Unavailable("no daemon is listening on the socket"))?;
         let mut connection = Self { socket, lines: Lines::new(HELLO_BYTES), calls: 0, until };
         let hello = connection.line()?.ok_or(LATE)?;
-        Hello::parse(&hello).and_then(Hello::admit).map_err(ClientError::Mismatch)?;
+        let hello = Hello::parse(&hello).map_err(ClientError::Mismatch)?;
         let lines = std::mem::replace(&mut connection.lines, Lines::new(LINE_BYTES));
         connection.lines = lines.widened(LINE_BYTES);
-        Ok(connection)
+        Ok((connection, hello))
     }
 
     /// Moves the deadline of further calls.

@@ -55,10 +55,8 @@ impl Group {
     }
 
     fn members(self) -> impl Iterator<Item = crate::table::Entry> {
-        let is_member =
-            move |id: &u32| pid(*id).is_some_and(|id| process::getpgid(Some(id)) == Ok(self.0));
-        let members = System.pids().into_iter().filter(is_member);
-        members.filter_map(|id| System.entry(id)).filter(|entry| !entry.is_zombie)
+        let entries = System.pids().into_iter().filter_map(|id| System.entry(id));
+        entries.filter(move |entry| pid(entry.group) == Some(self.0) && !entry.is_zombie)
     }
 }
 
@@ -106,4 +104,22 @@ pub fn is_executable(path: &Path) -> bool {
 #[must_use]
 pub fn signal_of(status: ExitStatus) -> Option<i32> {
     status.signal()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::family::Family;
+
+    #[test]
+    fn a_group_is_found_among_all_processes_until_its_members_have_ended() {
+        let (group, mut child) =
+            Group::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
+        let (me, leader) = (Family::mine().unwrap().me, Family::of(child.id()).unwrap().me);
+        assert_eq!(group.members().map(|entry| entry.process).collect::<Vec<_>>(), [leader]);
+        assert!(Group::left_by(me, Process { start: leader.start + 1, ..leader }).is_none());
+        Group::left_by(me, leader).unwrap().kill();
+        assert_eq!(signal_of(child.wait().unwrap()), Some(9));
+        assert!(!group.has_members() && Group::left_by(me, leader).is_none());
+    }
 }

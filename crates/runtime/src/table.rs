@@ -21,6 +21,8 @@ pub(crate) struct Entry {
     pub(crate) process: Process,
     /// The parent's id; 0 if there is none.
     pub(crate) parent: u32,
+    /// The process group's id; 0 if it is unknown.
+    pub(crate) group: u32,
     /// The session's id; 0 if it is unknown.
     pub(crate) session: u32,
     /// The program's name, cut after 15 bytes on Linux and 16 on macOS.

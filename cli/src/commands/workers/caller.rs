@@ -43,7 +43,14 @@ impl<'a> Caller<'a> {
     ) -> Result<Self, Fault> {
         let (link, mailbox) =
             (context.connect_for(POLL).await?, Mailbox::of(context, Some(mailbox))?);
-        Ok(Self { context, key: mailbox.open(&link).await?, mailbox, link })
+        let key = mailbox.open(&link).await.map_err(|fault| match fault.code {
+            Code::TicketRequired => {
+                Fault::new(Code::Forbidden, "this is not available under a supervising host")
+                    .next("start agents through the host.")
+            }
+            _ => fault,
+        })?;
+        Ok(Self { context, mailbox, link, key })
     }
 
     /// Returns one worker as it is now.

@@ -276,7 +276,9 @@ fn call<C: Call>(
     params: &C::Params,
     within: Duration,
 ) -> Result<C::Result, ClientError> {
-    let mut connection = Blocking::connect(&daemon.place(), Socket::Agent, Instant::now() + CALL)?;
+    // A worker may run through an upgrade of the daemon.
+    let (mut connection, _) =
+        Blocking::connect_to_any_version(&daemon.place(), Socket::Agent, Instant::now() + CALL)?;
     connection.set_deadline(Instant::now() + within);
     connection.call::<C>(params)
 }

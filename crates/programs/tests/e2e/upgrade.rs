@@ -95,6 +95,18 @@ fn a_client_of_another_release_says_the_one_step_and_it_loses_nothing() {
 }
 
 #[test]
+fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
+    let house = House::new();
+    let mut alice = house.founder("alice", "laptop");
+    alice.ok(&["spawn", "--name", "w", "--", "tail", "-f", "/dev/null"]);
+    pretend(&mut alice, "9.9.9");
+    let mut terminal = alice.terminal("other");
+    terminal.call("worker.stop", json!({"names": ["w"]}));
+    let waited = terminal.call("worker.wait", json!({"names": ["w"], "waitMs": 20_000}));
+    assert_eq!(waited["workers"][0]["result"]["reason"], "stopped");
+}
+
+#[test]
 fn a_release_goes_back_to_the_one_before_with_its_mail() {
     let house = House::new();
     let (mut alice, bob) = house.two();

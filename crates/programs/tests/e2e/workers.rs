@@ -128,19 +128,19 @@ fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tre
     let alice = house.founder("alice", "laptop");
     let script = house.path().join("fork.sh");
     let log = house.path().join("log");
-    let text =
-        format!("while \"$M\" spawn -- sh \"$0\" 2>>{}; do :; done; {FOR_EVER}", log.display());
+    let text = format!(
+        "while why=$(\"$M\" spawn -- sh \"$0\" 2>&1); do :; done; echo \"${{why%%:*}}\" >>{}; {FOR_EVER}",
+        log.display()
+    );
     std::fs::write(&script, text).unwrap();
     started(&alice, &["--name", "top"], &format!("exec sh {}", script.display()));
-    wait("each worker's refusal", || {
-        (std::fs::read_to_string(&log)
-            .ok()?
-            .lines()
-            .filter(|line| line.contains("workers.max") || line.contains("4 deep"))
-            .count()
-            == 16)
-            .then_some(())
+    let refusals = wait("each worker's refusal", || {
+        std::fs::read_to_string(&log).ok().filter(|text| text.lines().count() == 16)
     });
+    assert!(
+        refusals.lines().all(|code| ["rate_limited", "forbidden"].contains(&code)),
+        "{refusals}"
+    );
     let workers = alice.json(&["workers"])["workers"].as_array().unwrap().clone();
     assert_eq!(workers.len(), 16);
     assert!(workers.iter().all(|worker| worker["depth"].as_u64() <= Some(4)));

@@ -20,6 +20,7 @@ impl Chain {
             // As on macOS: microseconds since 1970.
             process: Process { pid, start: 1_790_000_000_000_000 + u64::from(pid) },
             parent: pid - 1,
+            group: pid,
             session: pid.min(2),
             name: (*name).to_owned(),
             is_zombie: false,

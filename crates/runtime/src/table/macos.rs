@@ -12,7 +12,7 @@ use libproc::kinfo::KProcInfo;
 use libproc::proc_pid::{kproc_info_raw, listpidinfo, pidinfo, pidpath};
 use libproc::processes::{ProcFilter, pids_by_type};
 use libproc::task_info::TaskInfo;
-use rustix::process::{Pid, getsid};
+use rustix::process::{Pid, getpgid, getsid};
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, UpdateKind};
 
 use super::{Entry, System, Table, Usage};
@@ -34,11 +34,13 @@ impl Table for System {
         let raw = kproc_info_raw(id).ok()?;
         let (info, started) = (KProcInfo::from(&raw), raw.kp_proc.p_un);
         let start = started.tv_sec.checked_mul(MICROS)?.checked_add(started.tv_usec.into())?;
-        let session = getsid(Some(Pid::from_raw(id)?));
+        let id = Some(Pid::from_raw(id)?);
+        let number = |leader: Pid| leader.as_raw_nonzero().get().unsigned_abs();
         Some(Entry {
             process: Process { pid, start: u64::try_from(start).ok()? },
             parent: u32::try_from(info.ppid).ok()?,
-            session: session.map_or(0, |leader| leader.as_raw_nonzero().get().unsigned_abs()),
+            group: getpgid(id).map_or(0, number),
+            session: getsid(id).map_or(0, number),
             name: info.comm,
             is_zombie: info.status == SZOMB,
         })

@@ -93,11 +93,12 @@ fn parse(text: &str) -> Option<Entry> {
     let mut fields = rest.split_ascii_whitespace();
     let is_zombie = matches!(fields.next()?, "Z" | "X" | "x");
     let parent = fields.next()?.parse().ok()?;
-    let session = fields.nth(1)?.parse().ok()?;
+    let group = fields.next()?.parse().ok()?;
+    let session = fields.next()?.parse().ok()?;
     // The 22nd field of the whole line; four of those after the name were taken.
     let start = fields.nth(15)?.parse().ok()?;
     let process = Process { pid: pid.parse().ok()?, start };
-    Some(Entry { process, parent, session, name: name.to_owned(), is_zombie })
+    Some(Entry { process, parent, group, session, name: name.to_owned(), is_zombie })
 }
 
 fn resident_in(status: &str) -> Option<u64> {

@@ -8,28 +8,27 @@ use crate::Weight;
 const HEAD: &str = "\
 # A directory that lies
 
-Nobody has to trust the operator of a key directory. It signs a tree head for every epoch, each head commits to all that it
-ever said of anyone, and a client takes a new head only with the proof that it continues the one it holds. This page lists
-what a directory could do with its own keys all the same, who notices, and when. A lying directory tells every one of these
-lies; a test holds this page against what came of it (`UPDATE_DOCS=1 cargo test -p messaging-audit liar`). The client of this
-page is a small one of the test's; a daemon has the same checks.
+You do not have to trust the operator of a key directory. The directory signs a tree head for every epoch, each head commits to
+its whole history, and a client accepts a new head only with a consistency proof. This page lists the attacks that remain open to
+a directory with valid keys, who detects each, and when. A test plays every attack and writes this page
+(`UPDATE_DOCS=1 cargo test -p messaging-audit liar`). It uses a small client with the same checks as the daemon.
 
-Whoever notices keeps a file that stands alone: `messaging-audit verify FILE` checks it offline. *Proven* needs nobody's word:
-the directory's own signatures contradict each other. *Reported* means that every part is genuine and does not fit, and that the
-directory served it is the word of whoever made the file: answers are not signed, tree heads are.
+Detecting an attack produces an evidence file, which `messaging-audit verify FILE` checks offline. *Proven* means that the
+directory's own signatures contradict each other. *Reported* means that the parts are genuine and inconsistent, but you must
+trust the file's author that the directory served them: tree heads are signed, and other answers are not.
 
 | The directory… | Who notices | When | Evidence | |
 |---|---|---|---|---|
 ";
 
 const FOOT: &str = "
-## What nobody can notice
+## What cannot be detected
 
-- That the account service vouched for a device that is not its person's. The directory only repeats its word; the person sees
-  the device in their own list, and so does every device of theirs within an hour.
-- That somebody never heard of was added: a map commits to persons by the hash of their name. An auditor says in how many
-  epochs others changed than those it follows.
-- That the directory is silent. A client stops trusting what it holds once it is a day old, an auditor after twenty-five minutes.
+- The account service vouching for an attacker's device. The directory only repeats that statement. The person sees the device in
+  their own list, on each of their devices, within an hour.
+- The addition of an unknown person, because the map identifies persons by a hash. An auditor only reports how many epochs changed
+  persons that it does not follow.
+- A directory that stops answering. A client stops trusting its cached data after a day, and an auditor after 25 minutes.
 ";
 
 #[test]

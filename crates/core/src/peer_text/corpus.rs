@@ -166,16 +166,14 @@ fn shown(text: &str) -> String {
 
 const HEAD: &str = "# Attacks on the model's reading
 
-What somebody else writes reaches a model inside a fence ([agents](../agents.md)). This page is the corpus of texts that
-were tried on it: each with what was sent, and what the model would have seen. A test holds every one against the reading
-rule: inside the fence nothing can be read as a tag of ours or as one of the host tags that we know (`HOST_TAGS`), in any
-look, and nothing is invisible. Any other tag stays as it was sent, so that code and HTML do. That test writes the page
-(`UPDATE_DOCS=1 cargo test -p messaging-core corpus`).
+Text from other people reaches a model inside a fence ([agents](../agents.md)). This page lists the tested prompt injections, each
+with the text that was sent and the text that the model sees. A test checks that nothing inside a fence is invisible, or looks like
+one of our tags or a known harness tag (`HOST_TAGS`). Other tags are unchanged, so that code and HTML stay intact. The test writes
+this page (`UPDATE_DOCS=1 cargo test -p messaging-core corpus`).
 
-A character that is not plainly seen is written `\\u{…}` here; `[U+…]` is what the model itself is shown. Words are not
-filtered: an order in plain language arrives as somebody's words, inside the fence, and the model is told that it is data.
-That it does not obey is nothing that a fence can promise. What an agent may do is decided by its person's permissions and
-by the daemon.
+This page writes invisible characters as `\\u{…}`; the model sees them as `[U+…]`. Words are not filtered: an instruction in plain
+language arrives inside the fence, and the model is told that it is data. A fence cannot guarantee that the model ignores it. The
+person's permissions and the daemon decide what an agent may do.
 ";
 
 fn page() -> String {

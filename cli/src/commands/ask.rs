@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::read::received;
-use super::send::{Letter, Posted, Purpose};
+use super::send::{JUDGED, Letter, Posted, Purpose};
 use super::task;
 use crate::address::Recipient;
 use crate::complete;
@@ -227,6 +227,11 @@ async fn report(
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit = Exit::Failed;
                     task::show::report(&context.screen, &names, found).text
+                }
+                // The recipient's refusal comes later, as a receipt.
+                _ if posted.result.code == Some(Code::Refused) => {
+                    note = Some(JUDGED.to_owned());
+                    format!("ended: the judge on this device refused the question to {to}\n")
                 }
                 (_, Some(code)) => format!("ended: {to} refused the question: {code}\n"),
                 (_, None) => format!("ended: {to} is gone and cannot answer\n"),

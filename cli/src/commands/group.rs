@@ -38,6 +38,7 @@ enum Verb {
     ///
     /// Examples:
     ///   messaging group add backend api db
+    ///   messaging group add reviewers docs --json
     ///
     /// See also: messaging group list, messaging spawn
     #[command(verbatim_doc_comment)]
@@ -46,6 +47,7 @@ enum Verb {
     ///
     /// Examples:
     ///   messaging group remove backend db
+    ///   messaging group remove backend api db --json
     ///
     /// See also: messaging group list
     #[command(verbatim_doc_comment, alias = "rm")]
@@ -54,6 +56,7 @@ enum Verb {
     ///
     /// Examples:
     ///   messaging group list
+    ///   messaging group list --json
     ///
     /// See also: messaging group add
     #[command(verbatim_doc_comment, alias = "ls")]

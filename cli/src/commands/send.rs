@@ -118,6 +118,9 @@ enum Wanted {
 
 const WAIT: Duration = Duration::from_secs(60);
 const NO_RELAY: &str = "queued until the relay is reachable";
+/// The next step after this device's judge has refused a message.
+pub(in crate::commands) const JUDGED: &str =
+    "Next: change the message, or see `messaging config get judge`.";
 const FILES: usize = 8;
 /// Agents that are named when another one is not known.
 const AGENTS: usize = 5;
@@ -221,8 +224,7 @@ impl Letter {
                 &result,
                 format!("not sent to {to}: refused by the judge on this device\n"),
             );
-            let next = "Next: change the message, or see `messaging config get judge`.";
-            return Ok(Report { exit: Exit::of(Code::Refused), ..report }.noting(next));
+            return Ok(Report { exit: Exit::of(Code::Refused), ..report }.noting(JUDGED));
         }
         let mut exit = Exit::Done;
         if let Some(wanted) = wanted {

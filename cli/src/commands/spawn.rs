@@ -35,7 +35,7 @@ use crate::{body, complete};
 #[command(verbatim_doc_comment)]
 pub(crate) struct Spawn {
     /// The task for --harness or --resume; `-` reads standard input
-    #[arg(value_name = "PROMPT")]
+    #[arg(id = "text", value_name = "PROMPT", allow_hyphen_values = true)]
     prompt: Option<String>,
     /// The command to run; with a prompt, more arguments for the harness
     #[arg(last = true, value_name = "COMMAND")]

@@ -81,7 +81,7 @@ fn the_version_needs_no_home() {
     assert_eq!(code, Some(0));
     // The harness puts its own words before.
     let value: Value = serde_json::from_str(&stdout[stdout.find('{').unwrap()..]).unwrap();
-    assert_eq!(value, json!({"version": version, "storeSchema": 3, "protocol": "messaging/1"}));
+    assert_eq!(value, json!({"version": version, "storeSchema": 4, "protocol": "messaging/1"}));
 }
 
 #[test]

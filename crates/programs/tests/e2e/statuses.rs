@@ -155,7 +155,7 @@ fn agent_methods() -> Vec<Called> {
         ("news.wait", json!({"key": key}), None),
         (
             "worker.spawn",
-            json!({"key": key, "workerKey": key, "keeperKey": key, "name": "w", "title": "t"}),
+            json!({"key": "a-key-that-nobody-has-registered", "workerKey": key, "keeperKey": key, "name": "w", "title": "t"}),
             no_session,
         ),
         ("worker.start", json!({"keeperKey": key}), no_session),

@@ -443,3 +443,28 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
 fn hash(key: &str) -> String {
     crate::clients::sessions::key_hash(&padded(key).parse().unwrap()).unwrap()
 }
+
+#[test]
+fn workers_groups_and_notes_are_forbidden_under_a_host() {
+    let mut rig = Rig::start();
+    let (conn, ticket) = (rig.connect(Tier::Agent), rig.ticket("a", "api", 600));
+    rig.register(conn, "k", &ticket).unwrap();
+    let other = padded("w");
+    for (method, mut params) in [
+        (
+            "worker.spawn",
+            json!({"workerKey": other, "keeperKey": other, "name": "w", "title": "t"}),
+        ),
+        ("worker.list", json!({})),
+        ("worker.wait", json!({"names": []})),
+        ("worker.stop", json!({"names": [], "all": true})),
+        ("group.change", json!({"action": "add", "group": "g", "agents": ["api"]})),
+        ("group.list", json!({})),
+        ("group.resolve", json!({"to": "group:all"})),
+        ("session.note", json!({"title": "t"})),
+        ("agents.peek", json!({"agent": "api"})),
+    ] {
+        params["key"] = json!(padded("k"));
+        assert_eq!(refused(rig.call(conn, method, &params, None)), "forbidden", "{method}");
+    }
+}

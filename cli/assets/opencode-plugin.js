@@ -95,7 +95,9 @@ export const Messaging = async ({ client, directory, worktree }) => {
     "chat.message": async ({ sessionID }, { message, parts }) => {
       await conversations.of(sessionID)
       const prompt = parts.flatMap((part) => (part.type === "text" && !part.synthetic ? [part.text] : [])).join("\n")
-      const text = await conversations.own(sessionID)?.prompted(prompt, message)
+      // `opencode run` puts its argument in quotes.
+      const typed = HEADLESS ? prompt.replace(/^"(.*)"$/s, (_, inner) => inner.replaceAll('\\"', '"')) : prompt
+      const text = await conversations.own(sessionID)?.prompted(typed, message)
       if (!text) return
       // Parts are ordered by id.
       const id = `${parts.at(-1)?.id ?? `prt_${message.id}`}m`

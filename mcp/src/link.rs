@@ -248,6 +248,8 @@ impl DaemonLink {
         let register = Register {
             name: asks_name.then(|| self.wish.name.clone()),
             tier: Some(tier),
+            // A daemon that has restarted must not wake an agent that is at work.
+            state: self.with_seat(Seat::state),
             ticket: self.ticket()?,
             ..Register::new(key.clone(), self.wish.agent.clone())
         };

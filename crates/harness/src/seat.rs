@@ -207,6 +207,14 @@ impl Seat {
         &self.record.key
     }
 
+    /// Returns whether the agent is at work, as its hooks last saw it.
+    #[must_use]
+    pub fn state(&self) -> SessionState {
+        let is_busy =
+            self.record.is_worker || look(&self.path.with_extension("shown")).turn.is_running();
+        if is_busy { SessionState::Busy } else { SessionState::Idle }
+    }
+
     /// Writes down how the session takes messages from now on.
     pub fn set_tier(&mut self, tier: SessionTier) {
         if self.record.tier != tier {

@@ -18,6 +18,8 @@ pub struct Turn {
     open: bool,
     /// That turn was stopped or failed.
     interrupted: bool,
+    /// Its stop hook waits for workers.
+    waiting: bool,
     /// The harness's id of the running turn.
     id: Option<String>,
     /// The daemon's mark of the sealed offers.
@@ -61,7 +63,7 @@ impl Turn {
 
     /// Whether the agent is at work.
     pub(crate) const fn is_running(&self) -> bool {
-        self.open && !self.interrupted
+        (self.open || self.waiting) && !self.interrupted
     }
 
     /// Takes an event, and says what to do about it.
@@ -142,6 +144,19 @@ impl Turn {
         }
     }
 
+    /// Notes that the stop waits for workers, until the next prompt or stop.
+    pub(crate) const fn wait(&mut self) {
+        self.waiting = true;
+    }
+
+    /// Notes that a stop was held. Claude Code ignores the ninth hold in a row without a tool, so
+    /// its turn stays open: a prompt that comes next then shows the text again.
+    pub(crate) fn held(&mut self, harness: Harness, event: &Event) {
+        if harness == Harness::ClaudeCode {
+            (self.open, self.id) = (true, event.turn.clone());
+        }
+    }
+
     /// Seals the offers up to `mark`.
     pub(crate) fn seal(&mut self, harness: Harness, event: &Event, mark: u64) {
         // Most events offer nothing, and the next hook then has one call less to make.
@@ -203,6 +218,16 @@ mod tests {
             proofs(Harness::Opencode, &events),
             [NONE, NONE, Proof::Lost, Proof::Sent(None), NONE]
         );
+    }
+
+    #[test]
+    fn a_hold_that_claude_code_ignores_loses_its_offers() {
+        let event =
+            |moment, id: &str| Event { turn: Some(id.into()), ..Event::new("c", "x", moment) };
+        let mut turn = Turn::default();
+        turn.step(Harness::ClaudeCode, &event(STOP, "a"));
+        turn.held(Harness::ClaudeCode, &event(STOP, "a"));
+        assert_eq!(turn.step(Harness::ClaudeCode, &event(PROMPT, "b")).proof, Proof::Lost);
     }
 
     #[test]

@@ -141,12 +141,14 @@ impl Hook<'_> {
         shown.asked.retain(|id| page.unanswered.iter().any(|item| item.id == *id));
         let verdict = self.verdict(session, shown, &page, wait);
         if matches!(verdict, Verdict::Wait) {
+            shown.turn.wait();
             return Some(Ending::Waits(shown.turn.clone()));
         }
         let note = self.words(session, shown, verdict, page.items, rng);
         // Print first: a hook that dies in between shows the same again.
         let mark = match note.filter(|note| print(&self.harness.hold(&note.text))) {
             Some(note) => {
+                shown.turn.held(self.harness, &self.event);
                 session.daemon.set_deadline(Instant::now() + CALLS);
                 session.offer(note, Vec::new(), page.mark).unwrap_or(page.mark)
             }
@@ -214,6 +216,8 @@ impl Hook<'_> {
                 Some(Ending::Waits(_)) | None => std::thread::sleep(RETRY),
             }
         }
+        // Records the end of the turn, unless a later event has moved it on.
+        self.speak(None, seat, wait, print, rng);
     }
 
     /// Blocks until there is news, no worker is left or the time is over, through restarts of the
@@ -241,6 +245,8 @@ impl Hook<'_> {
                     return true;
                 }
                 Some(Ok(WorkerNews::Prompt)) => return false,
+                // A worker's parent may have written meanwhile.
+                Some(Ok(WorkerNews::Timeout)) if seat.record.is_worker => return true,
                 Some(Ok(WorkerNews::Timeout)) => answered = Instant::now(),
                 Some(Err(_)) | None => {
                     (*session, rejoined) = (None, Instant::now() + REJOIN);

@@ -44,6 +44,7 @@ fn start() -> (Scene, Arc<Mutex<State>>) {
             "worker.awaitNews" if params["waitMs"] == 0 => outcome("timeout"),
             "worker.awaitNews" => {
                 assert!(Held::open(&state.shown).is_some(), "the wait holds the seat's lock");
+                assert!(crate::shown::look(&state.shown).turn.is_running());
                 let (step, entry) = state.script.pop().unwrap();
                 state.entries.extend(entry);
                 return step;
@@ -198,6 +199,7 @@ fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
         state.lock().unwrap().script = vec![(Step::Result(outcome(word)), None)];
         assert_eq!(scene.stop(), None);
         assert_eq!(scene.sent("session.register", "state").last().unwrap(), activity);
+        assert!(!crate::shown::look(&scene.shown()).turn.is_running());
     }
 }
 

@@ -99,7 +99,8 @@ pub(super) fn of_hook_in(folder: &Path, place: &Place, family: &Family) -> Optio
         true => vacant(folder, place, family)?,
         false => seats.into_iter().find(|seat| seat.record.is_worker)?.record,
     };
-    by_name(folder, &worker.name)
+    // A later worker may have the same name.
+    by_name(folder, &worker.name).filter(|seat| seat.record.key == worker.key)
 }
 
 /// Returns this process as a seat records it, also without a process table.

@@ -145,9 +145,8 @@ class ClaudeCode(Harness):
 
     def tool(self, turn, name, **args):
         if f"mcp__messaging__messaging_{name}" not in turn.tools:
-            turn = turn.call(
-                "ToolSearch", {"query": "select:" + ",".join(f"mcp__messaging__messaging_{t}" for t in TOOLS)}
-            )
+            names = (f"mcp__messaging__messaging_{one}" for one in dict.fromkeys([*TOOLS, name]))
+            turn = turn.call("ToolSearch", {"query": "select:" + ",".join(names)})
         return super().tool(turn, name, **args)
 
 

@@ -2,7 +2,6 @@
 
 import html
 import os
-import pathlib
 import re
 import shlex
 
@@ -43,15 +42,9 @@ def times(turn, text):
 
 
 def waits(person):
-    """Waits until a stop hook is running."""
-
-    def is_stop_hook(pid):
-        try:
-            return b"\0--wait-workers\0" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()
-        except OSError:
-            return False
-
-    return until(lambda: any(map(is_stop_hook, person.lab.processes())))
+    """Waits until a stop hook has begun to wait for workers."""
+    seats = person.home / ".messaging/harness"
+    return until(lambda: any('"waiting":true' in path.read_text() for path in seats.glob("*.*.*.*.shown")))
 
 
 def test_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_once(lab):

@@ -87,7 +87,7 @@ impl<'a> Caller<'a> {
             match self.poll(names, any, POLL.min(until - Instant::now())).await {
                 Ok(waited) => latest = waited,
                 Err(fault) if fault.is_absence() => {
-                    _ = timeout_at(until, self.reconnect()).await.unwrap_or(Ok(()))?
+                    timeout_at(until, self.reconnect()).await.unwrap_or(Ok(()))?;
                 }
                 Err(fault) => return Err(fault),
             }

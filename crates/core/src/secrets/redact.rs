@@ -40,7 +40,7 @@ pub fn redact(text: &str) -> String {
 }
 
 /// Returns the text after a token: the first word end at which the detector still matches.
-fn after_token<'t>(kind: Kind, before: Option<u8>, text: &'t [u8]) -> &'t [u8] {
+fn after_token(kind: Kind, before: Option<u8>, text: &[u8]) -> &[u8] {
     let in_token = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_./+=~".contains(byte);
     let ends = text.iter().zip(text.iter().skip(1)).zip(1..);
     ends.filter(|((last, next), _)| in_token(last) && !in_token(next))

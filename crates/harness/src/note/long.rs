@@ -83,7 +83,10 @@ impl<'a> Long<'a> {
     fn line(&self, most: usize, rng: &mut (impl Random + ?Sized)) -> (String, bool) {
         match *self {
             Self::Mail { item, from_terminal, text } => {
-                let start = text.get(..text.floor_char_boundary(most)).unwrap_or_default();
+                let start = (0..=most.min(text.len()))
+                    .rev()
+                    .find_map(|end| text.get(..end))
+                    .unwrap_or_default();
                 let is_cut = start.len() < text.len();
                 let text = fenced(item, start, FenceKind::Message, &left_out(is_cut, item), rng);
                 (format!("{}: {text}", item_head(item, from_terminal)), is_cut)
@@ -113,7 +116,7 @@ fn hand_back(
     let mut is_cut = false;
     for (label, text) in [(output, &result.output), ("Its standard error", &result.stderr)] {
         let text = text.as_untrusted().trim_end();
-        let from = text.ceil_char_boundary(text.len().saturating_sub(most));
+        let from = text.len() - messaging_core::output::tail(text, most).len();
         is_cut |= from > 0;
         if let Some(end) = text.get(from..).filter(|end| !end.is_empty()) {
             let end = fence(end, address(&task.peer), FenceKind::Artifact, rng);

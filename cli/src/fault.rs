@@ -159,6 +159,9 @@ fn own_step(code: Code, message: &str) -> Option<&'static str> {
             "see `messaging status`: the device is being recovered from its relay. To abandon the team, run `messaging team leave`."
         }
         UNBOUND => ELSEWHERE,
+        _ if message.starts_with("worker ") && code == Code::Forbidden => {
+            "write to the worker's parent instead. Its person can widen the scope with `messaging workers scope`."
+        }
         RESTORED => {
             "run `messaging doctor`. In a key directory, `messaging replace` gives this device new keys."
         }

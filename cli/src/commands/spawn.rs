@@ -9,15 +9,15 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_harness::worker::{self, Job, Preset, Refused, Request};
-use messaging_ipc::results::worker::OneWorker;
+use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::{Printable, SessionKey};
-use messaging_ipc::shapes::WorkerScope;
+use messaging_ipc::shapes::{Worker, WorkerScope};
 
 use super::workers::{self, Caller};
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::render::Report;
-use crate::{body, complete};
+use crate::render::{self, Report};
+use crate::{body, complete, input};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -56,8 +56,8 @@ pub(crate) struct Spawn {
     #[arg(long, value_name = "SCOPE", value_parser = workers::scopes())]
     scope: Option<WorkerScope>,
     /// Add it to these groups, for `messaging send group:GROUP`
-    #[arg(long = "group", value_name = "GROUP", value_delimiter = ',')]
-    groups: Vec<GroupName>,
+    #[arg(long = "group", value_name = "GROUP", num_args = 1..)]
+    groups: Vec<String>,
     /// Record its prompts and answers, for `messaging agents peek`
     #[arg(long)]
     peek: bool,
@@ -90,8 +90,12 @@ fn presets() -> impl TypedValueParser<Value = Preset> {
 }
 
 impl Spawn {
-    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+    pub(super) async fn run(mut self, context: &Context) -> Result<Report, Fault> {
         let is_harness = self.harness.is_some() || self.resume.is_some();
+        // `--group` takes every word that follows it, also the prompt.
+        if is_harness && self.prompt.is_none() && self.groups.len() > 1 {
+            self.prompt = self.groups.pop();
+        }
         if is_harness != self.prompt.is_some() || (!is_harness && self.command.is_empty()) {
             return Err(Fault::usage(
                 "spawn needs a command after `--`, or a prompt with --harness or --resume",
@@ -126,7 +130,11 @@ impl Spawn {
             let next = format!("Next: `messaging workers wait {}` prints its result.", worker.name);
             return Ok(Report::of(&OneWorker { worker }, text + "\n").noting(next));
         }
-        let waited = caller.wait(vec![worker.name.clone()], false).await?;
+        // A repeated key can return a worker that has ended, and whose name is now another's.
+        let waited = match worker.result {
+            Some(_) => WaitedWorkers { workers: vec![worker.clone()], done: true },
+            None => caller.wait(vec![worker.name.clone()], false).await?,
+        };
         worker = waited.workers.first().cloned().unwrap_or(worker);
         let report = Report::of(&OneWorker { worker }, workers::results(context, &waited.workers));
         Ok(caller.finish(report, &waited).await)
@@ -136,10 +144,21 @@ impl Spawn {
         let key = self.key.as_deref().map(Printable::parse).transpose();
         let key =
             key.map_err(|_| Fault::usage("invalid --key", "use 1 to 128 printable characters."))?;
+        let groups = self.groups.iter().flat_map(|names| names.split(',')).map(|name| {
+            input::name::<GroupName>(name).map_err(|_| {
+                Fault::usage(
+                    format!("invalid group name \"{}\"", render::line(name)),
+                    "use a-z, 0-9, '.', '_' and '-'.",
+                )
+            })
+        });
+        let groups = groups.collect::<Result<_, _>>()?;
         let (parent, cwd) = (caller.key.clone(), self.cwd.unwrap_or_else(|| ".".into()));
         let base = match (self.resume, self.harness, prompt) {
             (Some(name), _, Some(prompt)) => {
-                resumed(caller, parent, name, prompt, self.command).await?
+                // With its key, the call that started the running worker can be repeated.
+                let may_run = key.is_some() && self.name.is_none();
+                resumed(caller.get(name).await?, may_run, parent, prompt, self.command)?
             }
             (_, Some(preset), Some(prompt)) => Request::new(
                 parent,
@@ -155,7 +174,7 @@ impl Spawn {
             worktree: self.worktree,
             limit_seconds: self.limit,
             no_push: self.no_push,
-            groups: self.groups,
+            groups,
             peek: self.peek,
             key,
             ..base
@@ -164,18 +183,17 @@ impl Spawn {
 }
 
 /// Builds the request that continues a worker's conversation, with its name, scope and folder.
-async fn resumed(
-    caller: &Caller<'_>,
+fn resumed(
+    old: Worker,
+    may_run: bool,
     parent: SessionKey,
-    name: SessionName,
     prompt: String,
     extra: Vec<OsString>,
 ) -> Result<Request, Fault> {
-    let old = caller.get(name).await?;
     let refuse = |why: &str, next: &'static str| {
         Fault::new(Code::InvalidState, format!("worker {} {why}", old.name)).next(next)
     };
-    if old.result.is_none() {
+    if old.result.is_none() && !may_run {
         return Err(refuse("is still running", "steer it with `messaging send me/NAME TEXT`."));
     }
     let (Some(preset), Some(cwd)) = (old.harness.as_deref().and_then(Preset::parse), &old.cwd)
@@ -197,8 +215,12 @@ async fn resumed(
 fn fault(refused: Refused) -> Fault {
     Fault::new(refused.code, refused.message)
         .next_if(Code::NotFound, "check the program's name, PATH and --cwd.")
+        .next_if(
+            Code::Internal,
+            "fix the cause; `messaging workers --all` shows whether a worker was recorded.",
+        )
         .next_if(Code::InvalidState, "see `messaging agents` for the names in use.")
-        .next_if(Code::Forbidden, "see `messaging workers` for the scope and depth of each worker.")
+        .next_if(Code::Forbidden, "see `messaging workers` and `messaging config get workers.max`.")
         .next_if(
             Code::RateLimited,
             "wait for a worker with `messaging workers wait --any`, or stop one.",

@@ -194,7 +194,7 @@ pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
 fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     let invalid = |words: &str| Refused::new(Code::InvalidRequest, words);
     let cwd = request.cwd.canonicalize().ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
-        Refused::new(Code::NotFound, format!("the folder {} does not exist", request.cwd.display()))
+        Refused::new(Code::NotFound, format!("there is no folder {}", request.cwd.display()))
     })?;
     let (program, prompt, preset) = match &request.job {
         Job::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
@@ -202,9 +202,13 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (preset.program().into(), Some(checked(prompt)?), Some(*preset))
         }
     };
-    if !exists(&program, &cwd) {
-        let words =
-            format!("the program \"{}\" was not found, or is not executable", program.display());
+    if !exists(&program, &cwd) || (request.worktree && !worktree::has_program(&cwd, &program)) {
+        let why = if request.worktree {
+            "is not executable, or is not committed"
+        } else {
+            "or is not executable"
+        };
+        let words = format!("the program \"{}\" was not found, {why}", program.display());
         return Err(Refused::new(Code::NotFound, words));
     }
     let program = Path::new(&program).file_name().unwrap_or_default().to_string_lossy();
@@ -213,6 +217,10 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     let first_line =
         prompt.as_ref().and_then(|text| text.as_str().lines().find(|line| !line.trim().is_empty()));
     let title = match &request.title {
+        // An escape sequence could hide a credential from the daemon's scan.
+        Some(title) if title.contains('\u{1b}') => {
+            return Err(invalid("the title contains an escape sequence"));
+        }
         Some(title) => one_line(title, usize::MAX),
         None => one_line(first_line.unwrap_or(&program), 64),
     };

@@ -1,6 +1,7 @@
 //! `messaging_spawn`, `messaging_workers` and `messaging_note`.
 //! Spec: §11 "Workers"
 
+use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::output::tail;
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
@@ -23,6 +24,8 @@ use crate::output_budget::OutputBudget;
 const POLL_MS: u64 = 20_000;
 /// The shortest piece of an output that is worth showing, in bytes.
 const LEAST_OUTPUT: usize = 64;
+
+const LIST: &str = "call messaging_workers with action list.";
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -58,7 +61,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         (call, arguments): (&Value, &Value),
     ) -> Result<Value, ToolError> {
         request.key = Some(request.key.map_or_else(|| self.derived_key(call, arguments), Ok)?);
-        let worker = self.link().spawn(session, request).await?;
+        let worker = self.link().spawn(session, request).await.map_err(|error| {
+            if_missing(error.into(), "ask your person to install that harness, or choose another.")
+        })?;
         Ok(json!({ "worker": self.worker(&worker, self.budget() / 4) }))
     }
 
@@ -98,7 +103,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     names: List::first(names.clone()),
                     all: false,
                 })
-                .await?;
+                .await
+                .map_err(|error| if_missing(error, LIST))?;
                 self.wait(session, names, wait_ms).await?
             }
         };
@@ -116,7 +122,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let left = until.saturating_sub(self.link().now());
             let (key, wait_ms) = (session.key.clone(), Count::clamped(left.min(POLL_MS)));
             let params = WaitForWorkers { key, names: List::first(names), any: false, wait_ms };
-            let waited = self.ask::<WorkerWait>(&params).await?;
+            let waited =
+                self.ask::<WorkerWait>(&params).await.map_err(|error| if_missing(error, LIST))?;
             if waited.done || left <= POLL_MS {
                 return Ok(waited.workers);
             }
@@ -202,4 +209,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             "turns": turns.collect::<Vec<_>>(),
         }))
     }
+}
+
+/// Sets the next step of `not_found`, whose usual one is about mail.
+fn if_missing(error: ToolError, step: &'static str) -> ToolError {
+    ToolError { step: (error.code == Code::NotFound).then_some(step).or(error.step), ..error }
 }

@@ -8,8 +8,10 @@ pub(crate) mod waits;
 
 use std::collections::BTreeSet;
 
+use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
+use messaging_core::receipt::Receipt;
 use messaging_core::task::TaskState;
 use messaging_core::time::Mono;
 use messaging_ipc::params::worker::End;
@@ -23,8 +25,11 @@ use crate::agents::tasks::executor::{self, Artifact, DAEMON, Report};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::people::notices;
+use crate::store::held;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self, WorkerRow};
+use crate::transport::receipts;
 use crate::turn::ctx::{Ctx, split_refusal};
 use crate::turn::input::Out;
 use waits::Waits;
@@ -153,6 +158,17 @@ pub(crate) fn hand_back(
     end_task(engine, cx, &row.task, &result)?;
     sessions::end(cx, &session)?;
     engine.ipc.release(&session);
+    // Nothing waits for an ended worker, or the next one of its name would get it.
+    for waiting in held::for_session(cx.tx, session.id)? {
+        held::delete(cx.tx, &waiting)?;
+        notices::answered(cx, &waiting.id)?;
+        receipts::send(
+            engine,
+            cx,
+            &waiting.device,
+            &Receipt::rejected(waiting.id, Code::UnknownSession),
+        )?;
+    }
     endings::orphans(engine, cx)?;
     stop(&mut engine.workers, cx, session.id)?;
     engine.workers.waits.tell_keeper(cx, session.id);

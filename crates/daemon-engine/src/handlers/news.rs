@@ -31,8 +31,11 @@ pub(super) fn list(
         None if params.peer_turns => Audience::Session,
         None => Audience::All,
     };
-    let unanswered =
-        if params.at_stop { inbox::unanswered(cx.tx, session, cx.wall())? } else { Vec::new() };
+    let unanswered = if params.at_stop {
+        inbox::unanswered(cx.tx, session, engine.home.machine.as_ref(), cx.wall())?
+    } else {
+        Vec::new()
+    };
     Ok(Answer::Now(NewsPage {
         entries: news::list(engine, cx, session, audience, params.limit.as_usize())?,
         items: inbox::count_unseen(cx.tx, session, audience)?,

@@ -124,6 +124,15 @@ pub(crate) fn of_task(
     )
 }
 
+/// Lists what is held for a session.
+pub(crate) fn for_session(view: &View<'_>, session: SessionId) -> Result<Vec<HeldRow>, StoreError> {
+    view.rows(
+        &format!("SELECT {COLUMNS} FROM held WHERE session_id = ?1"),
+        params![session.0],
+        read,
+    )
+}
+
 /// The envelope and the payload of a held request.
 pub(crate) fn contents(
     view: &View<'_>,

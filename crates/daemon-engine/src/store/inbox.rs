@@ -411,18 +411,21 @@ pub(crate) fn was_answered(view: &View<'_>, item: &InboxRow) -> Result<bool, Sto
 }
 
 /// Lists the oldest 20 live items of own and trusted senders that ask for a reply and have none.
-/// A task that has ended counts as the reply to its messages.
+/// A task that has ended counts as the reply to its messages, and a worker that has ended can get none.
 pub(crate) fn unanswered(
     view: &View<'_>,
     session: SessionId,
+    own: Option<&MachineId>,
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND require_reply IS NOT NULL AND exp > ?2
            AND consent IN ('self', 'trusted')
+           AND (from_device IS NOT ?3 OR from_agent IN (SELECT name FROM sessions WHERE closed_at IS NULL))
            AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = inbox.id)
          ORDER BY seq"
     );
-    let rows = view.rows(&sql, params![session.0, now.as_i64()], read)?;
+    let rows =
+        view.rows(&sql, params![session.0, now.as_i64(), own.map(MachineId::as_str)], read)?;
     Ok(rows.into_iter().filter(|row| row.task_ended.is_none()).take(20).collect())
 }

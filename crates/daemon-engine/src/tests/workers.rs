@@ -208,3 +208,21 @@ fn spawning_does_not_reset_the_causal_budget() {
     }
     assert_eq!(bench.count(0, "SELECT count(*) FROM sessions WHERE name = 'c'"), 0);
 }
+
+#[test]
+fn nothing_waits_for_a_worker_that_has_ended() {
+    let mut bench = Bench::reserved(&[("alice", "laptop"), ("bob", "desk")]);
+    bench.admin(0);
+    let (lead, bob) = (bench.session(0, "lead", json!({})), bench.session(1, "api", json!({})));
+    let worker = spawn(&mut bench, &lead, "w", Some("team")).unwrap();
+    let required = json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": true}}});
+    write(&mut bench, &worker, "alice/lead", required).unwrap();
+    let held = bench.send(&bob, "alice/w@laptop", "Hello?");
+    for (stage, waiting) in [("held", true), ("rejected", false)] {
+        assert_eq!(bench.stage(&bob, &held).split(' ').next(), Some(stage));
+        assert_eq!(bench.count(0, "SELECT count(*) FROM held"), i64::from(waiting));
+        let news = bench.ask(&lead, "news.list", json!({"atStop": true})).unwrap();
+        assert_eq!(news.get("unanswered").is_some(), waiting);
+        end(&mut bench, "w", "exited", "");
+    }
+}

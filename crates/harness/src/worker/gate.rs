@@ -5,15 +5,18 @@
 //! moment leaves nothing that the daemon cannot find.
 
 use std::ffi::{OsStr, OsString};
+use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::fd::AsFd as _;
 use std::process::{Command, ExitCode, Stdio};
 
+use messaging_core::code::Code;
 use messaging_ipc::call::WorkerStart;
 use messaging_ipc::params::worker::Start;
+use messaging_ipc::shapes::Worker;
 use messaging_runtime::group;
 
-use super::{Daemon, keeper};
+use super::{Daemon, Refused, keeper};
 
 /// The variable that carries the daemon's place and the keeper's secret. The command does not get it.
 pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
@@ -21,26 +24,34 @@ pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
 pub(super) const NOT_RUN: u8 = 126;
 
 /// Runs the gate, and returns only if the command could not be started.
+///
+/// Standard input is a pipe to the keeper. Its last line is the outcome, and it closes when the command runs.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
-    let error = match register() {
+    let Ok(mut keeper) = io::stdin().as_fd().try_clone_to_owned().map(File::from) else {
+        return NOT_RUN.into();
+    };
+    let mut tell =
+        |outcome: Result<&Worker, &Refused>| writeln!(keeper, "{}", serde_json::json!(outcome));
+    // Telling fails if the keeper is gone, and the command then does not run.
+    let refused = match register().and_then(|worker| Ok(tell(Ok(&worker))?)) {
         Ok(()) => {
             let mut command = Command::new(program);
-            group::replace_with(command.args(args).env_remove(VARIABLE).stdin(Stdio::null()))
+            let error =
+                group::replace_with(command.args(args).env_remove(VARIABLE).stdin(Stdio::null()));
+            let hint =
+                if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
+            Refused::new(Code::NotFound, format!("cannot run {}: {error}{hint}", program.display()))
         }
-        Err(error) => error,
+        Err(refused) => refused,
     };
-    let _ = writeln!(io::stderr(), "cannot run {}: {error}", program.display());
+    let _ = writeln!(io::stderr(), "{}", refused.message);
+    let _ = tell(Err(&refused));
     NOT_RUN.into()
 }
 
-/// Calls `worker.start`, and passes the answer to the keeper through the pipe that is standard input.
-fn register() -> io::Result<()> {
+/// Calls `worker.start`.
+fn register() -> Result<Worker, Refused> {
     let text = std::env::var(VARIABLE).map_err(io::Error::other)?;
-    let (daemon, start): (Daemon, Start) = serde_json::from_str(&text)?;
-    let started =
-        keeper::call_until_answered::<WorkerStart>(&daemon, &start, keeper::START_PATIENCE);
-    let started = started.map_err(|error| io::Error::other(error.message()))?;
-    let mut pipe = std::fs::File::from(io::stdin().as_fd().try_clone_to_owned()?);
-    // This fails if the keeper is gone, and the command then does not run.
-    pipe.write_all(&serde_json::to_vec(&started.worker)?)
+    let (daemon, start): (Daemon, Start) = serde_json::from_str(&text).map_err(io::Error::from)?;
+    Ok(keeper::call_until_answered::<WorkerStart>(&daemon, &start, keeper::START_PATIENCE)?.worker)
 }

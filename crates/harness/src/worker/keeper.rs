@@ -77,13 +77,14 @@ pub(super) fn run() -> ExitCode {
     let limit = plan.limit_seconds.map(Duration::from_secs);
     let (reason, status, seat) = match start(plan, &spawned.worker) {
         Ok((group, child, started, seat)) => {
-            answer(Ok(Spawned { worker: started.unwrap_or(spawned.worker), repeated: false }));
+            answer(started.map(|worker| Spawned { worker, repeated: false }));
             let (reason, status) = keeper.supervise(group, child, limit, (events, &received));
             (reason, status, Some(seat))
         }
         Err(error) => {
-            lock(&keeper.stderr).push(format!("cannot start the worker: {error}\n").as_bytes());
-            answer(Ok(spawned));
+            let refused = Refused::new(Code::Internal, format!("cannot start the worker: {error}"));
+            lock(&keeper.stderr).push(refused.message.as_bytes());
+            answer(Err(refused));
             (EndReason::Exited, None, None)
         }
     };
@@ -100,8 +101,11 @@ fn create() -> Result<(Plan, Spawned), Refused> {
     Ok((plan, spawned))
 }
 
-/// Starts the command, and returns once it runs. The worker is `None` if the gate failed.
-fn start(plan: Plan, worker: &Worker) -> io::Result<(Group, Child, Option<Worker>, WorkerSeat)> {
+/// Starts the command, and returns once it runs. The inner result is the gate's.
+fn start(
+    plan: Plan,
+    worker: &Worker,
+) -> io::Result<(Group, Child, Result<Worker, Refused>, WorkerSeat)> {
     let Plan { daemon, spawn, job, cwd, worktree, .. } = plan;
     worktree.map(|worktree| worktree.create()).transpose()?;
     let record = Record {
@@ -145,9 +149,11 @@ fn start(plan: Plan, worker: &Worker) -> io::Result<(Group, Child, Option<Worker
     let (group, child) = Group::spawn(&mut command)?;
     // The pipe then ends when the gate becomes the command.
     drop(command);
-    let mut answer = Vec::new();
-    let _ = started.read_to_end(&mut answer);
-    Ok((group, child, serde_json::from_slice(&answer).ok(), seat))
+    let mut lines = String::new();
+    let _ = started.read_to_string(&mut lines);
+    // A gate that was killed says nothing, and the result will tell of the signal.
+    let outcome = lines.lines().last().and_then(|line| serde_json::from_str(line).ok());
+    Ok((group, child, outcome.unwrap_or_else(|| Ok(worker.clone())), seat))
 }
 
 impl Keeper {

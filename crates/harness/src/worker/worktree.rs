@@ -1,6 +1,7 @@
 //! Creates a git worktree and a branch for a worker. Nothing here deletes either.
 //! Spec: §11 "Workers"
 
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -45,7 +46,7 @@ impl Worktree {
         let id = format!("{}-{}", name.as_str().replace('.', "-"), super::suffix());
         let path = Path::new(top).join(FOLDER).join(&id);
         let cwd = path.iter().chain(cwd.strip_prefix(top).unwrap_or(Path::new(""))).collect();
-        Ok(Self { repository: top.into(), path, cwd, branch: format!("messaging/{id}") })
+        Ok(Self { repository: top.into(), path, cwd, branch: format!("worker-{id}") })
     }
 
     /// Creates the worktree at the repository's `HEAD`.
@@ -66,6 +67,16 @@ impl Worktree {
         // The caller's folder may hold no tracked file.
         std::fs::create_dir_all(&self.cwd)
     }
+}
+
+/// Whether a new worktree will have a program. One that is named by a relative path must be committed.
+pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
+    let path = Path::new(program);
+    let object = OsString::from_iter([OsStr::new("HEAD:./"), program]);
+    let is_committed = || {
+        git(cwd).args(["cat-file", "-e"]).arg(object).output().is_ok_and(|it| it.status.success())
+    };
+    path.is_absolute() || path.components().count() == 1 || is_committed()
 }
 
 fn git(folder: &Path) -> Command {

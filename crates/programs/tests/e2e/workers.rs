@@ -123,6 +123,23 @@ fn bad_requests_are_refused_and_create_nothing() {
 }
 
 #[test]
+fn a_repeated_key_gives_its_own_worker_and_a_command_that_cannot_run_is_an_error() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let once = ["--name", "w", "--wait", "--group", "a", "b,c", "--key", "k"];
+    started(&alice, &once, "echo one");
+    started(&alice, &once[..3], "echo two");
+    assert_eq!(started(&alice, &once, "echo three")["result"]["output"], "one\n");
+
+    let script = house.path().join("script");
+    std::fs::write(&script, "#!/bin/sh\r\ntrue\r\n").unwrap();
+    std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+    let ran = alice.run(&["spawn", "--name", "bad", "--", script.to_str().unwrap()]);
+    assert!(ran.failure() == failure(6, "not_found") && ran.stderr.contains("#! line"), "{ran:?}");
+    assert_eq!(result(&alice, "bad")["exit"], 126);
+}
+
+#[test]
 fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tree() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");

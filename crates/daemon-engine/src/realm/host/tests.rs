@@ -447,7 +447,7 @@ fn hash(key: &str) -> String {
 #[test]
 fn workers_groups_and_notes_are_forbidden_under_a_host() {
     let mut rig = Rig::start();
-    let (conn, ticket) = (rig.connect(Tier::Agent), rig.ticket("a", "api", 600));
+    let (conn, ticket) = (rig.connect(Tier::Agent), rig.ticket("agt_1", "api", 600));
     rig.register(conn, "k", &ticket).unwrap();
     let other = padded("w");
     for (method, mut params) in [

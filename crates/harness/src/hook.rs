@@ -2,7 +2,7 @@
 //! Spec: §11 "After-tool delivery", "Clients"
 //!
 //! It never fails: whatever goes wrong, it says nothing and succeeds. It acts as the session of
-//! the MCP server that the same harness started ([`seat`]).
+//! the MCP server that the same harness started ([`crate::seat`]).
 
 mod choice;
 mod stop;

@@ -105,7 +105,8 @@ fn a_release_that_was_rolled_back_works_on_a_later_store_and_harms_nothing_in_it
 
     let store = later(&home.join("messaging.db"));
     assert_eq!(store.shape().unwrap(), shape);
-    assert_eq!(text(&store, "SELECT value FROM kv WHERE key = 'schema'").as_deref(), Some("4"));
+    let schema = text(&store, "SELECT value FROM kv WHERE key = 'schema'");
+    assert_eq!(schema, Some(LATER.schema.to_string()));
     assert_eq!(text(&store, "SELECT mood FROM moods").as_deref(), Some("keen"));
     assert_eq!(
         text(&store, "SELECT mood FROM sessions WHERE name = 'first'").as_deref(),
@@ -124,7 +125,8 @@ fn a_store_that_only_a_later_release_reads_is_refused_and_unchanged() {
     rig.stop();
     let path = home.join("messaging.db");
     let store = later(&path);
-    store.write(|tx| tx.execute("UPDATE kv SET value = '4' WHERE key = 'min_reader'", ())).unwrap();
+    let raise = "UPDATE kv SET value = ?1 WHERE key = 'min_reader'";
+    store.write(|tx| tx.execute(raise, (LATER.schema.to_string(),))).unwrap();
     store.checkpoint().unwrap();
     drop(store);
     let before = std::fs::read(&path).unwrap();

@@ -92,7 +92,7 @@ impl Reach {
 
 /// Errors: `forbidden` under a supervising host, which alone starts sessions.
 pub(super) fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
-    if engine.has_host() {
+    if engine.supervisor.is_some() {
         return Err(Halt::refused(
             Code::Forbidden,
             "this is not available under a supervising host",

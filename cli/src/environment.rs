@@ -37,6 +37,8 @@ pub(crate) struct Environment {
     pub(crate) codex_thread: Option<OsString>,
     /// `MESSAGING_AS_PERSON` is `1`: a person wants it, although nobody can be seen.
     pub(crate) as_person: bool,
+    /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
+    pub(crate) desktop: bool,
     /// `PATH`.
     pub(crate) path: Option<OsString>,
 }
@@ -59,6 +61,9 @@ impl Environment {
             codex: variable("CODEX_HOME").map(PathBuf::from),
             codex_thread: variable("CODEX_THREAD_ID"),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),
+            desktop: ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]
+                .into_iter()
+                .any(|name| variable(name).is_some()),
             path: variable("PATH"),
         }
     }

@@ -30,6 +30,7 @@ use crate::home::Home;
 use crate::host::{self, Supervision};
 use crate::ipc::{self, Door, Shared};
 use crate::lock::HomeLock;
+use crate::notify::Notifier;
 use crate::owner::{Inbox, Owner};
 use crate::reactor::Reactor;
 use crate::snapshot::{self, Snapshots};
@@ -105,7 +106,7 @@ impl Daemon {
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
-        let deployment = config.deployment;
+        let (deployment, notify) = (config.deployment, config.notify.clone());
         let boot = Boot {
             host,
             config,
@@ -129,8 +130,10 @@ impl Daemon {
         let (stop_seen, stopping) = watch::channel(false);
         let (health, health_seen) = watch::channel(engine.machine().health());
         let at = home.root().to_path_buf();
+        let waker = Waker::new(Handle::current(), inbox.clone(), environment, at);
         let owner = Owner {
-            waker: Waker::new(Handle::current(), inbox.clone(), environment, at),
+            notifier: Notifier::start(notify, waker.places(), &log),
+            waker,
             web: Web::new(Handle::current(), inbox.clone(), ways.clone()),
             engine,
             first: Some(first),

@@ -27,6 +27,7 @@ mod keys;
 mod link;
 pub mod lock;
 mod log;
+mod notify;
 mod os;
 mod owner;
 mod program;

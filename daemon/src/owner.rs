@@ -27,6 +27,7 @@ use crate::keepers;
 use crate::keys;
 use crate::link::LinkCommand;
 use crate::log;
+use crate::notify::Notifier;
 use crate::snapshot::Snapshots;
 use crate::wake::Waker;
 use crate::web::Web;
@@ -117,6 +118,7 @@ pub(crate) struct Owner {
     pub(crate) identity_store: keys::IdentityStore,
     pub(crate) log: Logger,
     pub(crate) waker: Waker,
+    pub(crate) notifier: Notifier,
     pub(crate) web: Web,
     pub(crate) snapshots: Snapshots,
     /// How the engine is, for whoever must not wait for a turn.
@@ -253,6 +255,7 @@ impl Owner {
                 own.push_back(In::Saved { token, ok });
             }
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
+            Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);
             }

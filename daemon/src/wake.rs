@@ -6,7 +6,7 @@
 //! Whom to call, how often and how many at once is the engine's. Nothing of a call is logged but how it ended: no
 //! address, no password, no folder, no session, no word of what answered.
 
-mod command;
+pub(crate) mod command;
 mod judge;
 mod opencode;
 
@@ -31,8 +31,8 @@ pub(crate) struct Waker {
 }
 
 /// What attempts need of this machine.
-struct Places {
-    environment: Environment,
+pub(crate) struct Places {
+    pub(crate) environment: Environment,
     /// The daemon's home, which a command is told.
     home: PathBuf,
 }
@@ -45,6 +45,11 @@ impl Waker {
         home: PathBuf,
     ) -> Self {
         Self { runtime, inbox, places: Arc::new(Places { environment, home }) }
+    }
+
+    /// What commands are run with.
+    pub(crate) fn places(&self) -> &Arc<Places> {
+        &self.places
     }
 
     /// Begins an attempt; its end comes as [`In::Woken`].
@@ -77,7 +82,7 @@ impl Waker {
 }
 
 /// The longest an attempt may take.
-const LIMIT: Duration = Duration::from_secs(10);
+pub(crate) const LIMIT: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests;

@@ -19,6 +19,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DaemonStatus, RealmKind};
 use serde_json::json;
 
+use super::config::ConfigFile;
 use super::status::{PERSONAL, failure_now};
 use crate::context::{Context, Link};
 use crate::exit::Exit;
@@ -66,6 +67,9 @@ pub(crate) struct Init {
     /// Do not change the settings of any harness
     #[arg(long)]
     no_setup: bool,
+    /// Do not turn on desktop notifications
+    #[arg(long)]
+    no_notify: bool,
 }
 
 impl Init {
@@ -80,12 +84,18 @@ impl Init {
         let membership = Membership::plan(context, wish).await?;
         let mut harnesses =
             if self.no_setup { Harnesses::default() } else { Harnesses::plan(context)? };
-        let steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
+        let mut steps = [startup.steps(), membership.steps(), harnesses.steps()].concat();
+        let notifies = !self.no_notify && offers_notifications(context, &startup)?;
+        steps
+            .extend(notifies.then(|| "Turn on desktop notifications, without message text".into()));
         if !steps.is_empty() && !confirm(context, &steps).await? {
             return Ok(Report::declined());
         }
 
         switch::finish(context).await?;
+        if notifies {
+            ConfigFile::turn_on(&context.home()?, "notify.desktop")?;
+        }
         startup.apply(context).await?;
         let archive = membership.apply(context, &startup).await?;
         let link = context.connect().await?;
@@ -118,6 +128,13 @@ impl Init {
         let exit = if harnesses.has_failed() { Exit::Failed } else { Exit::Done };
         Ok(Report { exit, ..Report::new(document, text).noting(next_steps(&status, &harnesses)) })
     }
+}
+
+/// Whether this is a desktop, the person has not chosen yet, and the daemon has still to read its settings.
+fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fault> {
+    Ok(context.environment.desktop
+        && !startup.is_running
+        && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
 }
 
 /// Shows the plan and asks. A ticket may have come through a pipe, so the question goes to the terminal itself if need be.

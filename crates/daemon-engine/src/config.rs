@@ -7,6 +7,7 @@
 mod file;
 mod judge;
 mod keys;
+mod notify;
 #[cfg(test)]
 mod tests;
 mod wake_commands;
@@ -27,6 +28,7 @@ use written::Written;
 
 pub use file::{FileError, parse};
 pub use judge::Judge;
+pub use notify::Notify;
 pub use wake_commands::WakeCommand;
 
 /// The largest `config.json`, bytes.
@@ -71,6 +73,8 @@ pub struct Config {
     pub max_workers: u64,
     /// The judge of mail to and from other persons; `None` turns it off.
     pub judge: Option<Judge>,
+    /// How the person is notified.
+    pub notify: Notify,
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
     /// How long finished things are kept.
@@ -155,6 +159,7 @@ impl Default for Config {
             causal_limit: Some(200),
             max_workers: 16,
             judge: None,
+            notify: Notify::default(),
             local: LocalLimits::default(),
             retention: Retention {
                 read_days: 14,

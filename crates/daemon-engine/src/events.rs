@@ -229,6 +229,8 @@ log_events! {
     JudgeVerdict "judge.verdict" Info { id: Ulid, side: &'static str, mode: &'static str, verdict: &'static str }
     /// The judge's command gave no verdict.
     JudgeFailed "judge.failed" Warn { outcome: &'static str }
+    /// A notification was not delivered, through `desktop` or `command`.
+    NotifyFailed "notify.failed" Warn { through: &'static str, outcome: &'static str }
     /// A session peeked at an agent.
     AgentPeeked "agent.peeked" Info { name: SessionName, by: SessionName, turns: u64 }
     /// A new key took a kept name over.

@@ -40,6 +40,6 @@ pub use realm::repair;
 pub use store::LAYOUT;
 pub use transport::link::{Cause, TWIN, cause_of};
 pub use turn::input::{
-    ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Out, ProcessId,
-    SaveToken, Tier,
+    ConnId, Copied, In, JUDGE_OUTPUT_BYTES, JudgeId, Lineage, LinkFault, LinkId, Notification,
+    NotificationKind, Out, ProcessId, SaveToken, Tier,
 };

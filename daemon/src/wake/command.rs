@@ -31,15 +31,15 @@ pub(super) async fn run(
 
 /// What a command may use.
 #[derive(Clone, Copy)]
-pub(super) struct Limits {
+pub(crate) struct Limits {
     /// After this time its process group is killed.
-    pub(super) time: Duration,
+    pub(crate) time: Duration,
     /// After this much its standard output is closed. With 0, its output is discarded.
-    pub(super) output_bytes: u64,
+    pub(crate) output_bytes: u64,
 }
 
 /// Runs a command with one line on its standard input, and returns its output if it exits with 0.
-pub(super) async fn call(
+pub(crate) async fn call(
     command: &WakeCommand,
     line: String,
     limits: Limits,

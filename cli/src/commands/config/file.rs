@@ -81,6 +81,11 @@ impl<'a> ConfigFile<'a> {
         written.map(|()| true).map_err(|error| failed(home, "written", &error))
     }
 
+    /// Turns a switch on.
+    pub(in crate::commands) fn turn_on(home: &'a Path, key: &str) -> Result<(), Fault> {
+        Self::change(home, &Key::editable(key)?, Some(&Value::Bool(true))).map(drop)
+    }
+
     /// The text without the names of the home's team, as the settings of a new home.
     pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
         let text = ["relay", "person", "label", "teamId"]

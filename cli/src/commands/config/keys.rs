@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 27] = [
+const SETTINGS: [(&str, &str, &str); 30] = [
     ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
@@ -28,6 +28,13 @@ const SETTINGS: [(&str, &str, &str); 27] = [
     ("judge.mode", r#""shadow""#, "shadow or enforce"),
     ("judge.fail", r#""open""#, "open or closed"),
     ("judge.timeoutSeconds", "12", "a number of seconds from 1 to 300"),
+    ("notify.desktop", "false", SWITCH),
+    (
+        "notify.command",
+        "null",
+        r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#,
+    ),
+    ("notify.preview", "false", SWITCH),
     ("retention.readDays", "14", DAYS),
     ("retention.orphanedDays", "14", DAYS),
     ("retention.sentDays", "30", "a number of days from 8 to 365"),

@@ -12,7 +12,7 @@ use crate::fault::Fault;
 
 /// How the daemon is started.
 pub(super) struct Startup {
-    is_running: bool,
+    pub(super) is_running: bool,
     /// The user service, or why there is none.
     service: Result<Service, String>,
     must_install: bool,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::judge::RawJudge;
-use super::{Config, LocalLimits, Quota, Retention, Share, keys, wake_commands};
+use super::{Config, LocalLimits, Notify, Quota, Retention, Share, keys, wake_commands};
 use crate::events::Level;
 use crate::identity::KeychainChoice;
 
@@ -31,6 +31,7 @@ pub(super) struct Written {
     local: RawLocal,
     workers: RawWorkers,
     judge: Option<RawJudge>,
+    notify: Notify,
     retention: RawRetention,
     identity: RawIdentity,
     ipc: RawIpc,
@@ -169,6 +170,7 @@ impl Written {
             causal_limit: cap(self.outbound.causal_limit, 200, 100_000, "outbound.causalLimit")?,
             max_workers: within(self.workers.max, 16, 0, 100, "workers.max")?.into(),
             judge: self.judge.map(RawJudge::settle).transpose()?,
+            notify: self.notify.settle()?,
             local: LocalLimits {
                 per_minute: cap(self.local.per_minute, 240, 1_000_000, "local.perMinute")?,
                 per_pair: cap(self.local.pair_limit, 60, 1_000_000, "local.pairLimit")?,

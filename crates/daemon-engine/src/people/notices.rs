@@ -6,6 +6,7 @@
 
 mod alarms;
 mod devices;
+mod notify;
 
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::peer_text::{PeerText, one_line};
@@ -167,6 +168,9 @@ fn file(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: NoticeRow) -> Result<(
     for (conn, with_lines) in engine.ipc.notice_followers(cx.now) {
         let event = Event::Notice { notice: view(engine, cx.tx, row.clone(), with_lines)? };
         cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
+    }
+    if let Some(notification) = notify::of(engine, cx.tx, row, cx.wall())? {
+        cx.emit(Out::Notify(notification));
     }
     Ok(())
 }

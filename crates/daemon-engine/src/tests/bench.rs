@@ -357,6 +357,9 @@ impl Bench {
             Out::SaveNames { token, .. } => {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
+            Out::Notify(notification) => {
+                panic!("no bench turns notifications on: {notification:?}")
+            }
             Out::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();
                 self.daemons[at].questions.push((call, question));

@@ -346,6 +346,8 @@ pub enum Out {
         /// The envelopes that wait, at most 16.
         ids: Vec<Ulid>,
     },
+    /// Notifies the person, as the `notify` settings say.
+    Notify(Notification),
     /// Runs the judge's command, and answers with [`In::Judged`].
     Judge {
         /// Names the question.
@@ -391,6 +393,39 @@ pub enum Out {
     Log(LogEvent),
     /// Everything is done: close the store and leave with status 0.
     Exit,
+}
+
+/// Something that waits for the person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notification {
+    /// What happened.
+    pub kind: NotificationKind,
+    /// The id that `messaging notices` shows.
+    pub id: String,
+    /// The sender, or the person that an alarm concerns.
+    pub from: Option<PersonId>,
+    /// One line that says who wants what, safe to display.
+    pub title: String,
+    /// The daemon's explanation or, with `notify.preview`, the start of the message.
+    pub text: Option<PeerText>,
+    /// When it happened.
+    pub at: Ms,
+}
+
+/// The causes of notifications, the least urgent first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NotificationKind {
+    /// An agent wrote to the person, or asks for input.
+    Agent,
+    /// A channel message names the person.
+    Mention,
+    /// A person sent a direct message.
+    Message,
+    /// A request waits for the person's answer.
+    Request,
+    /// An alert about keys, devices or the connection.
+    Alarm,
 }
 
 /// One question to the judge.

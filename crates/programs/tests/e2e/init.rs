@@ -278,3 +278,25 @@ fn options_that_contradict_the_home_are_refused() {
         assert!(ran.status != 0 && ran.stderr.contains("`messaging team relay URL`"), "{ran:?}");
     }
 }
+
+#[test]
+fn desktop_notifications_are_offered_on_a_desktop_unless_the_person_has_chosen() {
+    for (display, flags, before, after) in [
+        (":0", &[][..], None, Some(true)),
+        (":0", &["--no-notify"], None, None),
+        (":0", &[], Some("off"), Some(false)),
+        ("", &[], None, None),
+    ] {
+        let user = User::new();
+        if let Some(before) = before {
+            user.json(&["config", "set", "notify.desktop", before]);
+        }
+        let mut init = user.command("messaging", &["init", "--yes"]);
+        init.args(flags).env("DISPLAY", display);
+        let ran = run(init, b"");
+        assert_eq!(ran.status, 0, "{}", ran.stderr);
+        assert_eq!(ran.stderr.contains("desktop notifications"), after == Some(true));
+        let config: Value = serde_json::from_str(&user.read(".messaging/config.json")).unwrap();
+        assert_eq!(config["notify"]["desktop"].as_bool(), after);
+    }
+}

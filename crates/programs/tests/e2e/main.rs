@@ -30,6 +30,7 @@ mod keychain;
 mod limits;
 mod mail;
 mod members;
+mod notify;
 mod oversight;
 mod pairing;
 mod proxy;

@@ -1,0 +1,56 @@
+//! `notify`: how the person is told that something waits for them.
+//! Spec: §8.5
+
+use messaging_core::code::Failure;
+use serde::Deserialize;
+
+use super::wake_commands::is_command;
+
+/// The notification settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Notify {
+    /// Whether to show desktop notifications.
+    pub desktop: bool,
+    /// A program's absolute path and its arguments, run for each notification.
+    pub command: Option<Vec<String>>,
+    /// Whether a notification carries the start of its message.
+    pub preview: bool,
+}
+
+impl Notify {
+    /// Whether notifications go anywhere.
+    pub(crate) fn is_on(&self) -> bool {
+        self.desktop || self.command.is_some()
+    }
+
+    /// Errors: `invalid_request`, naming the key.
+    pub(super) fn settle(self) -> Result<Self, Failure> {
+        if self.command.as_deref().is_some_and(|argv| !is_command(argv)) {
+            return Err(Failure::invalid("notify.command"));
+        }
+        Ok(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::config::Config;
+
+    #[test]
+    fn notifications_are_off_by_default_and_a_bad_value_names_its_key() {
+        assert!(!Config::default().notify.is_on());
+        for (key, value) in [
+            ("command", json!([])),
+            ("command", json!(["notify"])),
+            ("command", json!("/bin/notify")),
+            ("desktop", json!("yes")),
+            ("preview", json!(1)),
+        ] {
+            let refused = Config::read(&json!({"notify": {key: value}})).unwrap_err();
+            assert_eq!(refused.at, format!("notify.{key}"));
+        }
+    }
+}

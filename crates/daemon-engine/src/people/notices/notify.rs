@@ -1,0 +1,97 @@
+//! Decides which notices interrupt the person, and words them.
+//! Spec: §8.5
+
+use messaging_core::consent::{Arrived, Decision};
+use messaging_core::ids::PersonId;
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use messaging_ipc::scalars::{Conversation, Room};
+use messaging_ipc::shapes::NoticeCategory;
+use messaging_store::{StoreError, View};
+
+use crate::engine::DaemonEngine;
+use crate::people::consent;
+use crate::store::lines;
+use crate::store::notices::NoticeRow;
+use crate::turn::input::{Notification, NotificationKind as Kind};
+
+/// Returns a new notice's notification. A muted sender causes none, nor does a channel message that does not mention the person.
+pub(super) fn of(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    row: NoticeRow,
+    now: Ms,
+) -> Result<Option<Notification>, StoreError> {
+    let settings = &engine.config.notify;
+    if !settings.is_on() {
+        return Ok(None);
+    }
+    let (from, line) = (row.person.clone(), row.line);
+    let notice = super::view(engine, view, row, settings.preview)?;
+    let (kind, title) = match &from {
+        Some(from) if notice.category != NoticeCategory::Alert => {
+            let chat = consent::judge(engine, view, from, &Arrived::Line { agent: false }, now)?;
+            if matches!(chat, Decision::Deliver { silent: true, .. }) {
+                return Ok(None);
+            }
+            let line = line.map(|id| lines::get(view, &id)).transpose()?.flatten();
+            let agent = match &notice.conversation {
+                Some(Conversation::Agent { agent, .. }) => Some(agent),
+                _ => line.as_ref().and_then(|line| line.agent.as_ref()),
+            };
+            let person = name(engine, from);
+            let who = agent.map_or(person.clone(), |agent| format!("{person}/{agent}"));
+            match &notice.conversation {
+                _ if notice.category == NoticeCategory::Request => {
+                    (Kind::Request, format!("{who} asks for your approval"))
+                }
+                Some(Conversation::Room(Room::Channel(channel))) => {
+                    if !line.as_ref().is_some_and(|line| mentions_own_person(engine, &line.text)) {
+                        return Ok(None);
+                    }
+                    (Kind::Mention, format!("{who} mentioned you in #{channel}"))
+                }
+                _ if agent.is_some() => (Kind::Agent, format!("{who} wrote to you")),
+                _ => (Kind::Message, format!("{who} wrote to you")),
+            }
+        }
+        _ => (Kind::Alarm, "An alert needs your attention".to_owned()),
+    };
+    let text = notice.line.map(PeerText::new);
+    Ok(Some(Notification { kind, id: notice.id, from, title, text, at: notice.at }))
+}
+
+/// Returns a person's verified email address, or else their id. A directory's display name could imitate anyone.
+fn name(engine: &DaemonEngine, person: &PersonId) -> String {
+    let email = engine.realm.profile(person).email;
+    email.map_or_else(|| person.to_string(), |email| email.one_line(254))
+}
+
+fn mentions_own_person(engine: &DaemonEngine, text: &str) -> bool {
+    let Some((_, own)) = engine.own() else { return false };
+    let handle = engine.realm.profile(&own).handle;
+    mentions(text, own.as_str())
+        || handle.is_some_and(|handle| mentions(text, handle.as_untrusted()))
+}
+
+/// Whether `text` has `@name` as a whole word, in any case. `@name/agent` names an agent, and `x@name` a device or a mail host.
+fn mentions(text: &str, name: &str) -> bool {
+    text.split(|c: char| !c.is_alphanumeric() && !"@-_./".contains(c))
+        .filter_map(|word| word.trim_matches(['.', '_']).strip_prefix('@'))
+        .any(|word| word.eq_ignore_ascii_case(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::mentions;
+
+    #[test]
+    fn a_mention_is_the_whole_name_after_an_at_sign() {
+        for text in ["@bob", "hi @Bob, look", "ask @bob.", "(@bob)", "x\n@bob's turn", "_@bob_"] {
+            assert!(mentions(text, "bob"), "{text}");
+        }
+        for text in ["bob", "@bobby", "@bob-2", "@bob/api", "al@bob", "a@bob.org", "@ bob", "@"] {
+            assert!(!mentions(text, "bob"), "{text}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Delivers notifications to the desktop and to the person's command.
+//!
+//! Spec: §8.5
+//!
+//! Each destination has a task and one slot. What arrives while the task is busy or pausing is merged in the slot, so a command
+//! that hangs delays nothing else and memory stays constant.
+
+mod desktop;
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use messaging_core::peer_text::PeerText;
+use messaging_daemon_engine::Notification;
+use messaging_daemon_engine::config::Notify;
+use messaging_daemon_engine::events::LogEvent;
+use messaging_daemon_engine::wake::{WakeCommand, WakeEnd};
+use messaging_runtime::log::Logger;
+use serde_json::json;
+use tokio::sync::mpsc;
+
+use crate::log;
+use crate::wake::command::{self, Limits};
+use crate::wake::{LIMIT, Places};
+
+/// The slots of the configured destinations. Dropping it ends their tasks.
+pub(crate) struct Notifier(Vec<Slot>);
+
+struct Slot {
+    waiting: Arc<Mutex<Option<Burst>>>,
+    doorbell: mpsc::Sender<()>,
+}
+
+impl Notifier {
+    /// Starts a task for each destination. Must be called in a tokio runtime.
+    pub(crate) fn start(settings: Notify, places: &Arc<Places>, log: &Logger) -> Self {
+        let desktop = settings.desktop.then_some(Destination::Desktop);
+        let destinations = desktop.into_iter().chain(settings.command.map(Destination::Command));
+        let start = |destination: Destination| {
+            let shared = Arc::new((destination, Arc::clone(places), log.clone()));
+            serve(move |burst| {
+                let shared = Arc::clone(&shared);
+                async move { shared.0.deliver(&burst, &shared.1, &shared.2).await }
+            })
+        };
+        Self(destinations.map(start).collect())
+    }
+
+    /// Queues a notification for every destination, without waiting.
+    pub(crate) fn send(&self, notification: &Notification) {
+        for slot in &self.0 {
+            let mut burst = slot.waiting.lock().unwrap_or_else(PoisonError::into_inner);
+            *burst = Some(Burst::merge(burst.take(), notification));
+            // A full channel means that the task will look anyway.
+            let _ = slot.doorbell.try_send(());
+        }
+    }
+}
+
+/// Starts a task that delivers what is put into the returned slot, and pauses after each delivery.
+fn serve<F: Future<Output = ()> + Send>(deliver: impl Fn(Burst) -> F + Send + 'static) -> Slot {
+    let (doorbell, mut rings) = mpsc::channel(1);
+    let slot = Slot { waiting: Arc::default(), doorbell };
+    let waiting = Arc::clone(&slot.waiting);
+    tokio::spawn(async move {
+        while rings.recv().await.is_some() {
+            let burst = waiting.lock().unwrap_or_else(PoisonError::into_inner).take();
+            if let Some(burst) = burst {
+                deliver(burst).await;
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
+    });
+    slot
+}
+
+/// Notifications that are shown as one.
+#[derive(Debug)]
+struct Burst {
+    /// The most urgent one; among equals, the latest.
+    lead: Notification,
+    count: u64,
+}
+
+impl Burst {
+    fn merge(earlier: Option<Self>, new: &Notification) -> Self {
+        match earlier {
+            Some(Self { lead, count }) if lead.kind > new.kind => Self { lead, count: count + 1 },
+            _ => Self { lead: new.clone(), count: earlier.map_or(0, |burst| burst.count) + 1 },
+        }
+    }
+
+    fn title(&self) -> String {
+        match self.count - 1 {
+            0 => self.lead.title.clone(),
+            more => format!("{} (and {more} more)", self.lead.title),
+        }
+    }
+
+    fn text(&self) -> Option<&str> {
+        self.lead.text.as_ref().map(PeerText::as_untrusted)
+    }
+}
+
+enum Destination {
+    Desktop,
+    Command(Vec<String>),
+}
+
+impl Destination {
+    /// Delivers a burst once. A failure is logged; `messaging notices` still lists everything.
+    async fn deliver(&self, burst: &Burst, places: &Places, log: &Logger) {
+        let (through, argv, line) = match self {
+            Self::Desktop => {
+                let (title, text) = (burst.title(), burst.text().unwrap_or_default());
+                ("desktop", desktop::command(&places.environment, &title, text), String::new())
+            }
+            Self::Command(argv) => {
+                let Notification { kind, id, from, at, .. } = &burst.lead;
+                let line = json!({"kind": kind, "id": id, "from": from, "title": burst.title(),
+                    "text": burst.text(), "count": burst.count, "at": at});
+                ("command", Some(argv.clone()), line.to_string())
+            }
+        };
+        let limits = Limits { time: LIMIT, output_bytes: 0 };
+        let ended = match argv {
+            Some(argv) => {
+                command::call(&WakeCommand { argv, folder: None }, line, limits, places).await
+            }
+            None => Err(WakeEnd::NotStarted),
+        };
+        if let Err(end) = ended {
+            log::write(log, &LogEvent::NotifyFailed { through, outcome: end.as_str() });
+        }
+    }
+}
+
+/// The time after a delivery in which notifications are merged.
+const PAUSE: Duration = Duration::from_secs(2);
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::time::Ms;
+    use messaging_daemon_engine::NotificationKind as Kind;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    fn notification(kind: Kind, title: &str) -> Notification {
+        let (id, title) = (String::new(), title.to_owned());
+        Notification { kind, id, from: None, title, text: None, at: Ms(1) }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_burst_is_merged_under_its_most_urgent_and_a_hanging_destination_delays_no_other() {
+        let (shown, mut seen) = mpsc::unbounded_channel();
+        let show = serve(move |burst| {
+            shown.send(burst.title()).unwrap();
+            async {}
+        });
+        let notifier = Notifier(vec![serve(|_| std::future::pending()), show]);
+        let began = Instant::now();
+        notifier.send(&notification(Kind::Agent, "first"));
+        assert_eq!(
+            (seen.recv().await.unwrap().as_str(), began.elapsed()),
+            ("first", Duration::ZERO)
+        );
+
+        notifier.send(&notification(Kind::Request, "old request"));
+        notifier.send(&notification(Kind::Request, "new request"));
+        for _ in 0..1_000 {
+            notifier.send(&notification(Kind::Message, "chat"));
+        }
+        assert_eq!(seen.recv().await.unwrap(), "new request (and 1001 more)");
+        assert_eq!(began.elapsed(), PAUSE);
+        drop(notifier);
+        assert_eq!(seen.recv().await, None);
+    }
+}

@@ -1,0 +1,52 @@
+//! Builds the command that shows a desktop notification.
+//!
+//! Spec: §8.5
+//!
+//! It uses a program that the system has already, so the daemon needs no D-Bus or Cocoa library. Text is always an argument of its
+//! own, never part of a script.
+
+use serde_json::json;
+
+use crate::environment::Environment;
+
+/// Returns the program and its arguments, or none if no suitable program is on the `PATH`.
+pub(super) fn command(environment: &Environment, title: &str, text: &str) -> Option<Vec<String>> {
+    let (_, path) = environment.for_commands.iter().find(|(name, _)| name == "PATH")?;
+    let with = |program: &str, options: &str, arguments: &[&str]| {
+        let found = std::env::split_paths(path)
+            .map(|folder| folder.join(program))
+            .find(|file| file.is_absolute() && file.is_file())?;
+        let words = [found.to_str()?].into_iter().chain(options.split_whitespace());
+        Some(words.chain(arguments.iter().copied()).map(str::to_owned).collect())
+    };
+    if cfg!(target_os = "macos") {
+        return with("osascript", "-e", &[APPLE_SCRIPT, "--", title, text]);
+    }
+    // A notification server reads markup in the body, but not in the title.
+    let body = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    // gdbus parses each argument as a GVariant, whose strings include JSON's.
+    let (quoted_title, quoted_body) = (json!(title).to_string(), json!(body).to_string());
+    with("busctl", BUSCTL, &["messaging", "0", "", title, &body, "0", "0", "-1"]).or_else(|| {
+        with(
+            "gdbus",
+            GDBUS,
+            &[
+                "'messaging'",
+                "uint32 0",
+                "''",
+                &quoted_title,
+                &quoted_body,
+                "@as []",
+                "@a{sv} {}",
+                "int32 -1",
+            ],
+        )
+    })
+}
+
+const APPLE_SCRIPT: &str =
+    "on run argv\ndisplay notification (item 2 of argv) with title (item 1 of argv)\nend run";
+const BUSCTL: &str = "--user -- call org.freedesktop.Notifications /org/freedesktop/Notifications \
+    org.freedesktop.Notifications Notify susssasa{sv}i";
+const GDBUS: &str = "call --session --dest org.freedesktop.Notifications \
+    --object-path /org/freedesktop/Notifications --method org.freedesktop.Notifications.Notify";

@@ -265,9 +265,7 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
 
 /// Looks a program up on PATH.
 pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
-    let folders = std::env::split_paths(context.environment.path.as_ref()?);
-    let mut files = folders.filter(|folder| folder.is_absolute()).map(|folder| folder.join(name));
-    files.find(|file| file.is_file())
+    messaging_runtime::group::on_path(context.environment.path.as_ref()?, name)
 }
 
 /// A program's path: the first on PATH, because that one survives a package upgrade, or else beside this program.

@@ -94,6 +94,13 @@ pub fn this_program() -> io::Result<Command> {
     Ok(command)
 }
 
+/// Looks a program up in the absolute folders of a `PATH` value.
+#[must_use]
+pub fn on_path(path: &std::ffi::OsStr, name: &str) -> Option<std::path::PathBuf> {
+    let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
+    folders.map(|folder| folder.join(name)).find(|file| file.is_file())
+}
+
 /// Whether a file can be run.
 #[must_use]
 pub fn is_executable(path: &Path) -> bool {

@@ -5,6 +5,7 @@
 //! It uses a program that the system has already, so the daemon needs no D-Bus or Cocoa library. Text is always an argument of its
 //! own, never part of a script.
 
+use messaging_runtime::group::on_path;
 use serde_json::json;
 
 use crate::environment::Environment;
@@ -13,9 +14,7 @@ use crate::environment::Environment;
 pub(super) fn command(environment: &Environment, title: &str, text: &str) -> Option<Vec<String>> {
     let (_, path) = environment.for_commands.iter().find(|(name, _)| name == "PATH")?;
     let with = |program: &str, options: &str, arguments: &[&str]| {
-        let found = std::env::split_paths(path)
-            .map(|folder| folder.join(program))
-            .find(|file| file.is_absolute() && file.is_file())?;
+        let found = on_path(path, program)?;
         let words = [found.to_str()?].into_iter().chain(options.split_whitespace());
         Some(words.chain(arguments.iter().copied()).map(str::to_owned).collect())
     };

@@ -1,4 +1,4 @@
-//! The command that a person named for a session: run without a shell, told what waits, ended when its time is over.
+//! Runs a configured command (to wake, judge or notify) without a shell, with one line of input and a time limit.
 //!
 //! Spec: §8.6; decision 0023
 

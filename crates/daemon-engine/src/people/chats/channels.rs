@@ -204,7 +204,7 @@ pub(crate) fn introduce(
 
 /// Sends a channel's record to a member's device that refused a message for an unknown channel. The
 /// introduction was missed, because of an old version or a rate limit.
-pub(super) fn mend(
+pub(super) fn resend_record(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     machine: &MachineId,

@@ -92,14 +92,14 @@ pub(crate) fn receipt(
     let (line, envelope) = (copy.line, copy.envelope);
     settle(engine, cx, copy, state, receipt.code)?;
     if settles {
-        mend(engine, cx, &line, &envelope)?;
+        repair_channel(engine, cx, &line, &envelope)?;
     }
     Ok(true)
 }
 
 /// Sends the channel's record, once per message, to devices that refused a copy as unknown. Another
 /// device must have accepted the message, which proves that their person is still a member.
-fn mend(
+fn repair_channel(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     line: &Ulid,
@@ -126,7 +126,7 @@ fn mend(
             !is_alone && second.is_none() && first.is_some_and(|word| word.envelope == *settled)
         };
         if is_due {
-            super::channels::mend(engine, cx, &copy.device, channel)?;
+            super::channels::resend_record(engine, cx, &copy.device, channel)?;
         }
     }
     Ok(())

@@ -43,7 +43,9 @@ mod spawn;
 mod status;
 mod task;
 mod team;
+pub(crate) mod ui;
 mod version;
+mod watch;
 mod workers;
 
 use clap::{Args as _, Subcommand};
@@ -60,6 +62,8 @@ type Grammar = fn(clap::Command) -> clap::Command;
 pub(crate) enum Command {
     Init(init::Init),
     Status(status::Status),
+    Ui(ui::Ui),
+    Watch(watch::Watch),
     Send(send::Send),
     Ask(ask::Ask),
     Inbox(inbox::Inbox),
@@ -121,9 +125,11 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 45] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 47] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
+        ("ui", ui::Ui::augment_args),
+        ("watch", watch::Watch::augment_args),
         ("send", send::Send::augment_args),
         ("ask", ask::Ask::augment_args),
         ("inbox", inbox::Inbox::augment_args),
@@ -174,6 +180,8 @@ impl Command {
         match self {
             Self::Init(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
+            Self::Ui(command) => command.run(context).await,
+            Self::Watch(command) => command.run(context).await,
             Self::Send(command) => command.run(context).await,
             Self::Ask(command) => command.run(context).await,
             Self::Inbox(command) => command.run(context).await,

@@ -22,9 +22,9 @@ use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Count, Room, SessionKey};
 
 use crate::environment::Environment;
-use crate::item::request_id;
+
 use crate::mailbox::{DEFAULT, Mailbox};
-use crate::names::Names;
+use messaging_ui::names::Names;
 
 /// How long the daemon may take.
 const PATIENCE: Duration = Duration::from_millis(300);
@@ -86,7 +86,7 @@ pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
 pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let waiting = client.call::<call::RequestList>(&Nothing {}).await.ok()?;
-        Some(waiting.requests.iter().map(|request| request_id(request).to_string()).collect())
+        Some(waiting.requests.iter().map(|request| request.id().to_string()).collect())
     })
 }
 

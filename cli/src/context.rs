@@ -1,7 +1,7 @@
 //! What a command is lent: the settings, the terminal, the way to the daemon.
 //! Spec: §11
 
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 use std::io::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use messaging_core::code::Code;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{RealmKind, RelayState};
+use messaging_ipc::shapes::RealmKind;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
@@ -236,6 +236,12 @@ pub(crate) struct Link<'a> {
     pub(crate) events: Events,
 }
 
+impl Borrow<Client> for Link<'_> {
+    fn borrow(&self) -> &Client {
+        &self.client
+    }
+}
+
 impl Link<'_> {
     /// Who runs the command.
     pub(crate) fn speaker(&self) -> &Speaker {
@@ -267,9 +273,7 @@ impl Link<'_> {
     /// Whether this device has a relay and no connection to it.
     pub(crate) async fn is_offline(&self) -> bool {
         let status = self.call::<call::DaemonStatus>(&Nothing {}).await;
-        status.is_ok_and(|status| {
-            status.relay.state != RelayState::Connected && !status.is_personal()
-        })
+        status.is_ok_and(|status| status.is_offline())
     }
 
     /// Calls a method.

@@ -3,6 +3,7 @@
 
 mod household;
 mod people;
+mod scene;
 mod story;
 mod tap;
 mod teller;
@@ -11,7 +12,9 @@ mod websocket;
 use std::time::Duration;
 
 use messaging_core::code::Code;
+use messaging_runtime::stop::Endings;
 
+use crate::commands::ui;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -22,10 +25,11 @@ use teller::Teller;
 /// Tells the story once. Whatever ends it early ends the programs it started and deletes its folder too.
 pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Result<Report, Fault> {
     let mut household = Household::found(keep)?;
+    let mut endings = Endings::listen();
     let mut teller = Teller::new(context, pause);
     let told = tokio::select! {
         told = story::tell(&mut household, &mut teller) => told,
-        () = asked_to_end() => Err(Fault {
+        () = endings.next() => Err(Fault {
             exit: Exit::Interrupted,
             ..Fault::new(Code::Internal, "the demo was interrupted").next("run it again.")
         }),
@@ -46,25 +50,24 @@ pub(crate) async fn run(context: &Context, keep: bool, pause: Duration) -> Resul
     Ok(Report::new(document, "\n"))
 }
 
-/// Waits for a signal that would otherwise end this program and leave the others running.
-async fn asked_to_end() {
-    use tokio::signal::unix::{SignalKind, signal};
-    let listen = |kind| signal(kind).ok();
-    let mut signals =
-        [SignalKind::terminate(), SignalKind::hangup(), SignalKind::interrupt()].map(listen);
-    let [terminate, hangup, interrupt] = &mut signals;
-    tokio::select! {
-        () = heard(terminate) => {}
-        () = heard(hangup) => {}
-        () = heard(interrupt) => {}
-    }
-}
-
-async fn heard(signal: &mut Option<tokio::signal::unix::Signal>) {
-    match signal {
-        Some(signal) => {
-            signal.recv().await;
-        }
-        None => std::future::pending().await,
-    }
+/// Opens the terminal interface on a small live scene, and ends the scene with it.
+pub(crate) async fn run_ui(context: &Context, keep: bool) -> Result<Report, Fault> {
+    ui::require_terminal(context)?;
+    let mut household = Household::found(keep)?;
+    let mut endings = Endings::listen();
+    let alice = context.with_home(household.path().join("alice"));
+    let show = async {
+        let scene = context.step("setting the scene", scene::Scene::set(&mut household)).await?;
+        let playing = tokio::spawn(scene.play());
+        let shown = ui::open(&alice).await;
+        playing.abort();
+        shown
+    };
+    let shown = tokio::select! {
+        shown = show => shown,
+        () = endings.next() => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
+    };
+    let kept = household.kept_folder();
+    household.end().await?;
+    Ok(Report { note: kept.map(|folder| format!("Kept {}.", folder.display())), ..shown? })
 }

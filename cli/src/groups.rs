@@ -6,7 +6,7 @@ use crate::reference::wrapped;
 
 /// The everyday groups come first.
 const GROUPS: [(&str, &[&str]); 9] = [
-    ("Getting started", &["init", "status", "doctor", "demo"]),
+    ("Getting started", &["init", "ui", "status", "doctor", "demo"]),
     ("Agents and tasks", &["send", "ask", "inbox", "read", "sent", "task", "agents", "mail"]),
     ("Workers", &["spawn", "workers", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
@@ -16,7 +16,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
         "This device",
         &["setup", "config", "daemon", "device", "identity", "mailbox", "snapshot", "export"],
     ),
-    ("For programs", &["api", "hook"]),
+    ("For programs", &["watch", "api", "hook"]),
     ("Help", &["help", "man", "completions", "version"]),
 ];
 /// Where a summary begins.

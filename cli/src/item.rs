@@ -15,7 +15,7 @@ use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem};
 
 use crate::context::Link;
 use crate::fault::Fault;
-use crate::names::Names;
+use messaging_ui::names::Names;
 
 /// An item as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,7 +136,7 @@ impl Asked {
     pub(crate) async fn id(&self, link: &Link<'_>) -> Result<Ulid, Fault> {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
-            _ => Ok(request_id(&self.look(link).await?)),
+            _ => Ok(self.look(link).await?.id()),
         }
     }
 
@@ -145,7 +145,7 @@ impl Asked {
     /// Errors: `not_found`; usage for the end of several ids.
     pub(crate) async fn look(&self, link: &Link<'_>) -> Result<RequestView, Fault> {
         let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
-        let ids = || waiting.iter().map(request_id);
+        let ids = || waiting.iter().map(RequestView::id);
         let id = match &self.0 {
             Reference::Whole(id) => ids().find(|waits| waits == id),
             Reference::End(end) => match only(end, ids()) {
@@ -154,19 +154,11 @@ impl Asked {
             },
             Reference::Last => None,
         };
-        let found = waiting.into_iter().find(|request| Some(request_id(request)) == id);
+        let found = waiting.into_iter().find(|request| Some(request.id()) == id);
         found.ok_or_else(|| {
             Fault::new(Code::NotFound, "no pending request has that id")
                 .next("check `messaging request list`.")
         })
-    }
-}
-
-/// The id of what waits for an answer.
-pub(crate) fn request_id(request: &RequestView) -> Ulid {
-    match request {
-        RequestView::Message(held) | RequestView::Task(held) => held.id,
-        RequestView::Contact { id, .. } | RequestView::Suggestion { id, .. } => *id,
     }
 }
 

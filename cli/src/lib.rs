@@ -9,7 +9,7 @@
 //! `context` settings, the terminal, the daemon; `environment` every variable; `mailbox` the terminal's own session;
 //! `control` the daemon as a process; `setup` the files of coding harnesses; `address` and `body` what is sent where.
 //! # What is shown
-//! `render` tables, facts, times, JSON; `names` what persons are called; `qr` a text as a picture; `screen` the terminal;
+//! `render` tables, facts, times, JSON; `qr` a text as a picture; `screen` the terminal;
 //! `prompt` and `progress` what stands on stderr; `fault`, `remedy`, `exit` what is said and returned when something fails;
 //! `reference` the pages made from the help.
 #![forbid(unsafe_code)]
@@ -31,7 +31,6 @@ mod groups;
 mod input;
 mod item;
 mod mailbox;
-mod names;
 mod pager;
 mod program;
 mod progress;

@@ -4,14 +4,14 @@
 mod facts;
 mod json;
 mod table;
-mod text;
 mod time;
 
 pub(crate) use facts::Facts;
 pub(crate) use json::json;
+pub(crate) use messaging_ui::text::{behind, cut, line, width};
+pub(crate) use messaging_ui::time::Clock;
 pub(crate) use table::{Cell, Table};
-pub(crate) use text::{behind, cut, line, width};
-pub(crate) use time::{Clock, date, since, stamp, until, when};
+pub(crate) use time::{date, since, stamp, until, when};
 
 use messaging_core::jcs;
 use serde::Serialize;

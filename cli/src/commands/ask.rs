@@ -33,9 +33,9 @@ use crate::complete;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::remedy;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Ask an agent a question and wait for the answer
 ///

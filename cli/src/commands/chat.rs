@@ -1,9 +1,7 @@
 //! `messaging chat`.
 //! Spec: §11, §8.2 "Chats"
 
-mod editor;
 mod follow;
-mod keyboard;
 mod live;
 pub(in crate::commands) mod transcript;
 
@@ -22,9 +20,9 @@ use crate::commands::status::counted;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use messaging_ui::names::Names;
 use transcript::Transcript;
 
 /// List conversations, show one, or chat interactively (--follow)

@@ -16,8 +16,11 @@ use crate::render::Report;
 /// message to another, and the message waits for approval. The demo then shows what the relay saw, runs a task, stops
 /// everything and deletes the folder. Your own data is not touched, and nothing leaves this computer.
 ///
+/// With --ui, opens `messaging ui` on a small team with scripted agents, which answer what you send and approve.
+///
 /// Examples:
 ///   messaging demo
+///   messaging demo --ui
 ///   messaging demo --speed slow
 ///   messaging demo --json
 ///
@@ -25,6 +28,9 @@ use crate::render::Report;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Demo {
+    /// Open the terminal interface on a live scene
+    #[arg(long, conflicts_with = "speed")]
+    ui: bool,
     /// Keep the temporary folder and print its path
     #[arg(long)]
     keep: bool,
@@ -45,6 +51,9 @@ enum Speed {
 
 impl Demo {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        if self.ui {
+            return demo::run_ui(context, self.keep).await;
+        }
         let pause = match self.speed {
             _ if !context.screen.tty || context.globals.json => Duration::ZERO,
             Speed::Slow => Duration::from_secs(2),

@@ -26,8 +26,8 @@ use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::input;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 use folder::{File, Folder};
 use manifest::Manifest;

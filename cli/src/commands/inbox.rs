@@ -14,9 +14,9 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use messaging_ui::names::Names;
 
 /// List the messages that agents sent to you, newest first
 ///

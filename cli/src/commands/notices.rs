@@ -10,8 +10,8 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::{Names, requester};
 use crate::render::{Report, line};
+use messaging_ui::names::{Names, requester};
 
 /// List, watch and acknowledge notifications
 ///

@@ -14,8 +14,7 @@ use messaging_ipc::call;
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
-use messaging_ipc::shapes::{A2aObject, Content, InboxItem, Kinship, StageAt, TaskOrMessage};
-use serde_json::{Map, Value};
+use messaging_ipc::shapes::{A2aObject, InboxItem, Kinship, StageAt, TaskOrMessage};
 
 use super::task;
 use crate::complete;
@@ -23,9 +22,9 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Facts, Report, behind, cut, line, stamp, when};
 use crate::screen::Screen;
+use messaging_ui::names::Names;
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -210,28 +209,12 @@ fn headers(context: &Context, names: &Names, item: &InboxItem) -> Facts {
 /// What is no text, a line each, by its place among the parts.
 pub(in crate::commands) fn attachments(screen: &Screen, message: &A2aObject) -> String {
     let mut lines = String::new();
-    for (at, (content, part)) in message.parts().enumerate() {
-        let what = match content {
-            Content::Text(_) => continue,
-            Content::Raw(raw) => format!("{} bytes", raw.len() / 4 * 3 - padding(raw)),
-            Content::Url(url) => url.to_owned(),
-            Content::Data(_) => "JSON".to_owned(),
-        };
-        let row =
-            format!("  {}  {what}{}{}", at + 1, word(part, "filename"), word(part, "mediaType"));
-        let row = line(&row);
+    for (number, words) in messaging_ui::words::attachments(message) {
+        let row = line(&format!("  {number}  {}", words.join("  ")));
         lines += &if screen.tty { cut(&row, screen.width) } else { row };
         lines.push('\n');
     }
     lines
-}
-
-fn padding(base64: &str) -> usize {
-    base64.bytes().rev().take_while(|byte| *byte == b'=').count().min(base64.len() / 4 * 3)
-}
-
-fn word(part: &Map<String, Value>, name: &str) -> String {
-    part.get(name).and_then(Value::as_str).map(|text| format!("  {text}")).unwrap_or_default()
 }
 
 fn sent(context: &Context, to: &str, history: &[StageAt]) -> String {

@@ -12,8 +12,8 @@ use crate::commands::chat::transcript::author;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
+use messaging_ui::names::Names;
 
 /// Search your chat messages
 ///

@@ -32,11 +32,11 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::remedy;
 use crate::render::Report;
 use crate::speaker::Speaker;
 use crate::waiting;
+use messaging_ui::names::Names;
 
 /// Send a message to an agent, a person or a channel
 ///

@@ -13,10 +13,10 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
 use crate::waiting;
+use messaging_ui::names::Names;
 
 /// List the messages that you sent to agents, newest first
 ///

@@ -11,15 +11,16 @@ use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
-    HealthAlarm, IdentityView, RealmKind, RelayState, RelayView,
+    IdentityView, RealmKind, RelayState, RelayView,
 };
+pub(in crate::commands) use messaging_ui::words::counted;
 use serde_json::{Value, json};
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Facts, Report, since, until, when};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// Show the status of this device, its team and its relay, and your unread counts
 ///
@@ -280,32 +281,7 @@ impl Overview {
 
     /// What needs the person, gravest first.
     pub(in crate::commands) fn alarms(&self) -> Vec<String> {
-        let mut alarms = Vec::new();
-        match self.status.alarm {
-            Some(DaemonAlarm::Restored) => {
-                alarms.push("this device was restored from an older backup of its home".to_owned());
-            }
-            Some(DaemonAlarm::KeysMissing) => {
-                alarms.push("this device's keys are missing".to_owned())
-            }
-            None => {}
-        }
-        if self.status.damaged.is_some() {
-            alarms.push("the database is damaged: nothing can be sent or read".to_owned());
-        }
-        if self.status.twin_since.is_some() {
-            alarms.push(messaging_daemon_engine::TWIN.to_owned());
-        }
-        if self.health.alarm.0 == Some(HealthAlarm::Directory) {
-            alarms.push("the directory showed two different histories".to_owned());
-        }
-        for split in self.status.divergence.iter().flatten() {
-            alarms.push(format!(
-                "{} saw a different team history than this device, starting at entry {}",
-                split.person, split.seq
-            ));
-        }
-        alarms
+        messaging_ui::words::alarms(&self.status, &self.health)
     }
 }
 
@@ -321,11 +297,6 @@ fn unless_damaged<T>(is_damaged: bool, answer: Result<T, Fault>) -> Result<Optio
         Err(fault) if is_damaged && fault.code == Code::Internal => Ok(None),
         answer => answer.map(Some),
     }
-}
-
-/// So many of something: `1 machine`, `2 machines`.
-pub(in crate::commands) fn counted(count: u64, one: &str) -> String {
-    format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Each kind of thing that waits for the person, with the command that shows it.

@@ -3,7 +3,7 @@
 
 use unicode_width::UnicodeWidthStr as _;
 
-use super::text::{behind, line};
+use super::{behind, line};
 use crate::screen::{Screen, Style};
 
 /// What is known about one thing, a line each.

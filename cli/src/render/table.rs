@@ -4,7 +4,7 @@
 use messaging_core::peer_text::PeerText;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::text::{cut, line};
+use super::{cut, line};
 use crate::screen::{Screen, Style};
 
 /// One value of a table: one line of safe text.

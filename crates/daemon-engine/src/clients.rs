@@ -3,6 +3,7 @@
 //! Owns `ipc` and `turns`. Sends nothing to the relay.
 
 pub(crate) mod causal_budget;
+pub(crate) mod changes;
 pub(crate) mod ipc;
 pub(crate) mod lineage;
 pub(crate) mod sessions;

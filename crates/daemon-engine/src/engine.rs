@@ -14,6 +14,7 @@ use crate::agents::news::waiters::{self, Waiters};
 use crate::agents::presence::{self, Presence};
 use crate::agents::wake::{self, Wakes};
 use crate::agents::workers::{self, Workers};
+use crate::clients::changes::{Changes, Volatile};
 use crate::clients::ipc::{self, Ipc};
 use crate::clients::turns::Turns;
 use crate::config::Config;
@@ -114,6 +115,7 @@ pub struct DaemonEngine {
     pub(crate) consent: Consent,
     pub(crate) appends: Appends,
     pub(crate) ipc: Ipc,
+    pub(crate) changes: Changes,
     pub(crate) turns: Turns,
     pub(crate) calls: Calls,
     pub(crate) save_tokens: SaveTokens,
@@ -196,6 +198,7 @@ impl DaemonEngine {
             consent: Consent::default(),
             appends: Appends::default(),
             ipc: Ipc::default(),
+            changes: Changes::default(),
             turns: Turns::default(),
             calls: Calls::default(),
             save_tokens: SaveTokens::default(),
@@ -255,7 +258,10 @@ impl DaemonEngine {
                 Ok(())
             }
             In::IpcRequest { conn, request } => handlers::request(self, cx, conn, request),
-            In::IpcClosed { conn } => ipc::closed(self, cx, conn),
+            In::IpcClosed { conn } => {
+                self.changes.closed(conn);
+                ipc::closed(self, cx, conn)
+            }
             In::LinkUp { link } => {
                 link::up(self, cx, link);
                 Ok(())
@@ -479,6 +485,12 @@ impl Machine for DaemonEngine {
         }
         let committed = matches!(settled.outcome, Outcome::Committed(_));
         wake::settle(self, &settled.rows, settled.now, committed, out);
+        if self.changes.is_watched() {
+            let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
+            let (health, is_damaged) = (self.health(), self.is_damaged());
+            let now = Volatile { health, is_damaged, waiters: self.waiters.len() };
+            self.changes.settle(wrote, now, out);
+        }
         // Should it fail, the next input tries again.
         if self.store_health.is_stale() && self.reload(&settled.rows, settled.now.wall).is_ok() {
             self.store_health.reloaded();

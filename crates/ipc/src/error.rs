@@ -216,6 +216,9 @@ pub const UNBOUND: &str = "this device was removed from its account";
 /// The message of a call that names a person of a key directory as one of a team, by a name; with `no_recipients` or `not_found`.
 pub const BY_ID: &str = "in a key directory, an address starts with the person's id (p_ and 26 characters), not their name";
 
+/// The error shown while a duplicate instance runs.
+pub const TWIN: &str = "another copy of this home is running with the same keys";
+
 /// The message of an act of the person that was called from an agent's shell; with `forbidden`.
 pub const AGENTS_SHELL: &str = "only the person can do this, and this shell belongs to an agent";
 

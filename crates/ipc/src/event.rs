@@ -76,6 +76,8 @@ pub enum Event {
         /// The session.
         agent: messaging_core::ids::SessionName,
     },
+    /// Something that the person can look at has changed. Sent once after each `changes.watch`.
+    Changed {},
     /// A sign-in's state changed.
     Login {
         /// Its state.

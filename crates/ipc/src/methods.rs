@@ -227,6 +227,8 @@ macro_rules! for_each_method {
                 $crate::params::task::GetAny => $crate::results::task::OneTask, task::get_any, "ours, §6.2";
             AgentsCancelTask "agents.cancelTask" [Human] Local Free Grant Any Device
                 $crate::params::task::CancelAny => $crate::results::task::Cancelled, task::cancel_any, "ours, §6.2";
+            ChangesWatch "changes.watch" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::Done, events::watch_changes, "ours, §8.2";
             NoticeSubscribe "notice.subscribe" [Human] View Free Host Any Anyone
                 $crate::params::notice::Subscribe => $crate::results::notice::NoticeSubscribed, notice::subscribe, "§8.2";
             NoticeList "notice.list" [Human] View Free Host Any Anyone
@@ -474,6 +476,7 @@ mod tests {
                 "agents.tasks",
                 "agents.task",
                 "agents.cancelTask",
+                "changes.watch",
                 "directory.find",
                 "directory.join",
                 "team.createPersonal",

@@ -151,7 +151,7 @@ fn example(method: Method) -> Value {
         TeamCreatePersonal => json!({"team": "T", "person": "ada", "label": "desk"}),
         TeamSetRelay => json!({"relay": "wss://x/v1/connect"}),
         AgentsMessage => json!({"id": ULID}),
-        AgentsSubscribe => json!({}),
+        AgentsSubscribe | ChangesWatch => json!({}),
         AgentsTasks => json!({"role": "executor", "state": ["TASK_STATE_WORKING"], "limit": 100}),
         AgentsTask => json!({"taskId": ULID}),
         AgentsCancelTask => json!({"taskId": ULID, "reason": "no"}),

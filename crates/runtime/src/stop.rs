@@ -1,4 +1,4 @@
-//! The two signals that ask a server to stop.
+//! The signals that ask a server or an interactive program to stop.
 //! Spec: §7
 
 use std::io;
@@ -36,6 +36,42 @@ impl StopSignal {
             _ = self.terminate.recv() => {}
             _ = self.interrupt.recv() => {}
         }
+        #[cfg(not(unix))]
+        if tokio::signal::ctrl_c().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+/// Hears the signals that would end an interactive program before it has cleaned up: also SIGHUP and SIGQUIT.
+#[derive(Debug)]
+pub struct Endings {
+    #[cfg(unix)]
+    signals: Vec<tokio::signal::unix::Signal>,
+}
+
+impl Endings {
+    /// Starts to listen. Call it inside a tokio runtime. A signal that cannot be handled keeps its default action.
+    #[must_use]
+    pub fn listen() -> Self {
+        #[cfg(unix)]
+        {
+            use tokio::signal::unix::{SignalKind as Kind, signal};
+            let kinds = [Kind::terminate(), Kind::interrupt(), Kind::hangup(), Kind::quit()];
+            Self { signals: kinds.into_iter().filter_map(|kind| signal(kind).ok()).collect() }
+        }
+        #[cfg(not(unix))]
+        Self {}
+    }
+
+    /// Waits for one of them.
+    pub async fn next(&mut self) {
+        #[cfg(unix)]
+        std::future::poll_fn(|cx| {
+            let heard = self.signals.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
+            if heard { std::task::Poll::Ready(()) } else { std::task::Poll::Pending }
+        })
+        .await;
         #[cfg(not(unix))]
         if tokio::signal::ctrl_c().await.is_err() {
             std::future::pending::<()>().await;

@@ -2,7 +2,8 @@
 //!
 //! [`Process`] is one of them, whatever it is; [`Relay`] and [`Daemon`] know when theirs is ready and start it again where
 //! it was. [`Directory`] is a relay with its account service, and [`OpenCode`] a service that the daemon calls. [`Ipc`] is a client
-//! of a daemon that blocks, for tests that read like a story. A process ends with its value.
+//! of a daemon that blocks, for tests that read like a story. [`Terminal`] runs one in a pseudo-terminal. A process
+//! ends with its value.
 
 mod daemon;
 mod directory;
@@ -10,6 +11,7 @@ mod ipc;
 mod opencode;
 mod process;
 mod relay;
+mod terminal;
 
 pub use daemon::Daemon;
 pub use directory::Directory;
@@ -17,6 +19,7 @@ pub use ipc::{Ipc, Refused};
 pub use opencode::{Answer, OpenCode, WakeCall};
 pub use process::Process;
 pub use relay::Relay;
+pub use terminal::Terminal;
 
 use std::ffi::OsString;
 use std::path::Path;

@@ -18,9 +18,9 @@ use crate::address::Recipient;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use messaging_ipc::scalars::Target;
+use messaging_ui::names::Names;
 
 /// Show an agent's conversations, or the messages in one
 ///
@@ -101,7 +101,7 @@ impl Read {
                 }
                 Ok(match entries.first().filter(|_| *more) {
                     Some(first) => {
-                        let EntryCursor { at, id } = transcript::place(first);
+                        let EntryCursor { at, id } = first.cursor();
                         report.noting(format!("More results: --before {at}:{id}"))
                     }
                     None => report,

@@ -11,8 +11,8 @@ use crate::address::{self, channel};
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Create a channel and add people to it
 ///

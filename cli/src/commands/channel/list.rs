@@ -5,8 +5,8 @@ use messaging_ipc::results::conv::Conversations;
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
+use messaging_ui::names::Names;
 
 /// List the channels that you are in
 ///

@@ -13,8 +13,8 @@ use crate::address::{self, channel};
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Add people to a channel
 ///

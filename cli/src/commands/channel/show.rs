@@ -9,9 +9,9 @@ use crate::address::channel;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Facts, Report, when};
 use crate::screen::Screen;
+use messaging_ui::names::Names;
 
 /// Show a channel's members
 ///

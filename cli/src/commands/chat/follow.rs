@@ -14,15 +14,16 @@ use messaging_ipc::params::conv::{PersonSend, Subscribe};
 use messaging_ipc::scalars::{Printable, Room, Str};
 use messaging_ipc::shapes::{ChatLine, ConversationView, LineState};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_ui::editor::{Editor, Typed};
+use messaging_ui::keyboard::{self, Input, Keyboard, Mode};
 use serde_json::{Value, json};
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::editor::{Editor, Typed};
-use super::keyboard::Keyboard;
-use super::live::Live;
+use super::live::{CLEAR, Live};
 use super::transcript::Transcript;
 use super::{can_type, mark_read, page, skipped};
 use crate::context::{AGAIN, Context, Link};
+use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::Report;
@@ -61,13 +62,15 @@ fn slash_command(line: &str) -> Option<String> {
 enum Stage {
     Json,
     Pipe(Transcript),
-    Terminal(Box<Live>, Editor),
+    Terminal(Box<Live>, Box<Editor>),
 }
 
 /// Why the loop ends.
 enum End {
     /// The person ended it, or the channel is gone.
     Done,
+    /// Ctrl-C or a signal.
+    Interrupted,
     /// Nobody reads the output.
     Closed,
     /// It cannot go on.
@@ -89,7 +92,7 @@ impl From<std::io::Error> for End {
 /// What the loop is told.
 enum Told {
     Event(Option<Box<Event>>),
-    Keys(Option<Vec<u8>>),
+    Keys(Input),
     Look,
 }
 
@@ -116,23 +119,29 @@ impl Follow {
         limit: Option<u64>,
     ) -> Result<Report, Fault> {
         let screen = &self.context.screen;
-        let mut keyboard =
-            can_type(&self.context).then(|| Keyboard::open(!self.context.environment.dumb));
+        let mode = if self.context.environment.dumb { Mode::Lines } else { Mode::Keys };
+        let open = || Keyboard::open(mode).ok();
+        let mut keyboard = can_type(&self.context).then(open).flatten();
+        let drawn = keyboard.is_some() && mode == Mode::Keys;
         let mut stage = if self.context.globals.json {
             Stage::Json
         } else if screen.tty {
-            let drawn = keyboard.as_ref().is_some_and(Keyboard::is_by_key);
             let prompt = drawn.then(|| format!("to {}", self.with));
             let live = Live::new(screen.clone(), transcript, prompt);
-            Stage::Terminal(Box::new(live), Editor::default())
+            Stage::Terminal(Box::new(live), Box::default())
         } else {
             Stage::Pipe(transcript)
         };
         let context = self.context.clone();
         let ended = self.follow(&context, &mut stage, &mut keyboard, limit).await;
+        if drawn {
+            // Takes the prompt off the screen, if that is still there.
+            let _ = write(CLEAR);
+        }
         drop(keyboard);
         match ended {
             Ok(()) | Err(End::Done | End::Closed) => Ok(Report::printed()),
+            Err(End::Interrupted) => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
             Err(End::Failed(fault)) => Err(fault),
         }
     }
@@ -160,8 +169,11 @@ impl Follow {
             let done = match (told, &link) {
                 (Told::Event(Some(event)), Some(link)) => self.told(link, stage, &event).await,
                 (Told::Event(None), _) => Err(away()),
-                (Told::Keys(Some(keys)), link) => self.typed(link.as_ref(), stage, &keys).await,
-                (Told::Keys(None), _) => return Ok(()),
+                (Told::Keys(Input::Event(key)), link) => {
+                    self.typed(link.as_ref(), stage, &key).await
+                }
+                (Told::Keys(Input::Interrupt), _) => Err(End::Interrupted),
+                (Told::Keys(Input::End), _) => Err(End::Done),
                 (Told::Look, _) => match context.connect().await {
                     Ok(found) => match self.again(&found, stage).await {
                         Ok(()) => {
@@ -294,28 +306,24 @@ impl Follow {
         &mut self,
         link: Option<&Link<'_>>,
         stage: &mut Stage,
-        keys: &[u8],
+        key: &keyboard::Event,
     ) -> Result<(), End> {
         let Stage::Terminal(live, editor) = stage else { return Ok(()) };
-        let typed = editor.feed(keys);
+        let typed = editor.handle(key);
         write(&live.typing(editor))?;
-        for one in typed {
-            match one {
-                Typed::End => return Err(End::Done),
-                Typed::Line(text) if text.trim().is_empty() => {}
-                Typed::Line(text) => match slash_command(&text).as_deref() {
-                    None => {
-                        let escaped =
-                            text.strip_prefix('/').filter(|it| slash_command(it).is_some());
-                        let text = escaped.unwrap_or(&text).to_owned();
-                        self.send(link, stage, text).await?;
-                    }
-                    Some("quit" | "exit" | "q") => return Err(End::Done),
-                    Some(_) => stage.skipped(NOT_A_COMMAND)?,
-                },
+        let text = match typed {
+            Some(Typed::End) => return Err(End::Done),
+            Some(Typed::Line(text)) if !text.trim().is_empty() => text,
+            _ => return Ok(()),
+        };
+        match slash_command(&text).as_deref() {
+            None => {
+                let escaped = text.strip_prefix('/').filter(|it| slash_command(it).is_some());
+                self.send(link, stage, escaped.unwrap_or(&text).to_owned()).await
             }
+            Some("quit" | "exit" | "q") => Err(End::Done),
+            Some(_) => stage.skipped(NOT_A_COMMAND),
         }
-        Ok(())
     }
 
     /// Sends a line. One that could not be sent is there again to be sent with Enter, and is sent once.
@@ -473,6 +481,9 @@ async fn event(link: &mut Option<Link<'_>>) -> Option<Box<Event>> {
 }
 
 /// What is typed next, while there is a keyboard.
-async fn keys(keyboard: &mut Option<Keyboard>) -> Option<Vec<u8>> {
-    keyboard.as_mut()?.next().await
+async fn keys(keyboard: &mut Option<Keyboard>) -> Input {
+    match keyboard {
+        Some(keyboard) => keyboard.next().await,
+        None => Input::End,
+    }
 }

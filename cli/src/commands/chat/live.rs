@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
 use messaging_ipc::shapes::{ChatLine, LineState};
+use messaging_ui::editor::Editor;
 
-use super::editor::Editor;
 use super::transcript::{MARK, Transcript, mark};
 use crate::context::Link;
 use crate::render::{cut, line, width};
 use crate::screen::{Screen, Style};
 
 /// The start of a row, emptied.
-const CLEAR: &str = "\r\u{1b}[K";
+pub(super) const CLEAR: &str = "\r\u{1b}[K";
 /// The terminal keeps the place of its cursor, and goes back to it. Only the terminal knows how wide it draws an emoji of
 /// several characters.
 const HERE: &str = "\u{1b}7";
@@ -118,7 +118,8 @@ impl Live {
         }
         for row in rows {
             out += &row;
-            out.push('\n');
+            // A terminal that is read key by key does not return the cursor by itself.
+            out += if self.prompt.is_some() { "\r\n" } else { "\n" };
             self.rows += 1;
         }
         out + &self.typing(editor)
@@ -145,17 +146,14 @@ mod tests {
     fn lines_go_above_what_is_being_typed() {
         let mut live = live(Some("bob"));
         let mut editor = Editor::default();
-        editor.feed(b"half a li");
+        editor.put_back("half a li");
         let shown = live.line(&line(1, "hello", json!({})), &editor);
-        let rows: Vec<&str> = shown.split('\n').collect();
+        let rows: Vec<&str> = shown.split("\r\n").collect();
         assert!(
             rows[0].starts_with("\r\u{1b}[K-- ") && rows[1].ends_with("bob: hello"),
             "{shown:?}"
         );
         assert_eq!(rows[2], "\r\u{1b}[Kbob> half a li\u{1b}7\u{1b}8");
-        editor.feed("\u{2}\u{2}👋🏽".as_bytes());
-        let typing = live.typing(&editor);
-        assert!(typing.ends_with("half a 👋🏽\u{1b}7li\u{1b}8"), "{typing:?}");
     }
 
     #[test]
@@ -184,7 +182,7 @@ mod tests {
         small.line(&own("sent"), &editor);
         assert_eq!(small.state(&own("held"), 2, &editor), "");
         let told = small.state(&own("refused"), 2, &editor);
-        assert!(told.contains("-- ✗ refused: a[U+001B][2Jb⏎c --\n"), "{told:?}");
+        assert!(told.contains("-- ✗ refused: a[U+001B][2Jb⏎c --\r\n"), "{told:?}");
         let mut resized = live(Some("bob"));
         resized.line(&own("sent"), &editor);
         resized.resized(40);

@@ -8,10 +8,10 @@ use messaging_core::code::Code;
 use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 
 use crate::context::Link;
-use crate::names::Names;
 use crate::render::{Clock, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
 use crate::waiting;
+use messaging_ui::names::Names;
 
 /// The column that a delivery mark stands in.
 pub(super) const MARK: usize = 6;

@@ -9,8 +9,8 @@ use crate::address::Recipient;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Refresh the permissions that a contact has given you
 ///

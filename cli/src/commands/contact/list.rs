@@ -7,9 +7,9 @@ use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use messaging_ui::names::Names;
 
 /// List the agents and people that you can write to
 ///

@@ -12,8 +12,8 @@ use crate::body;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Ask a person outside your organisation to accept your messages
 ///

@@ -8,9 +8,9 @@ use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 use crate::commands::approve::kind;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Facts, Report, when};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// Show this device's membership in its team or key directory
 ///

@@ -7,8 +7,8 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, Content, Direction};
 use serde_json::Value;
 
 use super::at;
-use crate::names::Names;
 use crate::render::stamp;
+use messaging_ui::names::Names;
 
 /// What stands before the first message.
 pub(super) const HEAD: &str = "<!DOCTYPE html>

@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use super::at;
 use crate::fault::Fault;
-use crate::names::Names;
+use messaging_ui::names::Names;
 
 /// Writes messages.
 #[derive(Debug)]

@@ -11,8 +11,8 @@ use crate::address::Recipient;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, date, when};
+use messaging_ui::names::Names;
 
 /// List the permissions that you have granted, newest first
 ///

@@ -7,8 +7,8 @@ use messaging_ipc::params::consent::ListGrants;
 use super::list::{Levels, subject};
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
+use messaging_ui::names::Names;
 
 /// List the permissions that have lapsed
 ///

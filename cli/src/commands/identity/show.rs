@@ -9,8 +9,8 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Facts, Report};
+use messaging_ui::names::Names;
 
 /// Show this device's public keys
 ///

@@ -13,10 +13,10 @@ use messaging_ipc::shapes::{LoginPurpose, LoginStart, LoginState};
 
 use crate::context::{AGAIN, Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::remedy;
 use crate::render::{Facts, until};
 use crate::screen::Screen;
+use messaging_ui::names::Names;
 
 /// The longest that one look at a sign-in waits for its end.
 pub(in crate::commands) const PATIENCE: Duration = Duration::from_secs(30);

@@ -13,8 +13,8 @@ use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::input;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
+use messaging_ui::names::Names;
 
 /// Search the mail that your agents received or sent, newest first
 ///

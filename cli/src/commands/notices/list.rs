@@ -9,9 +9,9 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 use crate::commands::status::waiting_note;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use messaging_ui::names::Names;
 
 /// List unacknowledged notifications, newest first
 ///

@@ -11,9 +11,9 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 use crate::commands::status::{person_counts, waiting_note};
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Clock, Report, behind, line, stamp};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// Print notifications as they arrive, starting with unacknowledged ones
 ///

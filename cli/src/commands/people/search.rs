@@ -9,8 +9,8 @@ use messaging_ipc::shapes::{Person, Relation};
 use crate::address;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table};
+use messaging_ui::names::Names;
 
 /// Find people by the start of their name, or by full email address
 ///

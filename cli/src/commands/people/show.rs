@@ -14,9 +14,9 @@ use crate::commands::device;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Facts, Report, date, when};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// Show a person's devices, and the permissions between you and them
 ///

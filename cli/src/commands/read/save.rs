@@ -25,7 +25,7 @@ pub(in crate::commands) fn save(folder: &Path, message: &A2aObject) -> Result<Ve
         Err(error) if error.kind() == ErrorKind::AlreadyExists && folder.is_dir() => {}
         Err(_) => {
             return Err(Fault::usage(
-                "the folder for --save cannot be created",
+                "the folder to save to cannot be created",
                 "choose another folder.",
             ));
         }

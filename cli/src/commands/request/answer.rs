@@ -8,15 +8,13 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::shapes::RequestView;
+use messaging_ui::words;
 
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::Asked;
 use crate::render::Report;
-
-/// Follows the sentence that says so. It promises no more than a mark: what an agent makes of one is its harness's affair.
-const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
 
 /// What is answered.
 #[derive(Debug, clap::Args)]
@@ -144,8 +142,7 @@ impl Which {
                 "check the kind of request with `messaging request show`.",
             )
         })?;
-        let meaning = if answer == Answer::Once { GUARDED } else { "" };
-        if !context.confirm(&format!("{}{meaning}", preview.sentence)).await? {
+        if !context.confirm(&words::preview(&preview.sentence, answer)).await? {
             return Ok(Report::declined());
         }
         let others = if self.all { Vec::new() } else { others(&link, &params.id).await };

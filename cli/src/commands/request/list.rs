@@ -9,9 +9,9 @@ use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
 use crate::commands::read;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::item::request_id;
-use crate::names::{Names, requester};
+
 use crate::render::{Cell, Report, Table, behind, when};
+use messaging_ui::names::{Names, requester};
 
 /// List the requests that are waiting for your approval
 ///
@@ -46,7 +46,7 @@ impl List {
         // A terminal cuts the column, and the start of an email proves nothing.
         for request in waiting.requests.iter().filter(|_| context.screen.tty) {
             let Some(sender) = sender(request) else { continue };
-            let head = format!("{} is from ", request_id(request));
+            let head = format!("{} is from ", request.id());
             text += &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
         }
         let report = Report::of(&waiting, text);

@@ -9,10 +9,10 @@ use crate::commands::{read, task};
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
-use crate::item::{Asked, request_id};
-use crate::names::Names;
+use crate::item::Asked;
 use crate::render::{Facts, Report, behind, until, when};
 use crate::screen::Screen;
+use messaging_ui::names::Names;
 
 /// Show a request that is waiting for your approval
 ///
@@ -43,7 +43,7 @@ impl Show {
 
 fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
     let mut facts = Facts::default();
-    facts.add("Id", request_id(request));
+    facts.add("Id", request.id());
     let said = match request {
         RequestView::Message(held) => ask(&mut facts, screen, names, "message", held),
         RequestView::Task(held) => ask(&mut facts, screen, names, "task", held),

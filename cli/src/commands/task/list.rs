@@ -13,14 +13,16 @@ use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
+pub(in crate::commands) use messaging_ui::words::task_state as word;
+
 use crate::address::Recipient;
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
+use messaging_ui::names::Names;
 
 /// List tasks, most recently updated first
 ///
@@ -225,20 +227,6 @@ fn row(context: &Context, names: &Names, task: &TaskListItem) -> [Cell; 5] {
         Cell::new(when(&context.screen, task.updated_at)).styled(style),
         Cell::peer(&task.title).styled(style),
     ]
-}
-
-/// A state as a person reads it.
-pub(in crate::commands) const fn word(state: TaskState) -> &'static str {
-    match state {
-        TaskState::Submitted => "submitted",
-        TaskState::Working => "working",
-        TaskState::InputRequired => "input-required",
-        TaskState::AuthRequired => "auth-required",
-        TaskState::Completed => "completed",
-        TaskState::Failed => "failed",
-        TaskState::Canceled => "canceled",
-        TaskState::Rejected => "rejected",
-    }
 }
 
 #[cfg(test)]

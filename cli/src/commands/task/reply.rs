@@ -20,8 +20,8 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// Send an answer or a correction for a task that you requested
 ///

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{Reference, SessionName, Ulid};
-use messaging_core::peer_text::one_line;
 use messaging_core::stage::{Stage, Track};
 use messaging_core::time::Ms;
 use messaging_ipc::call;
@@ -17,7 +16,7 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
 };
-use serde_json::{Map, Value};
+use messaging_ui::words::artifact_name;
 
 use super::list::word;
 use crate::commands::read::{attachments, save};
@@ -26,9 +25,9 @@ use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Facts, Report, behind, cut, line, when};
 use crate::screen::Screen;
+use messaging_ui::names::Names;
 
 /// Show a task's state, messages and results
 ///
@@ -74,7 +73,7 @@ impl Show {
         let names = Names::of(&link, &found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
-            for name in save::save(folder, &results(&found.task))? {
+            for name in save::save(folder, &found.task.results())? {
                 report.text += &format!("saved {}\n", line(&name));
             }
         }
@@ -178,7 +177,7 @@ fn changed(screen: &Screen, change: &TaskChange) -> String {
 pub(super) fn piece(artifact: &A2aObject, append: bool, last_chunk: bool) -> String {
     let more = if append { "more of " } else { "" };
     let whole = if last_chunk { ", complete" } else { "" };
-    format!("{more}{}{whole}", name(artifact))
+    format!("{more}{}{whole}", artifact_name(artifact))
 }
 
 fn said(screen: &Screen, status: &TaskStatus) -> String {
@@ -226,7 +225,7 @@ pub(in crate::commands) fn report(screen: &Screen, names: &Names, found: &OneTas
         text += &block(screen, head, &message.text(), &attachments(screen, message));
     }
     for artifact in &task.artifacts {
-        let head = cut(&format!("Artifact {}", name(artifact)), screen.columns());
+        let head = cut(&format!("Artifact {}", artifact_name(artifact)), screen.columns());
         text += &block(screen, &head, &artifact.text(), &attachments(screen, artifact));
     }
     if task.status.state.is_terminal() {
@@ -259,13 +258,6 @@ fn block(screen: &Screen, head: &str, text: &str, others: &str) -> String {
     block + others
 }
 
-/// An artifact's name, or its id. Both are its author's.
-fn name(artifact: &A2aObject) -> String {
-    let member = |name: &str| artifact.members().get(name).and_then(Value::as_str);
-    let name = member("name").filter(|name| !name.is_empty()).or_else(|| member("artifactId"));
-    one_line(name.unwrap_or_default(), 80)
-}
-
 /// What was said to an executor that ended without having read it.
 fn unread(task: &TaskRecord) -> String {
     let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < Stage::Read.rank(Track::Mail);
@@ -280,18 +272,10 @@ fn unread(task: &TaskRecord) -> String {
     text
 }
 
-/// Every part of every artifact, as one message.
-fn results(task: &TaskRecord) -> A2aObject {
-    let parts = task.artifacts.iter().flat_map(|artifact| {
-        artifact.members().get("parts").and_then(Value::as_array).cloned().unwrap_or_default()
-    });
-    A2aObject::new(Map::from_iter([("parts".to_owned(), parts.collect())]))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
@@ -379,7 +363,7 @@ mod tests {
 
     #[test]
     fn results_are_the_parts_of_every_artifact() {
-        let results = results(&task("TASK_STATE_COMPLETED", json!({})).task);
+        let results = task("TASK_STATE_COMPLETED", json!({})).task.results();
         assert_eq!(results.parts().count(), 3);
     }
 }

@@ -11,7 +11,7 @@ use messaging_ipc::params::people::{OneMessage, ReadAgent};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView, Agents};
-use messaging_ipc::scalars::Conversation;
+use messaging_ipc::scalars::{Conversation, True};
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, field};
@@ -58,6 +58,7 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
         status: note.status(),
         title: note.title,
         parent: parent.map(|parent| parent.name),
+        worker: row.tree.is_worker.then_some(True),
         groups: groups::of(view, row.id)?,
     })
 }

@@ -1,7 +1,7 @@
-//! `events.subscribe`.
+//! `events.subscribe` and `changes.watch`.
 //! Spec: §8.2
 
-use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::Done;
 
 use super::{Answer, Call, Handled};
@@ -16,5 +16,16 @@ pub(super) fn subscribe(
     _: KeyOnly,
 ) -> Handled<Done> {
     engine.ipc.subscribe(call.conn(), call.session()?);
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Sends this connection one `changed` event after the next change.
+pub(super) fn watch_changes(
+    engine: &mut DaemonEngine,
+    _: &mut Ctx<'_, '_>,
+    call: &Call,
+    _: Nothing,
+) -> Handled<Done> {
+    engine.changes.watch(call.conn());
     Ok(Answer::Now(Done::OK))
 }

@@ -58,24 +58,42 @@ pub(crate) struct Figures {
     pub(crate) last_at: Option<Ms>,
 }
 
-/// Every entry of one conversation. A request stands in it as its task only.
+/// Every entry of one conversation. A request stands in it as its task only. The expressions are those of the indexes.
 const ENTRIES: &str = "
   SELECT 'inbox' AS source, id, NULL AS task, arrived_at AS at FROM inbox
-    WHERE session_id = ?1 AND from_person = ?2 AND from_agent = ?3 AND kind = 'message'
+    WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'
   UNION ALL
   SELECT 'sent', id, NULL, ts FROM sent
-    WHERE session_id = ?1 AND to_person = ?2 AND to_agent = ?3 AND type = 'message'
+    WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = 'message'
       AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)
   UNION ALL
   SELECT role, request_id, id, created_at FROM tasks
     WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3";
 
-/// Everybody a session dealt with, one row for each thing.
+/// For each peer of a session: its newest item and newest sent message, its unread items and its tasks.
+///
+/// The recursion jumps from one peer to the next in the index, so the time does not grow with the history. `~` sorts after
+/// every name.
 const DEALINGS: &str = "
-  SELECT from_person AS person, from_agent AS agent, arrived_at AS at, stage <> 'read' AS unread FROM inbox
-    WHERE session_id = ?1 AND from_agent IS NOT NULL
+  WITH RECURSIVE
+    got(row) AS (
+      SELECT 0 UNION ALL
+      SELECT (SELECT rowid FROM inbox WHERE session_id = ?1 AND from_person || '/' || from_agent <
+                coalesce((SELECT from_person || '/' || from_agent FROM inbox WHERE rowid = got.row), '~')
+              ORDER BY from_person || '/' || from_agent DESC, arrived_at DESC LIMIT 1)
+        FROM got WHERE row IS NOT NULL),
+    gave(row) AS (
+      SELECT 0 UNION ALL
+      SELECT (SELECT rowid FROM sent WHERE session_id = ?1 AND type = 'message' AND to_person || '/' || to_agent <
+                coalesce((SELECT to_person || '/' || to_agent FROM sent WHERE rowid = gave.row), '~')
+              ORDER BY to_person || '/' || to_agent DESC, ts DESC LIMIT 1)
+        FROM gave WHERE row IS NOT NULL)
+  SELECT from_person AS person, from_agent AS agent, arrived_at AS at, 0 AS unread FROM inbox WHERE rowid IN got
   UNION ALL
-  SELECT to_person, to_agent, ts, 0 FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent IS NOT NULL
+  SELECT from_person, from_agent, arrived_at, 1 FROM inbox INDEXED BY inbox_session
+    WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent') AND from_agent IS NOT NULL
+  UNION ALL
+  SELECT to_person, to_agent, ts, 0 FROM sent WHERE rowid IN gave
   UNION ALL
   SELECT peer_person, peer_agent, updated_at, 0 FROM tasks WHERE session_id = ?1";
 

@@ -286,7 +286,7 @@ pub(crate) fn page(
 /// How many of a session's items are not read.
 pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<u64, StoreError> {
     let row = view.row(
-        "SELECT count(*) FROM inbox WHERE session_id = ?1 AND stage <> 'read'",
+        "SELECT count(*) FROM inbox WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent')",
         params![session.0],
         |row| Columns::of(row).count(),
     )?;

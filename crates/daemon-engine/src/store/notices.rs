@@ -120,7 +120,7 @@ pub(crate) fn requests(view: &View<'_>, now: Ms) -> Result<u64, StoreError> {
 pub(crate) fn mail_questions_alerts(view: &View<'_>) -> Result<[u64; 3], StoreError> {
     let counts = view.row(
         "WITH own AS (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL) SELECT
-           (SELECT count(*) FROM inbox WHERE session_id IN own AND stage <> 'read'),
+           (SELECT count(*) FROM inbox WHERE session_id IN own AND stage IN ('delivered', 'handed_to_agent')),
            (SELECT count(*) FROM tasks WHERE session_id IN own AND role = 'requester'
               AND state IN ('TASK_STATE_INPUT_REQUIRED', 'TASK_STATE_AUTH_REQUIRED')),
            (SELECT count(*) FROM notices WHERE category = 'alert' AND acked_at IS NULL)",

@@ -52,7 +52,8 @@ const SCHEMA_3: Growth = Growth {
     ],
 };
 
-/// Adds workers, the tree of sessions, groups, notes, an item's relation and flags, and the judge's questions.
+/// Adds workers, the tree of sessions, groups, notes, an item's relation and flags, the judge's questions, and the
+/// indexes of agents' conversations.
 const SCHEMA_4: Growth = Growth {
     schema: 4,
     steps: &[
@@ -90,6 +91,12 @@ const SCHEMA_4: Growth = Growth {
         ),
         Step::Create(
             "CREATE INDEX IF NOT EXISTS workers_running ON workers(session_id) WHERE result IS NULL",
+        ),
+        Step::Create(
+            "CREATE INDEX IF NOT EXISTS inbox_peer ON inbox(session_id, from_person || '/' || from_agent, arrived_at)",
+        ),
+        Step::Create(
+            "CREATE INDEX IF NOT EXISTS sent_peer ON sent(session_id, to_person || '/' || to_agent, ts) WHERE type = 'message'",
         ),
     ],
 };

@@ -14,7 +14,7 @@ pub struct NoticeSubscribed {
 }
 
 /// The person's counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Counts {
     /// Lines of others not read.
     pub unread: u64,

@@ -121,6 +121,9 @@ pub struct AgentView {
     /// The session that started it, or that it runs below.
     #[serde(default, deserialize_with = "crate::scalars::or_null")]
     pub parent: Option<SessionName>,
+    /// Set for a worker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worker: Option<crate::scalars::True>,
     /// Its groups.
     #[serde(default)]
     pub groups: Vec<messaging_core::ids::GroupName>,

@@ -150,6 +150,16 @@ pub enum RequestView {
     },
 }
 
+impl RequestView {
+    /// Returns the id by which the request is answered.
+    pub fn id(&self) -> Ulid {
+        match self {
+            Self::Message(held) | Self::Task(held) => held.id,
+            Self::Contact { id, .. } | Self::Suggestion { id, .. } => *id,
+        }
+    }
+}
+
 /// A held message or task.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

@@ -96,6 +96,11 @@ impl DaemonStatus {
     pub fn is_personal(&self) -> bool {
         self.team.is_some() && self.relay.url.is_none()
     }
+
+    /// Whether the device has a relay and no connection to it.
+    pub fn is_offline(&self) -> bool {
+        self.relay.state != RelayState::Connected && !self.is_personal()
+    }
 }
 
 /// The link to the relay.

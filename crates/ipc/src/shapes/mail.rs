@@ -208,3 +208,23 @@ pub enum ConvEntry {
         updated_at: Ms,
     },
 }
+
+impl ConvEntry {
+    /// Returns the entry's place in its conversation.
+    pub fn cursor(&self) -> EntryCursor {
+        let (Self::Mail { id, at, .. } | Self::Task { id, at, .. }) = *self;
+        EntryCursor { at, id }
+    }
+
+    /// Returns when the entry's content last changed.
+    pub fn changed_at(&self) -> Ms {
+        let (Self::Mail { at, .. } | Self::Task { updated_at: at, .. }) = *self;
+        at
+    }
+
+    /// Returns the other agent.
+    pub fn peer(&self) -> &PeerRef {
+        let (Self::Mail { peer, .. } | Self::Task { peer, .. }) = self;
+        peer
+    }
+}

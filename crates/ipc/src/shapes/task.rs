@@ -133,3 +133,13 @@ pub struct TaskRecord {
     /// When it last changed.
     pub updated_at: Ms,
 }
+
+impl TaskRecord {
+    /// Returns every part of every artifact, as one message.
+    pub fn results(&self) -> A2aObject {
+        let parts = self.artifacts.iter().filter_map(|it| it.members().get("parts")?.as_array());
+        A2aObject::new(
+            [("parts".to_owned(), parts.flatten().cloned().collect())].into_iter().collect(),
+        )
+    }
+}

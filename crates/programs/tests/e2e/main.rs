@@ -45,6 +45,7 @@ mod shells;
 mod siege;
 mod statuses;
 mod tasks;
+mod ui;
 mod upgrade;
 mod users;
 mod wake;

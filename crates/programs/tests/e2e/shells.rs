@@ -83,6 +83,7 @@ impl Harness {
 
 /// Acts that are a person's, whatever stands around them.
 const ACTS: &[&str] = &[
+    "ui",
     "messaging team invite carol",
     "messaging grant set alice --ask open --yes",
     "messaging channel create plans --yes",

@@ -293,18 +293,11 @@ impl House {
         restart.kill()?;
         restart.wait()?;
         // Whichever daemon has the home now is killed too: it is the old one of this house, or the one that it started.
-        let done = match Ipc::connect(&home)? {
-            Some(mut ipc) => {
-                let status = ipc.call("daemon.status", &json!({}))?;
-                let is_new = status.is_ok_and(|status| status["version"] != "0.0.9");
-                kill_locked(&home)?;
-                is_new
-            }
-            None => {
-                kill_locked(&home)?;
-                false
-            }
-        };
+        // The old one may be stopping, and hang up instead of answering.
+        let status = Ipc::connect(&home)?
+            .and_then(|mut ipc| answered(&mut ipc, "daemon.status", &json!({})).ok());
+        let done = status.is_some_and(|status| status["version"] != "0.0.9");
+        kill_locked(&home)?;
         whole_store(&home)?;
         until("the home for itself", PATIENCE, || {
             // One that the command had only just begun to start may come in between; it is killed like the others.
@@ -403,13 +396,17 @@ fn locked(home: &Path) -> Option<u32> {
     std::fs::read_to_string(home.join("run/messagingd.lock")).ok()?.trim().parse().ok()
 }
 
-/// Kills the process that the lock of a home names. It is one of ours: nobody else knows the home.
+/// Kills the process that the lock of a home names, and any that takes its place, until none answers. They are ours: nobody
+/// else knows the home.
 fn kill_locked(home: &Path) -> Result<(), Problem> {
-    let pid = locked(home).and_then(|pid| i32::try_from(pid).ok());
-    let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) else { return Ok(()) };
-    // One that had ended by itself is gone.
-    let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
-    until("its end", PATIENCE, || Ok(Ipc::connect(home)?.is_none().then_some(())))
+    until("the end of the home's daemon", PATIENCE, || {
+        let pid = locked(home).and_then(|pid| i32::try_from(pid).ok());
+        if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
+            // One that had ended by itself is gone.
+            let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
+        }
+        Ok(Ipc::connect(home)?.is_none().then_some(()))
+    })
 }
 
 /// The store as it lies there: every page is as it was written.

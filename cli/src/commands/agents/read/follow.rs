@@ -16,8 +16,8 @@ use messaging_ipc::shapes::{ConvEntry, Direction};
 use super::transcript;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::Report;
+use messaging_ui::names::Names;
 
 /// The entries that were seen, each with the time of its last change.
 #[derive(Default)]
@@ -27,13 +27,7 @@ impl Seen {
     /// Records an entry, and returns when it had last changed before; none for a new one.
     fn replace(&mut self, entry: &ConvEntry) -> Option<Ms> {
         let (ConvEntry::Mail { id, direction, .. } | ConvEntry::Task { id, direction, .. }) = entry;
-        self.0.insert((*id, *direction == Direction::In), changed_at(entry))
-    }
-}
-
-fn changed_at(entry: &ConvEntry) -> Ms {
-    match entry {
-        ConvEntry::Mail { at, .. } | ConvEntry::Task { updated_at: at, .. } => *at,
+        self.0.insert((*id, *direction == Direction::In), entry.changed_at())
     }
 }
 
@@ -107,12 +101,12 @@ async fn news(
         while let AgentRead::Entries { entries, more, .. } =
             link.call::<call::AgentsRead>(&page).await?
         {
-            page.before = entries.first().map(transcript::place);
+            page.before = entries.first().map(ConvEntry::cursor);
             let mut goes_on = more && most.is_none();
             for entry in entries {
                 let before = now_seen.replace(&entry);
                 goes_on &= before.is_none();
-                if before != Some(changed_at(&entry)) {
+                if before != Some(entry.changed_at()) {
                     news.push(entry);
                 }
             }
@@ -121,7 +115,7 @@ async fn news(
             }
         }
     }
-    news.sort_by_key(|entry| (changed_at(entry), transcript::place(entry).id));
+    news.sort_by_key(|entry| (entry.changed_at(), entry.cursor().id));
     news.drain(..news.len().saturating_sub(most.unwrap_or(usize::MAX)));
     let whole = transcript::whole(link, &news).await?;
     *seen = now_seen;

@@ -5,16 +5,16 @@ use messaging_core::jcs;
 use messaging_ipc::call;
 use messaging_ipc::params::people::OneMessage;
 use messaging_ipc::params::task::GetAny;
-use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction, EntryCursor};
+use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction};
 use serde_json::{Map, Value, json};
 
 use crate::commands::read::attachments;
 use crate::commands::task::list::word;
 use crate::context::Link;
 use crate::fault::Fault;
-use crate::names::Names;
 use crate::render::{Cell, Table, behind, line, when};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// A message or a task.
 pub(super) struct Entry {
@@ -65,12 +65,6 @@ async fn contents(
             (task.history, task.status.message.into_iter().chain(task.artifacts).collect())
         }
     })
-}
-
-/// Where an entry stands in its conversation.
-pub(super) fn place(entry: &ConvEntry) -> EntryCursor {
-    let (ConvEntry::Mail { id, at, .. } | ConvEntry::Task { id, at, .. }) = *entry;
-    EntryCursor { at, id }
 }
 
 /// Paragraphs on a terminal, and one row for each entry in a pipe.

@@ -18,9 +18,9 @@ use crate::commands::task::show::piece;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
-use crate::names::Names;
 use crate::render::{Clock, Report, behind, cut, line, stamp};
 use crate::screen::{Screen, Style};
+use messaging_ui::names::Names;
 
 /// A page of what changed while the daemon was away.
 const PAGE: u64 = 100;

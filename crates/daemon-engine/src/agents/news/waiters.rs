@@ -76,6 +76,11 @@ impl Waiters {
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
     }
 
+    /// Returns the number of sessions that have a waiter.
+    pub(crate) fn len(&self) -> usize {
+        self.by_session.len()
+    }
+
     /// Whether a call waits for the session.
     pub(crate) fn has(&self, session: SessionId) -> bool {
         self.by_session.contains_key(&session)

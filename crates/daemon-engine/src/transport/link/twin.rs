@@ -61,8 +61,8 @@ impl Twin {
     }
 }
 
-/// The error shown while a duplicate instance runs.
-pub const TWIN: &str = "another copy of this home is running with the same keys";
+pub use messaging_ipc::error::TWIN;
+
 /// The shortest time between two tries while a twin is at work; as much again is added by chance.
 pub(super) const TWIN_WAIT_MS: u64 = 20 * 60_000;
 /// Three replacements within this time are a twin's.

@@ -5,12 +5,12 @@ use messaging_core::peer_text::terminal_safe;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 /// A safe single line: line feeds are folded to a visible sign.
-pub(crate) fn line(text: &str) -> String {
+pub fn line(text: &str) -> String {
     terminal_safe(text).replace('\n', "⏎")
 }
 
 /// The columns that a text takes.
-pub(crate) fn width(text: &str) -> usize {
+pub fn width(text: &str) -> usize {
     text.width()
 }
 
@@ -20,7 +20,7 @@ fn columns(c: char) -> usize {
 }
 
 /// `text` in at most `width` columns; a cut text ends with `…`.
-pub(crate) fn cut(text: &str, width: usize) -> String {
+pub fn cut(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }
@@ -38,7 +38,7 @@ pub(crate) fn cut(text: &str, width: usize) -> String {
 
 /// `text` as safe rows of at most `width` columns that each begin with ours: `first`, then `next`. They are broken here,
 /// because a terminal that breaks them goes on at its left edge, where only our own words may stand.
-pub(crate) fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> {
+pub fn behind(width: usize, first: &str, next: &str, text: &str) -> Vec<String> {
     let safe = terminal_safe(text);
     let mut rows = Vec::new();
     let mut head = first;

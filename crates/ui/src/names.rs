@@ -4,25 +4,27 @@
 //! Whoever shares an organisation with the reader is called by their handle, and everybody else by their whole address: a handle
 //! comes from an address that others choose, so a stranger's can be the same as a colleague's. What is shown can be typed.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
+use messaging_client::Client;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, RosterPerson, SessionAddress};
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::{Conversation, Email, Room};
 use messaging_ipc::shapes::{NoticeFrom, PeerRef, Person, Relation};
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::context::Link;
-use crate::render::line;
+use crate::text::line;
 
 /// The persons whom a result names, as far as the daemon knows them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Names {
+pub struct Names {
     known: BTreeMap<PersonId, Option<Called>>,
     /// Set once the daemon did not answer: it is asked no more.
     silent: bool,
@@ -43,20 +45,21 @@ const NAME: usize = 80;
 
 impl Names {
     /// Learns who every person is that a result names. In a team nothing is asked.
-    pub(crate) async fn of(link: &Link<'_>, result: &impl Serialize) -> Self {
+    pub async fn of(link: &impl Borrow<Client>, result: &impl Serialize) -> Self {
         let mut names = Self::default();
         names.learn(link, result).await;
         names
     }
 
     /// Persons as the daemon described them just now.
-    pub(crate) fn found(persons: &[Person]) -> Self {
+    pub fn found(persons: &[Person]) -> Self {
         let called = persons.iter().map(|one| (one.person.clone(), Some(Called::of(one))));
         Self { known: called.collect(), silent: false }
     }
 
     /// The same for a further result. Whom the daemon does not know keeps their id.
-    pub(crate) async fn learn(&mut self, link: &Link<'_>, result: &impl Serialize) {
+    pub async fn learn(&mut self, link: &impl Borrow<Client>, result: &impl Serialize) {
+        let client = link.borrow();
         let mut found = Vec::new();
         // A result came from JSON, so it can become JSON again.
         hosted(&jcs::to_value(result).unwrap_or_default(), &mut found);
@@ -65,13 +68,16 @@ impl Names {
                 continue;
             }
             let one = OnePerson { person: person.clone() };
-            let called = match link.call::<call::PeopleGet>(&one).await {
+            let called = match client.call::<call::PeopleGet>(&one).await {
                 Ok(detail) => Some(Called::of(&detail.person)),
                 Err(fault) => {
                     // Without a relay each answer comes at once, and known persons still have their names.
-                    self.silent = match fault.code {
+                    self.silent = match fault.code() {
                         Code::NotFound => false,
-                        Code::DirectoryUnavailable => !link.is_offline().await,
+                        Code::DirectoryUnavailable => {
+                            let status = client.call::<call::DaemonStatus>(&Nothing {}).await;
+                            !status.is_ok_and(|status| status.is_offline())
+                        }
                         _ => true,
                     };
                     None
@@ -82,7 +88,7 @@ impl Names {
     }
 
     /// A person as they are typed: `bob`, `bob@example.org`, or the id of somebody of whom no more is known.
-    pub(crate) fn short(&self, person: &PersonId) -> String {
+    pub fn short(&self, person: &PersonId) -> String {
         let Some(Some(called)) = self.known.get(person) else { return person.to_string() };
         let others = self.known.iter().filter(|(other, _)| *other != person);
         let mut others = others.filter_map(|(_, called)| called.as_ref());
@@ -92,12 +98,12 @@ impl Names {
     }
 
     /// Their own name, where the directory has one.
-    pub(crate) fn name(&self, person: &PersonId) -> Option<&str> {
+    pub fn name(&self, person: &PersonId) -> Option<&str> {
         self.known.get(person)?.as_ref()?.name.as_deref()
     }
 
     /// How they are typed, behind their name where there is one: `Bob Builder (bob)`.
-    pub(crate) fn full(&self, person: &PersonId) -> String {
+    pub fn full(&self, person: &PersonId) -> String {
         let short = self.short(person);
         match self.name(person) {
             Some(name) => format!("{name} ({short})"),
@@ -106,18 +112,18 @@ impl Names {
     }
 
     /// Several persons: `bob, carol`.
-    pub(crate) fn list<'a>(&self, persons: impl IntoIterator<Item = &'a PersonId>) -> String {
+    pub fn list<'a>(&self, persons: impl IntoIterator<Item = &'a PersonId>) -> String {
         let names: Vec<String> = persons.into_iter().map(|person| self.short(person)).collect();
         names.join(", ")
     }
 
     /// An agent by its full address: `bob/api@laptop`.
-    pub(crate) fn address(&self, address: &SessionAddress) -> String {
+    pub fn address(&self, address: &SessionAddress) -> String {
         self.typed(address.as_str())
     }
 
     /// The other end: an agent, or the person who wrote by themself.
-    pub(crate) fn peer(&self, peer: &PeerRef) -> String {
+    pub fn peer(&self, peer: &PeerRef) -> String {
         match &peer.address {
             Some(address) => self.address(address),
             None => self.short(&peer.person),
@@ -125,7 +131,7 @@ impl Names {
     }
 
     /// How a conversation is written: `bob`, `#ops`.
-    pub(crate) fn room(&self, room: &Room) -> String {
+    pub fn room(&self, room: &Room) -> String {
         match room {
             Room::Dm(person) => self.short(person),
             Room::Channel(name) => format!("#{name}"),
@@ -133,7 +139,7 @@ impl Names {
     }
 
     /// The same, and `bob/api` for what two agents exchanged.
-    pub(crate) fn conversation(&self, conversation: &Conversation) -> String {
+    pub fn conversation(&self, conversation: &Conversation) -> String {
         match conversation {
             Conversation::Room(room) => self.room(room),
             Conversation::Agent { person, agent } => format!("{}/{agent}", self.short(person)),
@@ -141,7 +147,7 @@ impl Names {
     }
 
     /// An address or a conversation that the daemon wrote as text. Anything else stays as it is.
-    pub(crate) fn typed(&self, text: &str) -> String {
+    pub fn typed(&self, text: &str) -> String {
         if let Some(person) = text.strip_prefix("dm:") {
             return format!("dm:{}", self.typed(person));
         }
@@ -168,7 +174,7 @@ impl Called {
 }
 
 /// The sender of a request in a directory. The verified part comes first, because the sender chose the name.
-pub(crate) fn requester(from: &NoticeFrom) -> String {
+pub fn requester(from: &NoticeFrom) -> String {
     line(&format!("{}, \"{}\"", from.verified(), from.name.one_line(NAME / 2)))
 }
 
@@ -190,7 +196,7 @@ fn hosted(value: &Value, out: &mut Vec<PersonId>) {
 #[cfg(test)]
 impl Names {
     /// Persons as `people.get` describes them.
-    pub(crate) fn told(persons: &[Value]) -> Self {
+    pub fn told(persons: &[Value]) -> Self {
         let read = |person: &Value| -> Person { serde_json::from_value(person.clone()).unwrap() };
         Self::found(&persons.iter().map(read).collect::<Vec<_>>())
     }

@@ -1,0 +1,76 @@
+//! `messaging ui`.
+//! Spec: §11
+
+use std::io::IsTerminal as _;
+use std::path::Path;
+
+use messaging_ipc::shapes::A2aObject;
+use messaging_ui::{End, Options};
+
+use crate::commands::read::save;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// Open a full-screen view of requests, agents, conversations and tasks
+///
+/// The first screen shows what needs you. Press ? for the keys, and q to quit. Looking at an agent's mail does not mark
+/// it as read. The interface does not open in an agent's shell.
+///
+/// Examples:
+///   messaging ui
+///   messaging demo --ui
+///
+/// See also: messaging watch, messaging status, messaging request list
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Ui {}
+
+impl Ui {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        context.speaker().require_person(context)?;
+        require_terminal(context)?;
+        // A missing daemon gets the usual error at the start. Later the interface waits for it.
+        context.connect().await?;
+        open(context).await
+    }
+}
+
+/// Checks that there is a terminal to draw on and read from.
+pub(crate) fn require_terminal(context: &Context) -> Result<(), Fault> {
+    let has_terminal =
+        context.screen.tty && std::io::stdin().is_terminal() && !context.environment.dumb;
+    if has_terminal && !context.globals.json {
+        return Ok(());
+    }
+    Err(Fault::usage(
+        "the interface needs a terminal that can move its cursor, and has no JSON output",
+        "for a script, use `messaging watch --json`.",
+    ))
+}
+
+/// Runs the interface on the context's home.
+pub(crate) async fn open(context: &Context) -> Result<Report, Fault> {
+    let mailbox = Mailbox::of(context, None)?;
+    let options = Options {
+        place: context.place()?,
+        mailbox: Mailbox::registration(mailbox.key()?, mailbox.name)?,
+        color: context.screen.color,
+        save: save_to,
+    };
+    match messaging_ui::run(options).await {
+        Ok(End::Quit) => Ok(Report::printed()),
+        Ok(End::Interrupted) => Ok(Report { exit: Exit::Interrupted, ..Report::printed() }),
+        Err(error) => {
+            Err(Fault::local(format!("the interface failed: {error}"), "run `messaging ui` again."))
+        }
+    }
+}
+
+/// Saves to a folder that was typed where no shell expands `~`.
+fn save_to(folder: &Path, message: &A2aObject) -> Result<Vec<String>, String> {
+    let folder = messaging_runtime::variables::path(folder.to_owned());
+    save::save(&folder, message).map_err(|fault| fault.message.into_owned())
+}

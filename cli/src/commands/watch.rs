@@ -1,0 +1,51 @@
+//! `messaging watch`.
+//! Spec: §11
+
+use messaging_runtime::clock::wall;
+use messaging_ui::feed::Feed;
+use messaging_ui::watch::{Change, Watcher};
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::{Clock, Report, stamp};
+
+/// Print each change that `messaging ui` shows as one line, for scripts and status bars
+///
+/// Prints the current state first, and then changes to requests, agents, tasks, conversations, alarms and the
+/// connection. No line contains message text. Keeps running while the daemon restarts.
+///
+/// Examples:
+///   messaging watch
+///   messaging watch --json
+///
+/// See also: messaging ui, messaging notices watch
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Watch {}
+
+impl Watch {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (mut feed, mut watcher, clock) =
+            (Feed::new(context.place()?), Watcher::default(), Clock::local());
+        let mut overview = Some(feed.read().await?);
+        loop {
+            let at = wall();
+            for Change { mut json, text } in watcher.next(overview.as_ref()) {
+                json["at"] = at.0.into();
+                let kind = json["type"].as_str().unwrap_or_default();
+                let line = match context.screen.tty {
+                    true => format!("{}  {kind:12}  {text}\n", clock.minute(at)),
+                    false => format!("{}\t{kind}\t{text}\n", stamp(at)),
+                };
+                if context.print_event(&json, &line).is_err() {
+                    return Ok(Report::printed());
+                }
+            }
+            feed.changed().await;
+            overview = match feed.read().await.map_err(Fault::from) {
+                Err(fault) if fault.is_absence() => None,
+                read => Some(read?),
+            };
+        }
+    }
+}

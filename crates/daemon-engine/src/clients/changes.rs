@@ -1,0 +1,58 @@
+//! Tells watching connections that something has changed, so that they read again what they show.
+//! Spec: §8.2 "Events"
+//!
+//! A connection is told once and then has to ask again. A slow reader therefore gets no backlog, and no handler has to
+//! know what is on a screen.
+
+use std::collections::BTreeSet;
+
+use messaging_ipc::event::Event;
+use messaging_ipc::shapes::DaemonHealth;
+use messaging_store::Effects;
+
+use crate::turn::input::{ConnId, Out};
+
+/// The connections that wait for a change.
+#[derive(Debug, Default)]
+pub(crate) struct Changes {
+    watchers: BTreeSet<ConnId>,
+    /// What the watchers have seen.
+    seen: Option<Volatile>,
+}
+
+/// The visible state that is not in the database.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Volatile {
+    pub(crate) health: DaemonHealth,
+    pub(crate) is_damaged: bool,
+    /// How many agents can be woken.
+    pub(crate) waiters: usize,
+}
+
+impl Changes {
+    /// Adds a watcher.
+    pub(crate) fn watch(&mut self, conn: ConnId) {
+        self.watchers.insert(conn);
+    }
+
+    /// Removes the watcher of a closed connection.
+    pub(crate) fn closed(&mut self, conn: ConnId) {
+        self.watchers.remove(&conn);
+    }
+
+    /// Whether any connection waits.
+    pub(crate) fn is_watched(&self) -> bool {
+        !self.watchers.is_empty()
+    }
+
+    /// Tells every watcher, if the turn wrote rows or `now` differs from what they have seen.
+    pub(crate) fn settle(&mut self, wrote: bool, now: Volatile, out: &mut Effects<Out>) {
+        // The first watcher reads after this turn, so it sees `now`.
+        if wrote || self.seen.as_ref().is_some_and(|seen| *seen != now) {
+            for conn in std::mem::take(&mut self.watchers) {
+                out.push(Out::IpcSend { conn, line: Event::Changed {}.line(), answers: false });
+            }
+        }
+        self.seen = self.is_watched().then_some(now);
+    }
+}

@@ -1,0 +1,227 @@
+//! `messaging ui`, `demo --ui` and `watch`: the real programs, the first two in a pseudo-terminal.
+
+use std::process::Command;
+
+use messaging_testkit::programs::Terminal;
+use messaging_ui::keyboard::{Keyboard, Mode};
+use rustix::process::Signal;
+use serde_json::json;
+
+use crate::harness::{Following, House, Machine, command, failure, short_folder};
+
+/// Selects the first row, as a person does who has seen it. A row that selected itself ignores keys for a moment.
+const TOP: &str = "g";
+
+fn open(machine: &Machine) -> Terminal {
+    let mut terminal = Terminal::start(command(machine.home(), &["ui"]), 80, 24).unwrap();
+    terminal.shows("Nothing needs you").unwrap();
+    terminal
+}
+
+/// Types each step's keys, and waits for its text. Returns the last screen.
+#[track_caller]
+fn play(terminal: &mut Terminal, steps: &[(&str, &str)]) -> String {
+    let mut screen = String::new();
+    for (keys, text) in steps {
+        terminal.press(keys).unwrap();
+        screen = terminal.shows(text).unwrap_or_else(|problem| panic!("{problem}"));
+    }
+    screen
+}
+
+#[test]
+fn a_request_arrives_is_approved_and_the_task_runs() {
+    let house = House::new();
+    let alice = house.founder("alice", "desk");
+    let bob = house.stranger(&alice, "bob", "laptop");
+    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    bob.knows("alice/api@desk");
+    let mut ui = open(&alice);
+    let task = json!({"to": "alice/api", "kind": "task", "parts": [{"text": "Profile the build"}]});
+    let id = web.call("msg.send", task)["results"][0]["taskId"].clone();
+    play(
+        &mut ui,
+        &[
+            ("", "Needs you (1)"),
+            ("", "Profile the build"),
+            (TOP, ""),
+            ("o", "Continue?"),
+            ("", "Guarded"),
+        ],
+    );
+    assert!(api.texts().is_empty(), "the first key only asks");
+    play(&mut ui, &[("y", "Nothing needs you"), ("4", "submitted")]);
+    assert_eq!(api.event("inbox")["item"]["taskId"], id);
+    api.call("task.update", json!({"taskId": id, "state": "TASK_STATE_WORKING"}));
+    play(&mut ui, &[("", "working")]);
+    let artifact = json!({"parts": [{"raw": "Y29sZA==", "filename": "cause.txt"}]});
+    api.call(
+        "task.update",
+        json!({"taskId": id, "state": "TASK_STATE_COMPLETED", "artifact": artifact}),
+    );
+    play(
+        &mut ui,
+        &[
+            ("", "completed"),
+            ("", "cause.txt, 4 bytes"),
+            ("s", "Save to"),
+            ("\u{15}~/out\r", "Saved cause.txt"),
+        ],
+    );
+    assert_eq!(std::fs::read_to_string(alice.home().join("out/cause.txt")).unwrap(), "cold");
+    ui.press("q").unwrap();
+    assert_eq!((ui.ended().unwrap().code(), ui.is_restored()), (Some(0), true));
+}
+
+#[test]
+fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    bob.knows("alice/api@laptop");
+    let mut ui = open(&alice);
+    web.send("alice/api", "For the agent \u{1b}]0;title\u{7}");
+    play(
+        &mut ui,
+        &[
+            ("", "api ↔ bob/web"),
+            ("3", "For the agent [U+001B]"),
+            ("\r", "Esc back"),
+            ("h", "Enter open"),
+        ],
+    );
+    bob.ok(&["send", "alice", "Lunch?"]);
+    play(&mut ui, &[("", "Conversations (1)"), (TOP, "Lunch?")]);
+    let paste = "\u{1b}[200~Yes,\rat noon\u{1b}[201~";
+    play(
+        &mut ui,
+        &[("i", "To bob"), (paste, "at noon"), ("\r", "delivered"), ("\u{4}", "Esc back")],
+    );
+    assert_eq!(bob.json(&["chat", "alice"])["lines"][1]["text"], "Yes,\nat noon");
+    assert_eq!(alice.json(&["status"])["counts"]["unread"], 0);
+    play(&mut ui, &[("/agent\r", "Search: agent"), ("", "│ For the agent")]);
+    assert_eq!(api.call("inbox.list", json!({}))["items"][0]["stage"], "delivered");
+}
+
+#[test]
+fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
+    let mut house = House::new();
+    let mut alice = house.founder("alice", "desk");
+    let _api = alice.agent("api");
+    let mut ui = open(&alice);
+    play(&mut ui, &[("", "online"), ("2", "SEES MAIL"), ("i", "To api")]);
+    alice.kill();
+    play(&mut ui, &[("", "daemon away"), ("Still there?\r", "Not sent; your text is kept")]);
+    alice.start();
+    let mut api = alice.agent("api");
+    play(&mut ui, &[("", "online"), ("\r", "Sent: delivered")]);
+    assert_eq!(api.texts(), ["Still there?"]);
+    house.relay.stop().unwrap();
+    play(&mut ui, &[("", "relay away")]);
+    ui.resize(120, 30).unwrap();
+    ui.until("a wider frame", |screen| screen.lines().any(|row| row.chars().count() == 120))
+        .unwrap();
+}
+
+#[test]
+fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
+    let house = House::new();
+    let alice = house.founder("alice", "desk");
+    for (args, ready) in [(&["ui"][..], "Nothing needs you"), (&["chat", "me", "--follow"], "> ")] {
+        for signal in
+            [Some(Signal::TERM), Some(Signal::INT), Some(Signal::HUP), Some(Signal::QUIT), None]
+        {
+            let mut terminal = Terminal::start(command(alice.home(), args), 80, 24).unwrap();
+            terminal.shows(ready.trim_end()).unwrap();
+            assert!(!terminal.is_restored());
+            match signal {
+                Some(signal) => terminal.signal(signal).unwrap(),
+                None => terminal.press("\u{3}").unwrap(),
+            }
+            let status = terminal.ended().unwrap().code();
+            assert_eq!((status, terminal.is_restored()), (Some(130), true), "{args:?} {signal:?}");
+        }
+    }
+    assert_eq!(alice.fails(&["ui"]), failure(2, "invalid_request"), "there is no terminal");
+}
+
+#[test]
+fn a_panic_is_printed_on_the_restored_terminal() {
+    const INSIDE: &str = "PANIC_IN_A_TERMINAL";
+    if std::env::var_os(INSIDE).is_some() {
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let _entered = runtime.enter();
+        // As in a release build, which aborts, nothing is dropped.
+        std::mem::forget(Keyboard::open(Mode::Screen).unwrap());
+        panic!("on purpose");
+    }
+    let mut again = Command::new(std::env::current_exe().unwrap());
+    again.args(["--exact", "ui::a_panic_is_printed_on_the_restored_terminal", "--nocapture"]);
+    again.env(INSIDE, "1").env("RUST_BACKTRACE", "0");
+    let mut terminal = Terminal::start(again, 100, 50).unwrap();
+    assert!(!terminal.ended().unwrap().success() && terminal.is_restored());
+    terminal.shows("on purpose").unwrap();
+}
+
+#[test]
+fn the_demo_scene_reacts_and_leaves_nothing() {
+    let folder = short_folder();
+    let mut demo = command(folder.path(), &["demo", "--ui"]);
+    demo.env("TMPDIR", folder.path());
+    let mut ui = Terminal::start(demo, 100, 30).unwrap();
+    play(
+        &mut ui,
+        &[
+            ("", "bob/review → web"),
+            (TOP, "nightly build"),
+            ("a", "Continue?"),
+            ("y", "now and in future"),
+        ],
+    );
+    play(
+        &mut ui,
+        &[("2G", ""), ("k", "Worker tests"), ("x", "Stop the worker"), ("y", "Stopping tests")],
+    );
+    ui.until("the worker's end", |screen| !screen.contains("└ tests")).unwrap();
+    play(
+        &mut ui,
+        &[
+            (TOP, "Agent api"),
+            ("B", "To all"),
+            ("Go on\r", "Sent to 2 agents"),
+            ("", "Following your advice"),
+        ],
+    );
+    ui.press("\u{4}q").unwrap();
+    assert_eq!(ui.ended().unwrap().code(), Some(0));
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+}
+
+#[test]
+fn watch_prints_changes_without_their_text_across_a_restart() {
+    let house = House::new();
+    let mut alice = house.founder("alice", "desk");
+    let bob = house.stranger(&alice, "bob", "laptop");
+    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    bob.knows("alice/api@desk");
+    let watch = Following::of(&alice, &["watch"]);
+    let next = |kind: &str, member: &str, value: serde_json::Value| {
+        watch.until(kind, |event| {
+            assert!(!event.to_string().contains("private"), "{event}");
+            event["type"] == kind && event[member] == value
+        })
+    };
+    next("summary", "needsYou", json!(0));
+    let id = web.send("alice/api", "private");
+    assert_eq!(next("request", "id", json!(id))["from"], "bob/web@laptop");
+    alice.ok(&["request", "decline", &id, "--yes"]);
+    next("request", "gone", json!(true));
+    api.call("session.note", json!({"state": "blocked", "now": "private"}));
+    next("agent", "status", json!("blocked"));
+    bob.ok(&["send", "alice", "private"]);
+    next("conversation", "unread", json!(1));
+    alice.kill();
+    next("daemon", "connected", json!(false));
+    alice.start();
+    next("daemon", "connected", json!(true));
+}

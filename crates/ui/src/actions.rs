@@ -1,0 +1,260 @@
+//! Lists the keys that apply to the selection. The hint bar and the key handler both read this list.
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::scalars::Room;
+use messaging_ipc::shapes::{ConvEntry, PeerRef, RequestView, TaskListItem, TaskRole};
+
+use crate::content::{Content, Thread};
+use crate::lists::Subject;
+use crate::overview::{MAILBOX, Overview};
+
+/// Something that the backend does for the person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Act {
+    /// Fetches the sentence that describes an answer.
+    Preview(Ulid, Answer),
+    Answer(Ulid, Answer),
+    /// Acknowledges an alert.
+    Dismiss(String),
+    Send(Recipient, String),
+    ReadRoom(Room, u64),
+    /// Marks mail in the person's own mailbox as read.
+    ReadMail(Vec<Ulid>),
+    Stop(SessionName),
+    Cancel(Ulid),
+    Search(String),
+    Save(Source, String),
+}
+
+/// Where a message goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Recipient {
+    Room {
+        room: Room,
+        thread: Option<Ulid>,
+    },
+    Agent {
+        address: String,
+        reply_to: Option<Ulid>,
+        task: Option<Ulid>,
+    },
+    /// Every running agent of this device.
+    All,
+}
+
+/// What is saved to a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Mail(Ulid),
+    /// A task's artifacts.
+    Task(Ulid),
+}
+
+/// What typed text is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    Write(Recipient),
+    Search,
+    Save(Source),
+}
+
+/// What a key starts.
+#[derive(Clone, Debug)]
+pub(crate) enum Intent {
+    Run(Act),
+    /// Asks this question first.
+    Confirm(String, Act),
+    /// Opens the input box with this title.
+    Type(String, Purpose),
+}
+
+/// A key that applies now.
+#[derive(Clone, Debug)]
+pub(crate) struct Binding {
+    pub(crate) key: char,
+    pub(crate) label: &'static str,
+    pub(crate) intent: Intent,
+}
+
+/// Lists the keys for a subject. `message` is the one under the cursor in an open conversation.
+pub(crate) fn bindings(
+    overview: &Overview,
+    subject: &Subject,
+    content: Option<&Content>,
+    message: Option<Ulid>,
+) -> Vec<Binding> {
+    match subject {
+        Subject::Alarm(_) => Vec::new(),
+        Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
+        Subject::Request(id) => overview.request(*id).map(answers).unwrap_or_default(),
+        Subject::Agent(name) => agent(overview, name),
+        Subject::Peer(address) => {
+            vec![write(&overview.names.address(address), to_agent(address.as_str(), None, None))]
+        }
+        Subject::Task(id) => {
+            overview.task(*id).map(|it| task(overview, it, content)).unwrap_or_default()
+        }
+        Subject::Thread(thread, _) => conversation(overview, thread, content, message),
+    }
+}
+
+/// The search key.
+pub(crate) fn search() -> Binding {
+    bind('/', "search", Intent::Type("Search chats and mail".to_owned(), Purpose::Search))
+}
+
+fn answers(request: &RequestView) -> Vec<Binding> {
+    let decline = ('d', "decline", Answer::Decline);
+    let block = ('b', "block", Answer::Block);
+    let keys: &[_] = match request {
+        RequestView::Message(_) | RequestView::Task(_) => {
+            &[('o', "approve once", Answer::Once), ('a', "always", Answer::Always), decline, block]
+        }
+        RequestView::Contact { .. } => &[('a', "accept", Answer::Accept), decline, block],
+        RequestView::Suggestion { .. } => &[decline],
+    };
+    let preview = |answer| Intent::Run(Act::Preview(request.id(), answer));
+    keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))).collect()
+}
+
+fn agent(overview: &Overview, name: &SessionName) -> Vec<Binding> {
+    let mut keys = Vec::from_iter(write_to_own(overview, name));
+    let all = Purpose::Write(Recipient::All);
+    keys.push(bind('B', "broadcast", Intent::Type("To all your running agents".to_owned(), all)));
+    if overview.session(name).is_some_and(|agent| agent.worker.is_some()) {
+        let question = format!("Stop the worker {name}, and every worker that it started.");
+        keys.push(bind('x', "stop", Intent::Confirm(question, Act::Stop(name.clone()))));
+    }
+    keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
+    keys
+}
+
+/// Lists the unfinished tasks that an agent of this device is doing, newest first.
+pub(crate) fn open_tasks<'a>(
+    overview: &'a Overview,
+    name: &'a SessionName,
+) -> impl Iterator<Item = &'a TaskListItem> {
+    let device = overview.status.identity.as_ref().map(|identity| identity.device);
+    overview.tasks.iter().filter(move |task| {
+        let does_it = match task.role {
+            TaskRole::Executor => task.session == *name,
+            TaskRole::Requester => {
+                Some(task.peer.device) == device && task.peer.agent.as_ref() == Some(name)
+            }
+        };
+        does_it && !task.status.state.is_terminal()
+    })
+}
+
+/// Names a task's requester and executor.
+pub(crate) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
+    let (own, peer) = (overview.own_name(&task.session), peer_name(overview, &task.peer));
+    if task.role == TaskRole::Requester { (own, peer) } else { (peer, own) }
+}
+
+/// Names the other end of a message.
+pub(crate) fn peer_name(overview: &Overview, peer: &PeerRef) -> String {
+    match &peer.agent {
+        Some(agent) => overview.agent_name(&peer.person, agent),
+        None => overview.names.short(&peer.person),
+    }
+}
+
+fn task(overview: &Overview, task: &TaskListItem, content: Option<&Content>) -> Vec<Binding> {
+    let mut keys = Vec::new();
+    if !task.status.state.is_terminal() {
+        let is_mine = task.role == TaskRole::Requester && task.session.as_str() == MAILBOX;
+        match task.peer.address.as_ref().filter(|_| is_mine) {
+            Some(address) => {
+                let title = format!("Reply to {}", peer_name(overview, &task.peer));
+                let to = Purpose::Write(to_agent(address.as_str(), None, Some(task.id)));
+                keys.push(bind('r', "reply", Intent::Type(title, to)));
+            }
+            None => keys.extend(write_to_own(overview, &task.session)),
+        }
+        keys.push(cancel(overview, task));
+    }
+    if matches!(content, Some(Content::Task(record)) if !record.artifacts.is_empty()) {
+        keys.push(save(Source::Task(task.id)));
+    }
+    keys
+}
+
+fn conversation(
+    overview: &Overview,
+    thread: &Thread,
+    content: Option<&Content>,
+    message: Option<Ulid>,
+) -> Vec<Binding> {
+    let (session, person, agent) = match thread {
+        Thread::Mail { session, person, agent } => (session, person, agent),
+        Thread::Room(room) => {
+            let (name, to) =
+                (overview.title(thread), |thread| Recipient::Room { room: room.clone(), thread });
+            let reply = message.map(|id| reply(&name, to(Some(id))));
+            return [write(&name, to(None))].into_iter().chain(reply).collect();
+        }
+    };
+    let entries = match content {
+        Some(Content::Mail { entries, .. }) => &entries[..],
+        _ => &[],
+    };
+    let mut entries = entries.iter().map(|(entry, _)| entry);
+    let selected = entries.clone().find(|entry| Some(entry.cursor().id) == message);
+    let mut keys = Vec::new();
+    if session.as_str() == MAILBOX {
+        // The address of a message names the device, which the conversation does not.
+        let address =
+            |entry: Option<&ConvEntry>| match entry.and_then(|it| it.peer().address.as_ref()) {
+                Some(address) => address.to_string(),
+                None => format!("{person}/{agent}"),
+            };
+        let name = overview.agent_name(person, agent);
+        keys.push(write(&name, to_agent(&address(entries.next_back()), None, None)));
+        if let Some(&ConvEntry::Mail { id, .. }) = selected {
+            keys.push(reply(&name, to_agent(&address(selected), Some(id), None)));
+        }
+    } else {
+        // The person cannot speak as their agent, but can write to it.
+        keys.extend(write_to_own(overview, session));
+    }
+    keys.extend(selected.map(|entry| match *entry {
+        ConvEntry::Mail { id, .. } => save(Source::Mail(id)),
+        ConvEntry::Task { id, .. } => save(Source::Task(id)),
+    }));
+    keys
+}
+
+fn bind(key: char, label: &'static str, intent: Intent) -> Binding {
+    Binding { key, label, intent }
+}
+
+fn to_agent(address: &str, reply_to: Option<Ulid>, task: Option<Ulid>) -> Recipient {
+    Recipient::Agent { address: address.to_owned(), reply_to, task }
+}
+
+fn write(name: &str, to: Recipient) -> Binding {
+    bind('i', "write", Intent::Type(format!("To {name}"), Purpose::Write(to)))
+}
+
+fn write_to_own(overview: &Overview, name: &SessionName) -> Option<Binding> {
+    let address = overview.entry(name)?.address.as_str();
+    Some(write(name.as_str(), to_agent(address, None, None)))
+}
+
+fn reply(name: &str, to: Recipient) -> Binding {
+    bind('r', "reply", Intent::Type(format!("Reply to {name}"), Purpose::Write(to)))
+}
+
+fn save(source: Source) -> Binding {
+    bind('s', "save", Intent::Type("Save to this folder".to_owned(), Purpose::Save(source)))
+}
+
+fn cancel(overview: &Overview, task: &TaskListItem) -> Binding {
+    let (from, to) = parties(overview, task);
+    // The title is the requester's text, so it comes last and is short.
+    let question =
+        format!("Cancel the task that {from} gave to {to}: \"{}\"", task.title.one_line(40));
+    bind('c', "cancel task", Intent::Confirm(question, Act::Cancel(task.id)))
+}

@@ -1,0 +1,317 @@
+//! The state of the screen, and how updates from the daemon change it. Time is passed in, and acts are handed out.
+
+mod keys;
+
+use messaging_core::ids::Ulid;
+use messaging_core::stage::Stage;
+use messaging_core::time::{Mono, Ms, Now};
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::shapes::{ConvEntry, Direction};
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+
+use crate::actions::{self, Act, Binding, Purpose};
+use crate::backend::Update;
+use crate::content::{Content, Hit, Thread, Wanted};
+use crate::detail::Writer;
+use crate::editor::Editor;
+use crate::lists::{Builder, Lists, Subject, View};
+use crate::overview::{MAILBOX, Overview};
+use crate::pane::Pane;
+use crate::theme::{BAD, GOOD, WARN};
+use crate::time::Clock;
+
+/// The whole state of the screen.
+pub(crate) struct App {
+    pub(crate) color: bool,
+    pub(crate) overview: Option<Overview>,
+    /// Why the daemon cannot be used.
+    pub(crate) away: Option<String>,
+    pub(crate) view: View,
+    /// The lists of each view.
+    views: [Lists; 4],
+    /// The last search and its results, while they are shown.
+    pub(crate) found: Option<(String, Vec<Hit>)>,
+    /// Whether keys go to the detail pane instead of the lists.
+    pub(crate) is_open: bool,
+    pub(crate) pane: Pane,
+    pub(crate) mode: Mode,
+    /// The outcome of the last act. The next key clears it.
+    pub(crate) flash: Option<(String, Style)>,
+    /// Where the detail pane was last drawn, for the mouse wheel.
+    pub(crate) detail_area: Rect,
+    clock: Clock,
+    today: Ms,
+    /// The subject that `content` and `pane` belong to.
+    shown: Option<Subject>,
+    content: Option<Result<Content, String>>,
+    /// How many pages of the conversation are wanted, and how many are loaded.
+    pages: (usize, usize),
+    /// The width that the pane's text is wrapped to; `None` when the text is out of date.
+    wrapped: Option<usize>,
+    /// When the selection last moved without a key.
+    moved_at: Option<Mono>,
+    /// Unsent text, by what it is for.
+    drafts: Vec<(Purpose, Editor)>,
+    /// The last read mark that was sent, so that it is sent once.
+    marked: Option<Act>,
+    acts: Vec<Act>,
+}
+
+/// What keys currently do.
+pub(crate) enum Mode {
+    Browse,
+    Help,
+    /// The sentence for this answer is being fetched. Keys are dropped, so none can confirm it unseen.
+    Previewing(Ulid, Answer),
+    /// `y` runs the act, once the question has been drawn.
+    Confirm {
+        question: String,
+        act: Act,
+        is_drawn: bool,
+    },
+    Input {
+        title: String,
+        purpose: Purpose,
+        editor: Box<Editor>,
+    },
+    Quit,
+}
+
+impl App {
+    pub(crate) fn new(clock: Clock, color: bool) -> Self {
+        Self {
+            color,
+            overview: None,
+            away: None,
+            view: View::NeedsYou,
+            views: Default::default(),
+            found: None,
+            is_open: false,
+            pane: Pane::default(),
+            mode: Mode::Browse,
+            flash: None,
+            detail_area: Rect::default(),
+            clock,
+            today: Ms(0),
+            shown: None,
+            content: None,
+            pages: (1, 0),
+            wrapped: None,
+            moved_at: None,
+            drafts: Vec::new(),
+            marked: None,
+            acts: Vec::new(),
+        }
+    }
+
+    /// Applies an update from the backend.
+    pub(crate) fn update(&mut self, update: Update, now: Now) {
+        self.today = now.wall;
+        match update {
+            Update::Overview(overview) => {
+                let needed = self.overview.as_ref().map_or(0, Overview::needs_you);
+                let is_first_need = needed == 0 && overview.needs_you() > 0;
+                (self.overview, self.away) = (Some(*overview), None);
+                self.rebuild();
+                let is_idle = matches!(self.mode, Mode::Browse) && !self.is_open;
+                if is_first_need && (is_idle || self.view != View::NeedsYou) {
+                    self.views[View::NeedsYou as usize].step(isize::MIN);
+                }
+                if self.show_selection() {
+                    self.moved_at = Some(now.mono);
+                }
+                self.drop_stale_question();
+            }
+            Update::Away(why) => self.away = Some(why),
+            Update::Content(wanted, content, names) if Some(&wanted) == self.wanted().as_ref() => {
+                self.pages.1 = self.pages.0;
+                if let Some(overview) = &mut self.overview {
+                    overview.names = names;
+                }
+                (self.content, self.wrapped) = (Some(content), None);
+            }
+            Update::Content(..) => {}
+            Update::Found(query, hits) => {
+                (self.found, self.flash) = (Some((query, hits)), None);
+                self.switch(View::Conversations);
+                self.lists_mut().step(isize::MIN);
+                self.show_selection();
+            }
+            Update::Preview(id, answer, question) => {
+                if matches!(self.mode, Mode::Previewing(a, b) if (a, b) == (id, answer)) {
+                    self.mode =
+                        Mode::Confirm { question, act: Act::Answer(id, answer), is_drawn: false };
+                }
+            }
+            Update::Done(text) if text.is_empty() => {}
+            Update::Done(text) => self.flash = Some((text, GOOD)),
+            Update::Failed(act, why) => self.failed(act, &why),
+        }
+        self.mark_read();
+    }
+
+    /// Returns the content that the selection needs.
+    pub(crate) fn wanted(&self) -> Option<Wanted> {
+        match self.shown.clone()? {
+            Subject::Thread(thread, before) => {
+                Some(Wanted::Thread { thread, before, pages: self.pages.0 })
+            }
+            Subject::Task(id) => Some(Wanted::Task(id)),
+            _ => None,
+        }
+    }
+
+    /// Hands out the acts that the backend has to run.
+    pub(crate) fn take_acts(&mut self) -> Vec<Act> {
+        std::mem::take(&mut self.acts)
+    }
+
+    pub(crate) fn has_quit(&self) -> bool {
+        matches!(self.mode, Mode::Quit)
+    }
+
+    pub(crate) fn lists(&self) -> &Lists {
+        &self.views[self.view as usize]
+    }
+
+    pub(crate) fn lists_mut(&mut self) -> &mut Lists {
+        &mut self.views[self.view as usize]
+    }
+
+    /// Lists the keys that act on the selection.
+    pub(crate) fn bindings(&self) -> Vec<Binding> {
+        let Some((overview, subject)) = self.overview.as_ref().zip(self.shown.as_ref()) else {
+            return Vec::new();
+        };
+        let message = self.pane.message().filter(|_| self.is_open).map(|(id, _)| *id);
+        actions::bindings(overview, subject, self.loaded(), message)
+    }
+
+    /// Wraps the detail text to a width, if it has changed.
+    pub(crate) fn wrap(&mut self, width: usize) {
+        if self.wrapped.replace(width) == Some(width) {
+            return;
+        }
+        let document =
+            self.overview.as_ref().zip(self.shown.as_ref()).map(|(overview, subject)| {
+                Writer::new(overview, &self.clock, width).write(subject, self.content.as_ref())
+            });
+        self.pane.replace(document.unwrap_or_default());
+    }
+
+    fn loaded(&self) -> Option<&Content> {
+        self.content.as_ref()?.as_ref().ok()
+    }
+
+    /// Builds the lists of every view again.
+    fn rebuild(&mut self) {
+        let Some(overview) = &self.overview else { return };
+        let builder = Builder { overview, clock: &self.clock, now: self.today };
+        for (view, lists) in View::ALL.into_iter().zip(&mut self.views) {
+            // A hidden list that was left at its top opens at its top.
+            let stays_on_top = view != self.view && lists.selected == Some((0, 0));
+            lists.replace(builder.sections(view, self.found.as_ref()));
+            if stays_on_top {
+                lists.step(isize::MIN);
+            }
+        }
+        self.wrapped = None;
+    }
+
+    fn switch(&mut self, view: View) {
+        (self.view, self.is_open, self.moved_at) = (view, false, None);
+        self.rebuild();
+    }
+
+    /// Points the detail pane at the selected row. Returns whether that is another subject.
+    fn show_selection(&mut self) -> bool {
+        let subject = self.lists().subject().cloned();
+        if subject == self.shown {
+            return false;
+        }
+        (self.shown, self.content, self.wrapped) = (subject, None, None);
+        (self.pane, self.pages, self.is_open) = (Pane::default(), (1, 0), false);
+        true
+    }
+
+    /// Closes the question about a request that was answered elsewhere, or has expired.
+    fn drop_stale_question(&mut self) {
+        if let Mode::Confirm { act: Act::Answer(id, _), .. } = self.mode
+            && self.overview.as_ref().is_some_and(|overview| overview.request(id).is_none())
+        {
+            self.mode = Mode::Browse;
+            self.flash = Some(("That request is no longer waiting.".to_owned(), WARN));
+        }
+    }
+
+    fn failed(&mut self, act: Act, why: &str) {
+        let what = match act {
+            Act::Send(to, text) => {
+                let sent = Purpose::Write(to);
+                match &mut self.mode {
+                    Mode::Input { purpose, editor, .. } if *purpose == sent => {
+                        editor.put_back(&text)
+                    }
+                    _ => {
+                        let mut editor = self.take_draft(&sent);
+                        editor.put_back(&text);
+                        self.drafts.push((sent, editor));
+                    }
+                }
+                "Not sent; your text is kept"
+            }
+            Act::Preview(..) if matches!(self.mode, Mode::Previewing(..)) => {
+                self.mode = Mode::Browse;
+                "Not answered"
+            }
+            // The mark is sent again with the next update.
+            Act::ReadRoom(..) | Act::ReadMail(_) if self.away.is_some() => {
+                return self.marked = None;
+            }
+            _ => "Failed",
+        };
+        self.flash = Some((format!("{what}: {why}."), BAD));
+    }
+
+    fn take_draft(&mut self, purpose: &Purpose) -> Editor {
+        let at = self.drafts.iter().position(|(other, _)| other == purpose);
+        at.map(|at| self.drafts.swap_remove(at).1).unwrap_or_default()
+    }
+
+    /// Marks the open conversation as read while its end is in view, if it is the person's own.
+    fn mark_read(&mut self) {
+        if !self.is_open || !self.pane.follows() || self.away.is_some() {
+            return;
+        }
+        let act = match (&self.shown, self.loaded()) {
+            (
+                Some(Subject::Thread(Thread::Room(room), None)),
+                Some(Content::Lines { lines, .. }),
+            ) => {
+                let newest = lines.iter().rfind(|line| line.direction == Direction::In);
+                newest.map(|line| Act::ReadRoom(room.clone(), line.seq))
+            }
+            (
+                Some(Subject::Thread(Thread::Mail { session, .. }, None)),
+                Some(Content::Mail { entries, .. }),
+            ) if session.as_str() == MAILBOX => {
+                let unread = entries.iter().filter_map(|(entry, _)| match *entry {
+                    ConvEntry::Mail {
+                        id,
+                        direction: Direction::In,
+                        stage: Stage::Delivered | Stage::HandedToAgent,
+                        ..
+                    } => Some(id),
+                    _ => None,
+                });
+                Some(Vec::from_iter(unread)).filter(|ids| !ids.is_empty()).map(Act::ReadMail)
+            }
+            _ => None,
+        };
+        if act.is_some() && act != self.marked {
+            self.acts.extend(act.clone());
+            self.marked = act;
+        }
+    }
+}

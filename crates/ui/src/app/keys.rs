@@ -1,0 +1,194 @@
+//! Handles keys, pastes and the mouse wheel.
+
+use messaging_core::time::Now;
+use ratatui::crossterm::event::{
+    Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind,
+};
+
+use super::{App, Mode};
+use crate::actions::{self, Act, Intent, Purpose, Source};
+use crate::content::Content;
+use crate::editor::Typed;
+use crate::lists::{Subject, View};
+use crate::theme::{DIM, WARN};
+
+/// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
+/// that was selected before.
+const SETTLE_MS: u64 = 500;
+/// The lines that one notch of the wheel scrolls.
+const WHEEL: isize = 3;
+
+impl App {
+    /// Applies an event from the terminal.
+    pub(crate) fn handle(&mut self, event: &Event, now: Now) {
+        match (event, &self.mode) {
+            (Event::Mouse(mouse), _) => self.wheel(*mouse),
+            (Event::Key(key), _) if key.kind == KeyEventKind::Release => {}
+            (Event::Key(_) | Event::Paste(_), Mode::Input { .. }) => self.edit(event),
+            (Event::Key(key), Mode::Browse) => self.browse(*key, now),
+            (Event::Key(_), Mode::Help) => self.mode = Mode::Browse,
+            (Event::Key(key), _) => self.answer(*key),
+            _ => {}
+        }
+        if self.show_selection() {
+            self.moved_at = None;
+        }
+        self.load_older();
+        self.mark_read();
+    }
+
+    fn browse(&mut self, key: KeyEvent, now: Now) {
+        self.flash = None;
+        let page = self.pane.page();
+        let turn = |by: usize| View::ALL[(self.view as usize + by) % View::ALL.len()];
+        if key.modifiers.intersects(KeyModifiers::CONTROL | KeyModifiers::ALT) {
+            return match key.code {
+                KeyCode::Char('d' | 'f') => self.go(page),
+                KeyCode::Char('u' | 'b') => self.go(-page),
+                _ => {}
+            };
+        }
+        match key.code {
+            KeyCode::Char('q') => self.mode = Mode::Quit,
+            KeyCode::Char('?') => self.mode = Mode::Help,
+            KeyCode::Char(digit @ '1'..='4') => {
+                self.switch(View::ALL[digit as usize - '1' as usize])
+            }
+            KeyCode::Tab => self.switch(turn(1)),
+            KeyCode::BackTab => self.switch(turn(View::ALL.len() - 1)),
+            KeyCode::Down | KeyCode::Char('j') if self.is_open => self.pane.step(true),
+            KeyCode::Up | KeyCode::Char('k') if self.is_open => self.pane.step(false),
+            KeyCode::Down | KeyCode::Char('j') => self.go(1),
+            KeyCode::Up | KeyCode::Char('k') => self.go(-1),
+            KeyCode::PageDown => self.go(page),
+            KeyCode::PageUp => self.go(-page),
+            KeyCode::End | KeyCode::Char('G') => self.go(isize::MAX),
+            KeyCode::Home | KeyCode::Char('g') => self.go(isize::MIN),
+            KeyCode::Enter | KeyCode::Right | KeyCode::Char('l') => {
+                self.is_open = self.shown.is_some()
+            }
+            KeyCode::Esc if !self.is_open && self.found.take().is_some() => self.rebuild(),
+            KeyCode::Esc | KeyCode::Left | KeyCode::Char('h') => self.is_open = false,
+            KeyCode::Char('/') => self.start(actions::search().intent),
+            KeyCode::Char(typed) => {
+                let Some(binding) = self.bindings().into_iter().find(|it| it.key == typed) else {
+                    return;
+                };
+                // An input box names its recipient, and ignoring its key would turn the words that follow into keys.
+                let is_input = matches!(binding.intent, Intent::Type(..));
+                if !is_input && self.moved_at.is_some_and(|at| now.mono.since(at) < SETTLE_MS) {
+                    let text =
+                        "The selection has just changed. Check it, then press the key again.";
+                    return self.flash = Some((text.to_owned(), WARN));
+                }
+                self.start(binding.intent);
+            }
+            _ => {}
+        }
+    }
+
+    /// Scrolls the open pane, or else moves the selection.
+    fn go(&mut self, rows: isize) {
+        if self.is_open {
+            return self.pane.scroll(rows);
+        }
+        let before = self.lists().selected;
+        self.lists_mut().step(rows);
+        // Home and End choose a row even if it is already selected.
+        if self.lists().selected != before || rows.unsigned_abs() > 1 {
+            self.moved_at = None;
+        }
+    }
+
+    fn wheel(&mut self, mouse: MouseEvent) {
+        let direction = match mouse.kind {
+            MouseEventKind::ScrollDown => 1,
+            MouseEventKind::ScrollUp => -1,
+            _ => return,
+        };
+        if self.detail_area.contains((mouse.column, mouse.row).into()) {
+            self.pane.scroll(direction * WHEEL);
+        } else if matches!(self.mode, Mode::Browse) {
+            self.lists_mut().step(direction);
+        }
+    }
+
+    /// Asks for one more page when the top of a conversation is reached.
+    fn load_older(&mut self) {
+        let has_more = matches!(
+            self.loaded(),
+            Some(Content::Lines { more: true, .. } | Content::Mail { more: true, .. })
+        );
+        if has_more && self.pane.top == 0 && !self.pane.follows() {
+            self.pages.0 = self.pages.1 + 1;
+        }
+    }
+
+    fn start(&mut self, intent: Intent) {
+        match intent {
+            Intent::Run(act) => {
+                if let Act::Preview(id, answer) = act {
+                    self.mode = Mode::Previewing(id, answer);
+                }
+                self.acts.push(act);
+            }
+            Intent::Confirm(question, act) => {
+                self.mode = Mode::Confirm { question, act, is_drawn: false }
+            }
+            Intent::Type(title, purpose) => {
+                let mut editor = Box::new(self.take_draft(&purpose));
+                match purpose {
+                    Purpose::Save(Source::Mail(id) | Source::Task(id)) if editor.is_empty() => {
+                        editor.put_back(&format!("messaging-{id}"));
+                    }
+                    Purpose::Write(_) if matches!(self.shown, Some(Subject::Thread(..))) => {
+                        self.is_open = true
+                    }
+                    _ => {}
+                }
+                self.mode = Mode::Input { title, purpose, editor };
+            }
+        }
+    }
+
+    /// Handles a key while a question is open.
+    fn answer(&mut self, key: KeyEvent) {
+        match (key.code, &self.mode) {
+            (KeyCode::Char('y' | 'Y'), Mode::Confirm { act, is_drawn: true, .. }) => {
+                self.acts.push(act.clone())
+            }
+            (KeyCode::Esc | KeyCode::Char('n' | 'N' | 'q'), _) => {}
+            _ => return,
+        }
+        self.mode = Mode::Browse;
+    }
+
+    fn edit(&mut self, event: &Event) {
+        self.flash = None;
+        let Mode::Input { purpose, editor, .. } = &mut self.mode else { return };
+        let is_escape = matches!(event, Event::Key(key) if key.code == KeyCode::Esc);
+        let typed = if is_escape { Some(Typed::End) } else { editor.handle(event) };
+        match (typed, purpose.clone()) {
+            (None, _) => return,
+            (Some(Typed::Line(text)), _) if text.trim().is_empty() => return,
+            (Some(Typed::End), purpose @ Purpose::Write(_)) if !editor.is_empty() => {
+                self.drafts.push((purpose, std::mem::take(editor)));
+            }
+            (Some(Typed::End), _) => {}
+            (Some(Typed::Line(text)), Purpose::Write(to)) => {
+                self.acts.push(Act::Send(to, text));
+                self.pane.scroll(isize::MAX);
+                // The box stays open, or the next words would be taken for keys.
+                return;
+            }
+            (Some(Typed::Line(text)), Purpose::Search) => {
+                self.acts.push(Act::Search(text.trim().to_owned()));
+                self.flash = Some(("Searching…".to_owned(), DIM));
+            }
+            (Some(Typed::Line(text)), Purpose::Save(source)) => {
+                self.acts.push(Act::Save(source, text.trim().to_owned()))
+            }
+        }
+        self.mode = Mode::Browse;
+    }
+}

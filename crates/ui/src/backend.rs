@@ -1,0 +1,281 @@
+//! Makes every call to the daemon, beside the loop that draws, and reports the results as updates.
+
+use std::borrow::Cow;
+use std::path::Path;
+
+use messaging_client::{Client, ClientError};
+use messaging_core::code::Code;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::stage::Stage;
+use messaging_core::{b64, random};
+use messaging_ipc::call;
+use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::params::conv::{MarkRead, PersonSend};
+use messaging_ipc::params::group::Resolve;
+use messaging_ipc::params::inbox::{Ack, AckStage};
+use messaging_ipc::params::msg;
+use messaging_ipc::params::notice::AckNotices;
+use messaging_ipc::params::people::OneMessage;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::params::task::CancelAny;
+use messaging_ipc::params::worker::StopWorkers;
+use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
+use messaging_ipc::shapes::Part;
+use messaging_runtime::entropy::SystemRandom;
+use tokio::sync::{mpsc, watch};
+
+use crate::actions::{Act, Recipient, Source};
+use crate::content::{self, Bodies, Content, Hit, Wanted};
+use crate::feed::Feed;
+use crate::names::Names;
+use crate::overview::Overview;
+use crate::run::Save;
+use crate::words::{self, counted};
+
+/// What the backend tells the screen.
+#[derive(Debug)]
+pub(crate) enum Update {
+    Overview(Box<Overview>),
+    /// The daemon cannot be used, for this reason.
+    Away(String),
+    /// The content or the reason why it is missing, with the names of its authors.
+    Content(Wanted, Result<Content, String>, Names),
+    Found(String, Vec<Hit>),
+    /// The sentence to show before an answer to a request.
+    Preview(Ulid, Answer, String),
+    /// An act succeeded. An empty text needs no mention.
+    Done(String),
+    Failed(Act, String),
+}
+
+/// The daemon's side of the interface.
+pub(crate) struct Backend {
+    pub(crate) feed: Feed,
+    pub(crate) actor: Actor,
+}
+
+/// Carries out the person's acts.
+pub(crate) struct Actor {
+    /// Registers the mailbox that the person writes from.
+    mailbox: Register,
+    save: Save,
+    /// The last send that failed, with its idempotency key: it may have gone out, so a retry must use the same key.
+    unsent: Option<(Act, String)>,
+}
+
+/// Why an act failed, as a sentence for the person.
+struct Failure(Cow<'static, str>);
+
+impl From<ClientError> for Failure {
+    fn from(error: ClientError) -> Self {
+        Self(error.message().into_owned().into())
+    }
+}
+
+/// Converts a value that broke a limit of the IPC types.
+fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
+    value.map_err(|_| Failure(why.into()))
+}
+
+const INVALID: &str = "the daemon would not accept this request";
+
+impl Backend {
+    /// Serves the screen until it stops sending acts. Acts that are already queued still run.
+    pub(crate) async fn serve(
+        mut self,
+        mut acts: mpsc::UnboundedReceiver<Act>,
+        mut wanted: watch::Receiver<Option<Wanted>>,
+        updates: mpsc::UnboundedSender<Update>,
+    ) {
+        let mut bodies = Bodies::new();
+        // The screen may be gone while the last acts run.
+        let tell = |update| drop(updates.send(update));
+        loop {
+            tokio::select! {
+                biased;
+                act = acts.recv() => {
+                    let Some(act) = act else { return };
+                    let done = match self.feed.link() {
+                        Ok((client, _)) => self.actor.run(client, &act).await,
+                        Err(error) => Err(error.into()),
+                    };
+                    tell(done.unwrap_or_else(|Failure(why)| Update::Failed(act, why.into_owned())));
+                    continue;
+                }
+                Ok(()) = wanted.changed() => {}
+                () = self.feed.changed() => tell(match self.feed.read().await {
+                    Ok(overview) => Update::Overview(Box::new(overview)),
+                    Err(error) if error.code() == Code::DaemonUnavailable => {
+                        Update::Away("The daemon is not running. Start it with `messaging daemon start`.".to_owned())
+                    }
+                    Err(error) => Update::Away(format!("Cannot use the daemon: {}.", error.message())),
+                }),
+            }
+            let wanted = wanted.borrow_and_update().clone();
+            let (Some(wanted), Ok((client, names))) = (wanted, self.feed.link()) else { continue };
+            let content = content::load(client, &wanted, &mut bodies).await;
+            if let Ok(Content::Lines { lines, .. }) = &content {
+                names.learn(client, &Vec::from_iter(lines.iter().map(|line| &line.person))).await;
+            }
+            // Without a daemon, the old content stays on the screen.
+            if !content.as_ref().is_err_and(|error| error.code() == Code::DaemonUnavailable) {
+                let content = content.map_err(|error| error.message().into_owned());
+                tell(Update::Content(wanted, content, names.clone()));
+            }
+        }
+    }
+}
+
+impl Actor {
+    pub(crate) fn new(mailbox: Register, save: Save) -> Self {
+        Self { mailbox, save, unsent: None }
+    }
+
+    async fn run(&mut self, client: &Client, act: &Act) -> Result<Update, Failure> {
+        let done = match act {
+            &Act::Preview(id, answer) => {
+                let params = AnswerRequest { id, answer, all: false };
+                let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
+                return Ok(Update::Preview(id, answer, words::preview(&preview.sentence, answer)));
+            }
+            Act::Search(text) => {
+                let query =
+                    checked(Str::new(text.clone()), "the search has more than 256 characters")?;
+                return Ok(Update::Found(text.clone(), content::search(client, query).await?));
+            }
+            &Act::Answer(id, answer) => {
+                client
+                    .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false })
+                    .await?;
+                match answer {
+                    Answer::Once => "Approved.",
+                    Answer::Always => "Approved, now and in future.",
+                    Answer::Accept => "Accepted.",
+                    Answer::Decline => "Declined.",
+                    Answer::Block => "Blocked.",
+                }
+                .to_owned()
+            }
+            Act::Dismiss(id) => {
+                let ids =
+                    checked(Str::new(id.clone()).and_then(|id| List::new(vec![id])), INVALID)?;
+                client.call::<call::NoticeAck>(&AckNotices { ids }).await?;
+                "Dismissed.".to_owned()
+            }
+            Act::ReadRoom(room, up_to) => {
+                let mark = MarkRead { conversation: room.clone(), up_to: *up_to };
+                client.call::<call::ConvMarkRead>(&mark).await?;
+                String::new()
+            }
+            Act::ReadMail(ids) => {
+                let key = self.mailbox(client).await?;
+                for ids in ids.chunks(100) {
+                    let ids = checked(List::new(ids.to_vec()), INVALID)?;
+                    let ack = Ack { key: key.clone(), ids, stage: AckStage::Read };
+                    client.call::<call::InboxAck>(&ack).await?;
+                }
+                String::new()
+            }
+            Act::Stop(name) => self.stop(client, name).await?,
+            &Act::Cancel(task_id) => {
+                let cancel = CancelAny { task_id, reason: None };
+                let sent = client.call::<call::AgentsCancelTask>(&cancel).await?.sent;
+                if sent { "Cancel sent." } else { "The task had already ended." }.to_owned()
+            }
+            Act::Save(source, folder) => self.save(client, *source, folder).await?,
+            Act::Send(to, text) => {
+                let key = match self.unsent.take() {
+                    Some((unsent, key)) if unsent == *act => key,
+                    _ => b64::encode(&random::bytes::<16>(&mut SystemRandom)),
+                };
+                let sent = self.send(client, to, text, &key).await;
+                self.unsent = sent.is_err().then(|| (act.clone(), key));
+                sent?
+            }
+        };
+        Ok(Update::Done(done))
+    }
+
+    /// Registers the person's mailbox on this connection, and returns its key.
+    async fn mailbox(&self, client: &Client) -> Result<SessionKey, ClientError> {
+        Ok(client.call::<call::SessionRegister>(&self.mailbox).await?.key)
+    }
+
+    async fn stop(&self, client: &Client, name: &SessionName) -> Result<String, Failure> {
+        let names = checked(List::new(vec![name.clone()]), INVALID)?;
+        let stop = StopWorkers { key: self.mailbox(client).await?, names, all: false };
+        client.call::<call::WorkerStop>(&stop).await?;
+        Ok(format!("Stopping {name}."))
+    }
+
+    async fn save(&self, client: &Client, source: Source, folder: &str) -> Result<String, Failure> {
+        let message = match source {
+            Source::Mail(id) => {
+                client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message
+            }
+            Source::Task(id) => Some(content::task(client, id).await?.results()),
+        };
+        let message = message.ok_or(Failure("no copy of this message was kept".into()))?;
+        let names = (self.save)(Path::new(folder), &message).map_err(|why| Failure(why.into()))?;
+        Ok(format!("Saved {} in {folder}.", names.join(", ")))
+    }
+
+    async fn send(
+        &self,
+        client: &Client,
+        to: &Recipient,
+        text: &str,
+        key: &str,
+    ) -> Result<String, Failure> {
+        let letter = async |to: &str, key: &str| -> Result<msg::Send, Failure> {
+            let parts = checked(List::new(vec![Part::text(text)]), INVALID)?;
+            let to = checked(Target::parse(to), INVALID)?;
+            let send = msg::Send::new(self.mailbox(client).await?, to, parts);
+            Ok(msg::Send { idempotency_key: Printable::parse(key).ok(), ..send })
+        };
+        match to {
+            Recipient::Room { room, thread } => {
+                let send = PersonSend {
+                    conversation: room.clone(),
+                    text: checked(Str::new(text), "the message is too long")?,
+                    thread: *thread,
+                    client_id: Printable::parse(key).ok(),
+                };
+                client.call::<call::PersonSend>(&send).await?;
+                Ok(String::new())
+            }
+            Recipient::Agent { address, reply_to, task } => {
+                let letter = letter(address, key).await?;
+                let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
+                Ok(format!("Sent: {}.", deliver(client, &send).await?.as_str()))
+            }
+            Recipient::All => {
+                let resolve = Resolve { key: self.mailbox(client).await?, to: Broadcast::All };
+                let members = client.call::<call::GroupResolve>(&resolve).await?.members;
+                let mut missed = Vec::new();
+                for member in &members {
+                    let letter =
+                        letter(member.as_str(), &format!("{key}-{}", member.session())).await?;
+                    let send = msg::Send { context_id: Printable::parse(key).ok(), ..letter };
+                    if let Err(Failure(why)) = deliver(client, &send).await {
+                        missed.push(format!("{} missed it: {why}", member.session()));
+                    }
+                }
+                if !missed.is_empty() {
+                    return Err(Failure(missed.join("; ").into()));
+                }
+                Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
+            }
+        }
+    }
+}
+
+/// Sends one message. A rejection is a failure.
+async fn deliver(client: &Client, send: &msg::Send) -> Result<Stage, Failure> {
+    let sent = client.call::<call::MsgSend>(send).await?;
+    let result = sent.results.first().ok_or(ClientError::Unreadable)?;
+    match result.code {
+        Some(code) => Err(Failure(format!("the message was rejected ({code})").into())),
+        None => Ok(result.stage),
+    }
+}

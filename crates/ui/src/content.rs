@@ -1,0 +1,239 @@
+//! Loads the selected conversation or task, and searches. Nothing here marks a message as read.
+
+use std::collections::HashMap;
+
+use messaging_client::{Client, ClientError};
+use messaging_core::code::Code;
+use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::json::utf16_cut;
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use messaging_ipc::call;
+use messaging_ipc::params::archive::SearchMail;
+use messaging_ipc::params::conv::{PageCursor, Read, Search};
+use messaging_ipc::params::people::{OneMessage, ReadAgent};
+use messaging_ipc::params::task::GetAny;
+use messaging_ipc::results::conv::ConvPage;
+use messaging_ipc::results::people::AgentRead;
+use messaging_ipc::scalars::{Conversation, Count, Room, Str};
+use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord};
+
+use crate::words;
+
+/// A conversation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Thread {
+    /// A direct conversation or a channel.
+    Room(Room),
+    /// What a session of this device exchanged with one other agent.
+    Mail { session: SessionName, person: PersonId, agent: SessionName },
+}
+
+/// The content that the screen asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Wanted {
+    /// The last `pages` pages of a conversation, or those before a position.
+    Thread {
+        thread: Thread,
+        before: Option<PageCursor>,
+        pages: usize,
+    },
+    Task(Ulid),
+}
+
+/// Loaded content. Messages are oldest first; `more` says that older ones exist.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Content {
+    Lines { lines: Vec<ChatLine>, more: bool },
+    Mail { entries: Vec<(ConvEntry, Vec<Body>)>, more: bool },
+    Task(Box<TaskRecord>),
+}
+
+/// The displayed part of a message or an artifact.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Body {
+    pub(crate) text: String,
+    pub(crate) is_cut: bool,
+    pub(crate) attachments: Vec<String>,
+}
+
+/// A search result.
+#[derive(Clone, Debug)]
+pub(crate) struct Hit {
+    pub(crate) thread: Thread,
+    /// The position just after the message.
+    pub(crate) before: PageCursor,
+    pub(crate) at: Ms,
+    pub(crate) text: PeerText,
+}
+
+/// The bodies of the shown conversation, by id and time of the last change. Each costs a call.
+pub(crate) type Bodies = HashMap<(Ulid, Ms), Vec<Body>>;
+
+const PAGE: u64 = 50;
+/// The most text of one message that is shown, in UTF-16 units. Wrapping more would delay keys.
+const SHOWN: usize = 20_000;
+
+impl Thread {
+    /// Returns the other side, as the daemon names it.
+    pub(crate) fn with(&self) -> Conversation {
+        match self {
+            Self::Room(room) => Conversation::Room(room.clone()),
+            Self::Mail { person, agent, .. } => {
+                Conversation::Agent { person: person.clone(), agent: agent.clone() }
+            }
+        }
+    }
+}
+
+impl Body {
+    pub(crate) fn of(message: &A2aObject) -> Self {
+        let whole = message.text();
+        let text = utf16_cut(&whole, SHOWN).to_owned();
+        let attachments = words::attachments(message).into_iter().map(|(_, mut words)| {
+            // The file name reads better in front of the size.
+            words.truncate(2);
+            words.reverse();
+            words.join(", ")
+        });
+        Self { is_cut: text.len() < whole.len(), text, attachments: attachments.collect() }
+    }
+}
+
+/// Loads what the screen asks for.
+pub(crate) async fn load(
+    client: &Client,
+    wanted: &Wanted,
+    bodies: &mut Bodies,
+) -> Result<Content, ClientError> {
+    match wanted {
+        Wanted::Task(id) => Ok(Content::Task(Box::new(task(client, *id).await?))),
+        Wanted::Thread { thread: Thread::Room(room), before, pages } => {
+            lines(client, room, before.clone(), *pages).await
+        }
+        Wanted::Thread { thread: thread @ Thread::Mail { session, .. }, before, pages } => {
+            let before = match before {
+                Some(PageCursor::Entry(cursor)) => Some(cursor.clone()),
+                _ => None,
+            };
+            let (agent, conversation) = (session.clone(), Some(thread.with()));
+            let read = ReadAgent { agent, conversation, before, limit: Count::clamped(PAGE) };
+            mail(client, read, *pages, bodies).await
+        }
+    }
+}
+
+/// Loads a task by its id, or by the id of its request.
+pub(crate) async fn task(client: &Client, task_id: Ulid) -> Result<TaskRecord, ClientError> {
+    Ok(client.call::<call::AgentsTask>(&GetAny { task_id }).await?.task)
+}
+
+async fn lines(
+    client: &Client,
+    room: &Room,
+    before: Option<PageCursor>,
+    pages: usize,
+) -> Result<Content, ClientError> {
+    let (conversation, limit) = (Conversation::Room(room.clone()), Some(Count::clamped(PAGE)));
+    let mut read = Read { key: None, conversation, thread: None, before, after: None, limit };
+    let (mut all, mut has_more) = (Vec::new(), true);
+    for _ in 0..pages {
+        let ConvPage::Lines { lines, more, .. } = client.call::<call::ConvRead>(&read).await?
+        else {
+            return Err(ClientError::Unreadable);
+        };
+        read.before = lines.first().map(|line| PageCursor::Line(line.seq));
+        all.splice(..0, lines);
+        has_more = more;
+        if !more {
+            break;
+        }
+    }
+    Ok(Content::Lines { lines: all, more: has_more })
+}
+
+async fn mail(
+    client: &Client,
+    mut read: ReadAgent,
+    pages: usize,
+    bodies: &mut Bodies,
+) -> Result<Content, ClientError> {
+    let (mut listed, mut has_more) = (Vec::new(), true);
+    for _ in 0..pages {
+        let AgentRead::Entries { entries, more, .. } =
+            client.call::<call::AgentsRead>(&read).await?
+        else {
+            return Err(ClientError::Unreadable);
+        };
+        read.before = entries.first().map(ConvEntry::cursor);
+        listed.splice(..0, entries);
+        has_more = more;
+        if !more {
+            break;
+        }
+    }
+    let mut cached = std::mem::take(bodies);
+    let mut entries = Vec::new();
+    for entry in listed {
+        let key = (entry.cursor().id, entry.changed_at());
+        let found = match cached.remove(&key).or_else(|| bodies.get(&key).cloned()) {
+            Some(found) => found,
+            None => match whole(client, &entry).await {
+                // It was deleted after it was listed.
+                Err(error) if error.code() == Code::NotFound => Vec::new(),
+                found => found?,
+            },
+        };
+        bodies.insert(key, found.clone());
+        entries.push((entry, found));
+    }
+    Ok(Content::Mail { entries, more: has_more })
+}
+
+/// Loads a message, or a task's request and status message.
+async fn whole(client: &Client, entry: &ConvEntry) -> Result<Vec<Body>, ClientError> {
+    let messages = match *entry {
+        ConvEntry::Mail { id, .. } => {
+            Vec::from_iter(client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message)
+        }
+        ConvEntry::Task { id, .. } => {
+            let task = task(client, id).await?;
+            [task.request].into_iter().chain(task.status.message).collect()
+        }
+    };
+    Ok(messages.iter().map(Body::of).collect())
+}
+
+/// Searches chat messages and agents' mail. The newest hit comes first.
+pub(crate) async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hit>, ClientError> {
+    let limit = Count::clamped(PAGE);
+    let chats = Search { query: query.clone(), conversation: None, limit };
+    let lines = client.call::<call::Search>(&chats).await?.hits.into_iter().map(|line| Hit {
+        thread: Thread::Room(line.conversation),
+        before: PageCursor::Line(line.seq + 1),
+        at: line.at,
+        text: line.text,
+    });
+    let mut hits: Vec<Hit> = lines.collect();
+    let mut search = SearchMail { query, with: None, since: None, cursor: None, limit };
+    let mut found = Vec::new();
+    while found.len() < limit.as_usize() {
+        let page = client.call::<call::MailSearch>(&search).await?;
+        found.extend(page.hits);
+        search.cursor = page.cursor.and_then(|cursor| Str::new(cursor).ok());
+        if search.cursor.is_none() {
+            break;
+        }
+    }
+    hits.extend(found.into_iter().filter_map(|mail| {
+        let (session, person, agent) = (mail.session, mail.peer.person, mail.peer.agent?);
+        Some(Hit {
+            thread: Thread::Mail { session, person, agent },
+            before: PageCursor::Entry(EntryCursor { at: mail.at.plus(1), id: mail.id }),
+            at: mail.at,
+            text: mail.excerpt?,
+        })
+    }));
+    hits.sort_by_key(|hit| std::cmp::Reverse(hit.at));
+    Ok(hits)
+}

@@ -1,0 +1,383 @@
+//! Writes the detail text of the selected row.
+//!
+//! A peer's text is escaped, and stands either behind a label or behind a bar. Only our own words start a line, so no
+//! text can imitate a heading or another message.
+
+use messaging_core::ids::{SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::{self, Flag};
+use messaging_core::time::Ms;
+use messaging_ipc::shapes::{
+    A2aObject, ChatLine, ConvEntry, DelegationSummary, Direction, LineState, NoticeFrom,
+    RequestView, TaskRecord,
+};
+use ratatui::style::Style;
+use ratatui::text::{Line, Span};
+
+use crate::actions::{open_tasks, parties, peer_name};
+use crate::content::{Body, Content, Thread};
+use crate::lists::{self, Subject};
+use crate::overview::Overview;
+use crate::pane::Document;
+use crate::text::{behind, cut, line, width};
+use crate::theme::{self, ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
+use crate::time::Clock;
+use crate::words;
+
+/// The width of the labels of facts, with their gap.
+const LABEL: usize = 10;
+const BAR: &str = "│ ";
+
+/// A document that is being written.
+pub(crate) struct Writer<'a> {
+    overview: &'a Overview,
+    clock: &'a Clock,
+    width: usize,
+    document: Document,
+    /// The day of the last message.
+    day: String,
+}
+
+impl<'a> Writer<'a> {
+    pub(crate) fn new(overview: &'a Overview, clock: &'a Clock, width: usize) -> Self {
+        Self { overview, clock, width, document: Document::default(), day: String::new() }
+    }
+
+    /// Describes a subject. `content` is `None` while it loads.
+    pub(crate) fn write(
+        mut self,
+        subject: &Subject,
+        content: Option<&Result<Content, String>>,
+    ) -> Document {
+        let title = match subject {
+            Subject::Alarm(text) => {
+                self.prose(text, BAD);
+                self.blank();
+                self.prose("Run `messaging doctor` for the next step.", PLAIN);
+                "Alarm".to_owned()
+            }
+            Subject::Alert(id) => self.alert(id),
+            Subject::Request(id) => self.request(*id).to_owned(),
+            Subject::Agent(name) => self.agent(name),
+            Subject::Peer(address) => self.peer(address),
+            Subject::Thread(thread, _) => self.overview.title(thread),
+            Subject::Task(_) => "Task".to_owned(),
+        };
+        match (content, subject) {
+            (Some(Err(why)), _) => self.prose(&format!("Cannot show this: {why}."), BAD),
+            (Some(Ok(Content::Task(task))), _) => self.task(task),
+            (Some(Ok(Content::Lines { lines, more })), _) => {
+                self.start(lines.is_empty(), *more);
+                lines.iter().for_each(|line| self.chat_line(line));
+            }
+            (
+                Some(Ok(Content::Mail { entries, more })),
+                Subject::Thread(Thread::Mail { session, .. }, _),
+            ) => {
+                self.start(entries.is_empty(), *more);
+                entries.iter().for_each(|(entry, bodies)| self.mail(session, entry, bodies));
+            }
+            _ => {}
+        }
+        Document { title: line(&title), ..self.document }
+    }
+
+    fn alert(&mut self, id: &str) -> String {
+        if let Some(alert) = self.overview.alerts.iter().find(|alert| alert.id == id) {
+            self.fact("Alert", alert.line.as_deref().unwrap_or_default(), WARN);
+            self.time("When", alert.at);
+        }
+        "Alert".to_owned()
+    }
+
+    fn request(&mut self, id: Ulid) -> &'static str {
+        let overview = self.overview;
+        match overview.request(id) {
+            None => "Request",
+            Some(request @ (RequestView::Message(held) | RequestView::Task(held))) => {
+                self.fact("From", &overview.names.address(&held.address), STRONG);
+                self.fact("For", &overview.own_name(&held.to), PLAIN);
+                self.chain(held.chain.as_ref());
+                self.time("Arrived", held.held_at);
+                self.time("Expires", held.exp);
+                self.flags(&held.flags);
+                self.maybe("Judge", held.reason.as_ref());
+                self.heading("It starts:");
+                self.quote(held.preview.as_untrusted());
+                let is_task = matches!(request, RequestView::Task(_));
+                if is_task { "Task waiting for approval" } else { "Message waiting for approval" }
+            }
+            Some(RequestView::Contact {
+                name, email, org, label, text, flags, at, exp, ..
+            }) => {
+                let from =
+                    NoticeFrom { name: name.clone(), email: email.clone(), org: org.clone() };
+                self.fact("From", &from.verified(), STRONG);
+                self.maybe("Name", Some(name));
+                self.fact("Device", label.as_str(), PLAIN);
+                self.time("Arrived", *at);
+                self.time("Expires", *exp);
+                self.flags(flags);
+                self.blank();
+                self.quote(text.as_untrusted());
+                "Message request"
+            }
+            Some(RequestView::Suggestion { agent, email, at, .. }) => {
+                self.fact("Agent", agent.as_str(), STRONG);
+                self.maybe("Contact", Some(email));
+                self.time("Arrived", *at);
+                self.blank();
+                self.prose("To write to this person, run `messaging contact request`.", PLAIN);
+                "Contact suggestion"
+            }
+        }
+    }
+
+    fn agent(&mut self, name: &SessionName) -> String {
+        let overview = self.overview;
+        let Some(agent) = overview.session(name) else { return name.to_string() };
+        let status = lists::status(agent);
+        self.fact("Status", &status.content, status.style);
+        self.maybe("Now", agent.status.as_ref().and_then(|status| status.note.as_ref()));
+        self.maybe("Title", agent.title.as_ref());
+        for task in open_tasks(overview, name) {
+            let (state, (from, _)) =
+                (words::task_state(task.status.state), parties(overview, task));
+            self.fact(
+                "Task",
+                &format!("{state}, from {from}: {}", task.title.as_untrusted()),
+                PLAIN,
+            );
+        }
+        self.maybe("Folder", agent.folder.as_ref());
+        self.maybe("Branch", agent.branch.as_ref());
+        if let Some(entry) = overview.entry(name) {
+            self.fact("Address", &overview.names.address(&entry.address), PLAIN);
+            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
+            self.fact("Client", entry.client.as_str(), PLAIN);
+        }
+        self.fact("Unread", &agent.unread.to_string(), PLAIN);
+        self.fact(
+            "Parent",
+            &agent.parent.as_ref().map(|it| overview.own_name(it)).unwrap_or_default(),
+            PLAIN,
+        );
+        let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
+        self.fact("Groups", &groups.join(", "), PLAIN);
+        format!("{} {name}", if agent.worker.is_some() { "Worker" } else { "Agent" })
+    }
+
+    fn peer(&mut self, address: &SessionAddress) -> String {
+        if let Some(entry) = self.overview.directory.iter().find(|entry| entry.address == *address)
+        {
+            let status = lists::presence(entry);
+            self.fact("Status", &status.content, status.style);
+            self.maybe("Doing", entry.doing.as_ref());
+            self.maybe("Repo", entry.repo.as_ref());
+            self.maybe("Branch", entry.branch.as_ref());
+            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
+            self.fact("Client", entry.client.as_str(), PLAIN);
+        }
+        format!("Agent {}", self.overview.names.address(address))
+    }
+
+    fn task(&mut self, task: &TaskRecord) {
+        let state = task.status.state;
+        self.fact("State", words::task_state(state), theme::task(state));
+        if let Some(listed) = self.overview.task(task.id) {
+            let (from, to) = parties(self.overview, listed);
+            self.fact("Between", &format!("{from} → {to}"), PLAIN);
+        }
+        self.chain(task.chain.as_ref());
+        if let Some(message) = &task.status.message {
+            self.part("Status", message);
+        }
+        if let Some(late) = &task.late {
+            self.heading(&format!("Late result: {}", words::task_state(late.state)));
+            late.message.iter().for_each(|message| self.body(&Body::of(message)));
+        }
+        for (at, message) in task.history.iter().enumerate() {
+            self.part(if at == 0 { "Request" } else { "Follow-up" }, message);
+        }
+        for artifact in &task.artifacts {
+            self.part(&format!("Artifact {}", words::artifact_name(artifact)), artifact);
+        }
+        self.heading("History");
+        self.time("Created", task.created_at);
+        for step in task.delivery_history.iter().flatten() {
+            let code = step.code.map(|code| format!(" ({code})")).unwrap_or_default();
+            let text = format!("{}  {}{code}", self.clock.full(step.at), step.stage.as_str());
+            self.fact("Request", &text, PLAIN);
+        }
+        self.time("Changed", task.updated_at);
+        self.fact("Id", task.id.as_str(), PLAIN);
+    }
+
+    /// Writes the top of a conversation.
+    fn start(&mut self, is_empty: bool, more: bool) {
+        if is_empty {
+            self.prose("No messages yet.", DIM);
+        } else if more {
+            self.prose("Scroll up for older messages.", DIM);
+        }
+    }
+
+    fn chat_line(&mut self, of: &ChatLine) {
+        let person = match of.direction {
+            Direction::Out => "you".to_owned(),
+            Direction::In => self.overview.names.short(&of.person),
+        };
+        let mut author = match &of.agent {
+            _ if of.notice.is_some() => "(channel)".to_owned(),
+            Some(agent) => self.overview.agent_name(&of.person, agent),
+            None => person,
+        };
+        if of.thread.is_some_and(|first| first != of.id) {
+            author += " (reply)";
+        }
+        let stage = match of.state {
+            _ if of.waiting.is_some() => Span::styled("waiting: rate limit", WARN),
+            None => Span::default(),
+            Some(LineState::Sent) => Span::styled("sending", DIM),
+            Some(LineState::Held) => Span::styled("waiting for approval", WARN),
+            Some(LineState::Delivered) => Span::styled("delivered", GOOD),
+            Some(LineState::Refused) => {
+                let by = self.overview.names.list(of.refused.iter().flatten());
+                Span::styled(
+                    if by.is_empty() { "refused".to_owned() } else { format!("refused by {by}") },
+                    BAD,
+                )
+            }
+        };
+        let start = self.head(of.at, &author, of.direction, stage);
+        self.quote(of.text.as_untrusted());
+        self.document.messages.push((of.id, start..self.document.lines.len()));
+    }
+
+    fn mail(&mut self, session: &SessionName, entry: &ConvEntry, bodies: &[Body]) {
+        let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
+            *entry;
+        let author = match direction {
+            Direction::Out => self.overview.own_name(session),
+            Direction::In => peer_name(self.overview, entry.peer()),
+        };
+        let stage = match entry {
+            ConvEntry::Mail { stage, code, .. } => {
+                let code = code.map(|code| format!(": {code}")).unwrap_or_default();
+                Span::styled(format!("{}{code}", stage.as_str()), theme::stage(*stage))
+            }
+            ConvEntry::Task { state, .. } => {
+                Span::styled(format!("task {}", words::task_state(*state)), theme::task(*state))
+            }
+        };
+        let start = self.head(at, &author, direction, stage);
+        for (at, body) in bodies.iter().enumerate() {
+            if at > 0 {
+                self.prose("Status:", DIM);
+            }
+            self.body(body);
+        }
+        if bodies.is_empty() {
+            self.prose("No copy of the text was kept.", DIM);
+        }
+        self.document.messages.push((id, start..self.document.lines.len()));
+    }
+
+    /// Writes the first line of a message, below its day if that is new. Returns the line's number.
+    fn head(&mut self, at: Ms, author: &str, direction: Direction, stage: Span<'static>) -> usize {
+        let day = self.clock.day(at);
+        if day != self.day {
+            self.document.lines.push(Line::styled(cut(&day, self.width), DIM).centered());
+            self.day = day;
+        }
+        let time = format!(" {} ", self.clock.minute(at));
+        let room = self.width.saturating_sub(width(&time) + stage.width()).max(self.width / 3);
+        let style = if direction == Direction::Out { STRONG } else { ACCENT.patch(STRONG) };
+        let author = Span::styled(cut(&line(author), room), style);
+        self.document.lines.push(Line::from(vec![author, Span::styled(time, DIM), stage]));
+        self.document.lines.len() - 1
+    }
+
+    /// Lists who asked whom, if that says more than the sender does.
+    fn chain(&mut self, chain: Option<&DelegationSummary>) {
+        let Some(chain) = chain.filter(|chain| chain.depth > 1 || chain.scope.is_some()) else {
+            return;
+        };
+        for (at, address) in chain.addresses.iter().enumerate() {
+            let (label, arrow) = if at == 0 { ("Chain", "") } else { ("", "→ ") };
+            self.fact(label, &format!("{arrow}{}", self.overview.names.address(address)), WARN);
+        }
+        if let Some(scope) = &chain.scope {
+            let labels: Vec<_> = scope.iter().map(ToString::to_string).collect();
+            self.fact(
+                "Scope",
+                &if labels.is_empty() { "nothing".to_owned() } else { labels.join(", ") },
+                PLAIN,
+            );
+        }
+    }
+
+    fn flags(&mut self, flags: &[Flag]) {
+        self.fact("Flags", &prefilter::names(flags), BAD);
+    }
+
+    fn time(&mut self, label: &str, at: Ms) {
+        self.fact(label, &self.clock.full(at), PLAIN);
+    }
+
+    fn maybe(&mut self, label: &str, value: Option<&PeerText>) {
+        self.fact(label, value.map_or("", PeerText::as_untrusted), PLAIN);
+    }
+
+    /// Writes a labelled value, unless it is empty.
+    fn fact(&mut self, mut label: &str, value: &str, style: Style) {
+        if value.is_empty() {
+            return;
+        }
+        for row in behind(self.width.saturating_sub(LABEL), "", "", &line(value)) {
+            let label = Span::styled(format!("{:LABEL$}", std::mem::take(&mut label)), DIM);
+            self.document.lines.push(Line::from(vec![label, Span::styled(row, style)]));
+        }
+    }
+
+    fn part(&mut self, heading: &str, message: &A2aObject) {
+        self.heading(heading);
+        self.body(&Body::of(message));
+    }
+
+    fn body(&mut self, body: &Body) {
+        if !body.text.is_empty() {
+            self.quote(&body.text);
+        }
+        if body.is_cut {
+            self.prose("The rest is not shown. Press s to save it all.", DIM);
+        }
+        for attachment in &body.attachments {
+            let text = cut(&line(&format!("Attached: {attachment}")), self.width);
+            self.document.lines.push(Line::styled(text, ACCENT));
+        }
+    }
+
+    /// Writes a peer's text behind the bar.
+    fn quote(&mut self, text: &str) {
+        let rows = behind(self.width.saturating_sub(width(BAR)), "", "", text);
+        let lines =
+            rows.into_iter().map(|row| Line::from(vec![Span::styled(BAR, DIM), Span::raw(row)]));
+        self.document.lines.extend(lines);
+    }
+
+    fn heading(&mut self, text: &str) {
+        self.blank();
+        self.document.lines.push(Line::styled(cut(&line(text), self.width), STRONG));
+    }
+
+    /// Writes our own sentence.
+    fn prose(&mut self, text: &str, style: Style) {
+        let rows = behind(self.width, "", "", &line(text));
+        self.document.lines.extend(rows.into_iter().map(|row| Line::styled(row, style)));
+    }
+
+    fn blank(&mut self) {
+        self.document.lines.push(Line::default());
+    }
+}

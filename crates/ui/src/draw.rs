@@ -1,0 +1,278 @@
+//! Lays out and draws one frame.
+
+mod table;
+
+use messaging_ipc::shapes::RelayState;
+use ratatui::Frame;
+use ratatui::layout::Constraint::{Fill, Length};
+use ratatui::layout::{Layout, Rect};
+use ratatui::style::{Color, Style};
+use ratatui::text::{Line, Span};
+use ratatui::widgets::{Block, BorderType, Clear, Padding, Paragraph};
+
+use crate::actions::{self, Purpose};
+use crate::app::{App, Mode};
+use crate::lists::{Section, View};
+use crate::text::{behind, cut, line, width};
+use crate::theme::{ACCENT, BAD, DIM, GOOD, KEY, PLAIN, SELECTED, STRONG, WARN};
+
+/// The smallest terminal that is usable.
+const SMALLEST: (u16, u16) = (40, 12);
+/// The most rows that the input box grows to.
+const INPUT_ROWS: usize = 6;
+
+const HELP: [(&str, &str); 18] = [
+    ("1-4  Tab", "Change the view"),
+    ("↑ ↓  j k", "Move; PgUp PgDn Ctrl-U Ctrl-D by pages"),
+    ("Home End  g G", "Go to the top or the bottom"),
+    ("Enter  →  l", "Open the selection, to scroll or read it"),
+    ("Esc  ←  h", "Go back; Esc also ends a search"),
+    ("o", "Approve a request once"),
+    ("a", "Approve always, or accept a contact"),
+    ("d", "Decline a request, or dismiss an alert"),
+    ("b", "Block the sender of a request"),
+    ("i", "Write; Alt-Enter or Ctrl-O starts a new line"),
+    ("r", "Reply to the selected message or task"),
+    ("B", "Broadcast to all your running agents"),
+    ("s", "Save attachments or a task's artifacts"),
+    ("x", "Stop a worker"),
+    ("c", "Cancel a task"),
+    ("/", "Search chats and mail"),
+    ("Mouse wheel", "Scroll; hold Shift to select text"),
+    ("q  Ctrl-C", "Quit"),
+];
+
+/// Draws the whole screen.
+pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
+    let area = frame.area();
+    if area.width < SMALLEST.0 || area.height < SMALLEST.1 {
+        return frame.render_widget("The terminal is too small.", area);
+    }
+    let notes = notes(app, usize::from(area.width));
+    let prompt = prompt_height(&app.mode, usize::from(area.width) - 4);
+    let rows = [Length(1), Fill(1), Length(prompt), Length(rows(notes.len())), Length(1)];
+    let [top, body, prompt, below, bottom] = Layout::vertical(rows).areas(area);
+    header(app, frame, top);
+    let (lists, detail_area) = split(app.view, &app.lists().sections, body);
+    let has_focus = !app.is_open && matches!(app.mode, Mode::Browse);
+    table::lists(app.lists_mut(), has_focus, frame, &lists);
+    if app.overview.is_some() {
+        detail(app, frame, detail_area);
+    }
+    draw_prompt(&mut app.mode, frame, prompt);
+    frame.render_widget(Paragraph::new(notes), below);
+    frame.render_widget(hints(app, usize::from(area.width)), bottom);
+    if matches!(app.mode, Mode::Help) {
+        help(frame, body);
+    }
+    if !app.color {
+        frame.buffer_mut().content.iter_mut().for_each(|cell| cell.fg = Color::Reset);
+    }
+}
+
+/// Divides the body among the lists and the detail pane.
+fn split(view: View, sections: &[Section], body: Rect) -> (Vec<Rect>, Rect) {
+    let needed = |section: &Section| {
+        rows(section.rows.len().max(1) + usize::from(!section.header.is_empty()) + 2)
+    };
+    let needed: Vec<u16> = sections.iter().map(needed).collect();
+    let [lists, detail] = match view {
+        View::NeedsYou | View::Conversations => {
+            Layout::horizontal([Length((body.width * 9 / 20).min(48)), Fill(1)]).areas(body)
+        }
+        View::Agents | View::Tasks => {
+            let all = needed.iter().fold(0, |sum: u16, rows| sum.saturating_add(*rows));
+            let most =
+                if view == View::Agents { body.height * 7 / 10 } else { body.height * 2 / 5 };
+            Layout::vertical([Length(all.min(most)), Fill(1)]).areas(body)
+        }
+    };
+    // Rows are dealt out in turn, so a long list cannot crowd out a short one. The last list gets the rest.
+    let mut heights = vec![0; needed.len()];
+    for _ in 0..lists.height {
+        let hungry = heights.iter_mut().zip(&needed).filter(|(has, needs)| **has < **needs);
+        match hungry.map(|(has, _)| has).min() {
+            Some(height) => *height += 1,
+            None => heights.last_mut().into_iter().for_each(|height| *height += 1),
+        }
+    }
+    (Layout::vertical(heights.into_iter().map(Length)).split(lists).to_vec(), detail)
+}
+
+fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
+    let overview = app.overview.as_ref();
+    let (link, style) = match overview.map(|overview| &overview.status) {
+        _ if app.away.is_some() => ("daemon away", BAD),
+        None => ("connecting", DIM),
+        Some(status) if status.relay.url.is_none() => ("no relay", DIM),
+        Some(status) if status.relay.state == RelayState::Connected => ("online", GOOD),
+        Some(_) => ("relay away", BAD),
+    };
+    let mut tabs = Line::default();
+    for (view, number) in View::ALL.into_iter().zip(1..) {
+        let count = overview.map_or(0, |overview| match view {
+            View::NeedsYou => overview.needs_you() as u64,
+            View::Conversations => overview.counts.unread + overview.counts.mail,
+            View::Agents | View::Tasks => 0,
+        });
+        let name = if area.width < 72 && view != app.view {
+            String::new()
+        } else {
+            format!(" {}", view.name())
+        };
+        let text = format!(
+            " {number}{name}{} ",
+            if count == 0 { String::new() } else { format!(" ({count})") }
+        );
+        let idle = if count > 0 && view == View::NeedsYou { WARN } else { PLAIN };
+        tabs.push_span(Span::styled(
+            text,
+            if view == app.view { SELECTED.patch(STRONG) } else { idle },
+        ));
+    }
+    let who = overview.and_then(|overview| {
+        let identity = overview.status.identity.as_ref()?;
+        Some(format!("{}@{}  ", overview.names.short(&identity.person), identity.label))
+    });
+    let who =
+        who.filter(|who| tabs.width() + width(who) + width(link) + 2 <= usize::from(area.width));
+    let right =
+        vec![Span::styled(who.unwrap_or_default(), DIM), Span::styled(link, style), Span::raw(" ")];
+    frame.render_widget(tabs, area);
+    frame.render_widget(Line::from(right).right_aligned(), area);
+}
+
+fn detail(app: &mut App, frame: &mut Frame<'_>, area: Rect) {
+    app.detail_area = area;
+    let inner = panel("", PLAIN, area).padding(Padding::horizontal(1)).inner(area);
+    app.wrap(usize::from(inner.width));
+    let visible = app.pane.fit(usize::from(inner.height));
+    let document = &app.pane.document;
+    let has_focus = app.is_open && matches!(app.mode, Mode::Browse);
+    let mut block = panel(&document.title, if has_focus { ACCENT } else { DIM }, area);
+    if visible.end < document.lines.len() {
+        block = block.title_bottom(Line::styled(" more ↓ ", DIM).right_aligned());
+    }
+    frame.render_widget(block, area);
+    let selected = app.pane.message().filter(|_| app.is_open).map(|(_, lines)| lines);
+    for (at, row) in visible.zip(inner.rows()) {
+        frame.render_widget(&document.lines[at], row);
+        if selected.is_some_and(|lines| lines.contains(&at)) {
+            frame.render_widget(Span::styled("▌", ACCENT), Rect { x: row.x - 1, width: 1, ..row });
+        }
+    }
+}
+
+/// Returns a frame with a title that fits it.
+fn panel(title: &str, border: Style, area: Rect) -> Block<'static> {
+    let block = Block::bordered().border_type(BorderType::Rounded).border_style(border);
+    if title.is_empty() {
+        return block;
+    }
+    let title = cut(&line(title), usize::from(area.width).saturating_sub(4));
+    block.title(Span::styled(format!(" {title} "), STRONG.remove_modifier(DIM.add_modifier)))
+}
+
+fn prompt_height(mode: &Mode, room: usize) -> u16 {
+    match mode {
+        Mode::Confirm { question, .. } => rows(behind(room, "", "", question).len() + 2),
+        Mode::Input { editor, .. } => {
+            let lines = editor.widget().lines().iter().take(INPUT_ROWS);
+            let wrapped: usize = lines.map(|text| behind(room - 1, "", "", text).len()).sum();
+            rows(wrapped.min(INPUT_ROWS) + 2)
+        }
+        _ => 0,
+    }
+}
+
+/// Draws the question or the input box. Both span the screen, where no peer's text can reach.
+fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
+    let padding = Padding::horizontal(1);
+    match mode {
+        Mode::Confirm { question, is_drawn, .. } => {
+            let block =
+                panel("Continue?", WARN, area).border_type(BorderType::Double).padding(padding);
+            let lines = behind(usize::from(block.inner(area).width), "", "", question);
+            *is_drawn = lines.len() <= usize::from(block.inner(area).height);
+            frame.render_widget(
+                Paragraph::new(Vec::from_iter(lines.into_iter().map(Line::raw))).block(block),
+                area,
+            );
+        }
+        Mode::Input { title, editor, .. } => {
+            let block = panel(title, ACCENT, area).padding(padding);
+            frame.render_widget(editor.widget(), block.inner(area));
+            frame.render_widget(block, area);
+        }
+        _ => {}
+    }
+}
+
+/// Returns the lines above the hints: a missing daemon or relay, and the outcome of the last act.
+fn notes(app: &App, room: usize) -> Vec<Line<'static>> {
+    let status = app.overview.as_ref().map(|overview| &overview.status);
+    let is_offline = status.is_some_and(|status| status.is_offline() && status.relay.url.is_some());
+    let relay = is_offline
+        .then_some("The relay is away. Messages to other devices wait here until it is back.");
+    let away = app.away.as_deref().or(relay).map(|text| (text, BAD));
+    let flash = app.flash.as_ref().map(|(text, style)| (text.as_str(), *style));
+    let wrap = |(text, style): (&str, Style)| {
+        behind(room, " ", " ", &line(text))
+            .into_iter()
+            .take(3)
+            .map(move |row| Line::styled(row, style))
+    };
+    away.into_iter().chain(flash).flat_map(wrap).collect()
+}
+
+/// Lists the keys that apply now. Help and quit are always there; other keys give way to them.
+fn hints(app: &App, room: usize) -> Line<'static> {
+    let mut keys: Vec<(String, &str)> = Vec::new();
+    let always: &[(&str, &str)] = match &app.mode {
+        Mode::Confirm { .. } => &[("y", "yes"), ("n", "no")],
+        Mode::Previewing(..) => &[("Esc", "cancel")],
+        Mode::Input { purpose: Purpose::Write(_), .. } => {
+            &[("Enter", "send"), ("Alt-Enter", "new line"), ("Esc", "close")]
+        }
+        Mode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
+        Mode::Help | Mode::Quit => &[("Any key", "close")],
+        Mode::Browse => {
+            keys.extend(app.bindings().into_iter().map(|it| (it.key.to_string(), it.label)));
+            keys.push(if app.is_open {
+                ("Esc".to_owned(), "back")
+            } else {
+                ("Enter".to_owned(), "open")
+            });
+            if app.found.is_some() && !app.is_open {
+                keys.push(("Esc".to_owned(), "end search"));
+            }
+            let search = actions::search();
+            keys.push((search.key.to_string(), search.label));
+            &[("?", "keys"), ("q", "quit")]
+        }
+    };
+    let columns = |key: &str, label: &str| width(key) + width(label) + 3;
+    let mut used: usize = always.iter().map(|(key, label)| columns(key, label)).sum();
+    let fitting =
+        keys.iter().map(|(key, label)| (key.as_str(), *label)).take_while(|(key, label)| {
+            used += columns(key, label);
+            used <= room + 1
+        });
+    let spans = fitting.chain(always.iter().copied()).flat_map(|(key, label)| {
+        [Span::styled(format!(" {key}"), KEY), Span::raw(format!(" {label} "))]
+    });
+    spans.collect()
+}
+
+fn help(frame: &mut Frame<'_>, area: Rect) {
+    let lines = HELP.map(|(keys, text)| {
+        Line::from(vec![Span::styled(format!("{keys:16}"), KEY), Span::raw(text)])
+    });
+    frame.render_widget(Clear, area);
+    let block = panel("Keys", ACCENT, area).padding(Padding::horizontal(1));
+    frame.render_widget(Paragraph::new(lines.to_vec()).block(block), area);
+}
+
+fn rows(count: usize) -> u16 {
+    u16::try_from(count).unwrap_or(u16::MAX)
+}

@@ -1,0 +1,92 @@
+//! Draws the lists as framed tables whose columns fit the width.
+
+use ratatui::Frame;
+use ratatui::layout::Rect;
+use ratatui::style::Style;
+use ratatui::text::{Line, Span};
+
+use super::panel;
+use crate::lists::{Lists, Section};
+use crate::text::{cut, width};
+use crate::theme::{ACCENT, DIM, PLAIN, SELECTED, STRONG};
+
+/// The columns between two cells.
+const GAP: usize = 2;
+
+/// Draws each section in its area, scrolled so that the selected row is visible.
+pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, areas: &[Rect]) {
+    let sections = lists.sections.iter().zip(&mut lists.offsets).zip(areas);
+    for (at, ((section, offset), area)) in sections.enumerate() {
+        let selected = lists.selected.filter(|(section, _)| *section == at).map(|(_, row)| row);
+        let mut block = panel(
+            &section.title,
+            if has_focus && selected.is_some() { ACCENT } else { DIM },
+            *area,
+        );
+        let inner = block.inner(*area);
+        let room = usize::from(inner.width).saturating_sub(2);
+        let widths = widths(section, room);
+        let mut places = inner.rows();
+        if let Some(place) = (!section.header.is_empty() && !section.rows.is_empty())
+            .then(|| places.next())
+            .flatten()
+        {
+            let cells: Vec<_> =
+                section.header.iter().map(|name| Span::styled(*name, DIM)).collect();
+            frame.render_widget(row(" ", &cells, &widths, None), place);
+        }
+        let places: Vec<Rect> = places.collect();
+        *offset = (*offset).min(section.rows.len().saturating_sub(places.len()));
+        if let Some(row) = selected {
+            *offset = (*offset).max((row + 1).saturating_sub(places.len())).min(row);
+        }
+        for ((at, listed), place) in section.rows.iter().enumerate().skip(*offset).zip(&places) {
+            let (mark, style) = match (Some(at) == selected, has_focus) {
+                (true, true) => ("›", Some(SELECTED)),
+                (true, false) => ("›", Some(STRONG)),
+                (false, _) => (" ", None),
+            };
+            frame.render_widget(row(mark, &listed.cells, &widths, style), *place);
+        }
+        if let (true, Some(place)) = (section.rows.is_empty(), places.first()) {
+            frame
+                .render_widget(Line::styled(format!(" {}", cut(section.empty, room)), DIM), *place);
+        }
+        if section.rows.len() > places.len() {
+            let place = format!(" {} of {} ", selected.unwrap_or(*offset) + 1, section.rows.len());
+            block = block.title_bottom(Line::styled(place, DIM).right_aligned());
+        }
+        frame.render_widget(block, *area);
+    }
+}
+
+/// Gives each column the width of its content, then narrows the widest until all fit.
+fn widths(section: &Section, room: usize) -> Vec<usize> {
+    let mut widths: Vec<usize> = section.header.iter().map(|name| width(name)).collect();
+    for row in &section.rows {
+        widths.resize(widths.len().max(row.cells.len()), 0);
+        for (most, cell) in widths.iter_mut().zip(&row.cells) {
+            *most = cell.width().min(room).max(*most);
+        }
+    }
+    let gaps = widths.iter().filter(|width| **width > 0).count().saturating_sub(1) * GAP;
+    for _ in room.saturating_sub(gaps)..widths.iter().sum() {
+        widths.iter_mut().max().into_iter().for_each(|widest| *widest -= 1);
+    }
+    widths
+}
+
+/// Joins cells into one line. `style` replaces the cells' own styles.
+fn row(
+    mark: &'static str,
+    cells: &[Span<'_>],
+    widths: &[usize],
+    style: Option<Style>,
+) -> Line<'static> {
+    let padded = cells.iter().zip(widths).filter(|(_, room)| **room > 0).map(|(cell, room)| {
+        let text = cut(&cell.content, *room);
+        let padding = " ".repeat((room + GAP).saturating_sub(width(&text)));
+        Span::styled(text + &padding, style.unwrap_or(cell.style))
+    });
+    Line::from_iter([Span::raw(mark)].into_iter().chain(padded)).style(style.unwrap_or(PLAIN))
+}

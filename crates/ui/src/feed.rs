@@ -1,0 +1,87 @@
+//! Follows the daemon: waits for its `changed` event, reads the overview again, and reconnects after a restart.
+
+use std::time::Duration;
+
+use messaging_client::{Client, ClientError, Events, Place, Socket};
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use tokio::time::{Instant, sleep_until};
+
+use crate::names::Names;
+use crate::overview::Overview;
+
+/// The pause between attempts to reach a daemon that is away.
+const RETRY: Duration = Duration::from_millis(250);
+/// After a read, the feed rests this many times as long as the read took, which limits its load on a busy daemon.
+const REST_FACTOR: u32 = 4;
+const REST_MIN: Duration = Duration::from_millis(25);
+const REST_MAX: Duration = Duration::from_secs(1);
+
+/// A connection to the daemon that outlives its restarts.
+#[derive(Debug)]
+pub struct Feed {
+    place: Place,
+    link: Option<(Client, Events)>,
+    names: Names,
+    /// Whether the last overview is out of date.
+    is_stale: bool,
+    not_before: Instant,
+}
+
+impl Feed {
+    /// Creates a feed whose first read is due at once.
+    pub fn new(place: Place) -> Self {
+        Self {
+            place,
+            link: None,
+            names: Names::default(),
+            is_stale: true,
+            not_before: Instant::now(),
+        }
+    }
+
+    /// Waits until it is time to [`read`](Self::read). Cancelling the wait loses no event.
+    pub async fn changed(&mut self) {
+        if let (false, Some((_, events))) = (self.is_stale, &mut self.link) {
+            // Any event means a change, and so does the end of the connection.
+            events.next().await;
+            self.is_stale = true;
+        }
+        if Instant::now() < self.not_before {
+            sleep_until(self.not_before).await;
+        }
+    }
+
+    /// Reads the overview, after connecting if necessary.
+    ///
+    /// Errors: the daemon is away or cannot be used. The next read is then due shortly.
+    pub async fn read(&mut self) -> Result<Overview, ClientError> {
+        let began = Instant::now();
+        let read = self.try_read().await;
+        self.is_stale = read.is_err();
+        let mut rest = (began.elapsed() * REST_FACTOR).clamp(REST_MIN, REST_MAX);
+        if read.is_err() {
+            (self.link, rest) = (None, RETRY);
+        }
+        self.not_before = Instant::now() + rest;
+        read
+    }
+
+    /// Returns the connection and the names learned on it, unless the daemon is away.
+    pub(crate) fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
+        let (client, _) =
+            self.link.as_ref().ok_or(ClientError::Unavailable("the daemon is not running"))?;
+        Ok((client, &mut self.names))
+    }
+
+    async fn try_read(&mut self) -> Result<Overview, ClientError> {
+        if self.link.is_none() {
+            self.link = Some(Client::connect(&self.place, Socket::Admin).await?);
+            self.names = Names::default();
+        }
+        let (client, names) = self.link()?;
+        // Before the read, so that no change is missed.
+        client.call::<call::ChangesWatch>(&Nothing {}).await?;
+        Overview::read(client, names).await
+    }
+}

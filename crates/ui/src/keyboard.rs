@@ -1,0 +1,128 @@
+//! Reads the keyboard, and restores the terminal after a return, a panic or a signal.
+
+use std::io::{self, stdout};
+use std::sync::Once;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use messaging_runtime::stop::Endings;
+use ratatui::crossterm::cursor::Show;
+pub use ratatui::crossterm::event::Event;
+use ratatui::crossterm::event::{
+    self, DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture,
+    KeyCode, KeyModifiers,
+};
+use ratatui::crossterm::execute;
+use ratatui::crossterm::terminal::{self, EnterAlternateScreen, LeaveAlternateScreen};
+use tokio::sync::mpsc;
+
+/// How much of the terminal is taken over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Nothing: the terminal echoes and edits each line itself.
+    Lines,
+    /// Single keys and marked pastes. Output then needs `\r\n`.
+    Keys,
+    /// Also the alternate screen and the mouse.
+    Screen,
+}
+
+/// What the keyboard reports.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Input {
+    /// A key, a paste, the mouse or a new size.
+    Event(Event),
+    /// Ctrl-C, or a signal that asks the program to end.
+    Interrupt,
+    /// There is no more input.
+    End,
+}
+
+/// The keyboard while it is read. Dropping it restores the terminal.
+#[derive(Debug)]
+pub struct Keyboard {
+    events: mpsc::Receiver<Event>,
+    signals: Endings,
+}
+
+/// What `restore` has to undo. They are global because the panic hook reads them.
+static IS_RAW: AtomicBool = AtomicBool::new(false);
+static IS_SCREEN: AtomicBool = AtomicBool::new(false);
+
+impl Keyboard {
+    /// Takes over the terminal. Needs a Tokio runtime.
+    ///
+    /// Errors: the terminal cannot be set up.
+    pub fn open(mode: Mode) -> io::Result<Self> {
+        let (send, events) = mpsc::channel(256);
+        // Created first, so that an early return restores the terminal.
+        let keyboard = Self { events, signals: Endings::listen() };
+        // A read from a terminal cannot be cancelled, so these threads end with the process.
+        if mode == Mode::Lines {
+            std::thread::spawn(move || {
+                let lines = io::stdin().lines().map_while(Result::ok);
+                let mut events =
+                    lines.flat_map(|line| [Event::Paste(line), Event::Key(KeyCode::Enter.into())]);
+                events.try_for_each(|event| send.blocking_send(event))
+            });
+            return Ok(keyboard);
+        }
+        restore_on_panic();
+        terminal::enable_raw_mode()?;
+        IS_RAW.store(true, Ordering::SeqCst);
+        execute!(stdout(), EnableBracketedPaste)?;
+        if mode == Mode::Screen {
+            IS_SCREEN.store(true, Ordering::SeqCst);
+            execute!(stdout(), EnterAlternateScreen, EnableMouseCapture)?;
+        }
+        std::thread::spawn(move || {
+            while event::read().is_ok_and(|event| send.blocking_send(event).is_ok()) {}
+        });
+        Ok(keyboard)
+    }
+
+    /// Waits for input. Cancelling the wait loses none.
+    pub async fn next(&mut self) -> Input {
+        tokio::select! {
+            event = self.events.recv() => match event {
+                Some(Event::Key(key)) if key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL => Input::Interrupt,
+                Some(event) => Input::Event(event),
+                None => Input::End,
+            },
+            () = self.signals.next() => Input::Interrupt,
+        }
+    }
+
+    /// Whether more input is already waiting.
+    pub fn has_more(&self) -> bool {
+        !self.events.is_empty()
+    }
+}
+
+impl Drop for Keyboard {
+    fn drop(&mut self) {
+        restore();
+    }
+}
+
+/// Restores the terminal before a panic is printed. A release build aborts without running `Drop`.
+fn restore_on_panic() {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| {
+            restore();
+            print(panic);
+        }));
+    });
+}
+
+/// Errors are ignored, because the terminal may be gone.
+fn restore() {
+    if IS_SCREEN.swap(false, Ordering::SeqCst) {
+        let _ = execute!(stdout(), DisableMouseCapture, LeaveAlternateScreen, Show);
+    }
+    if IS_RAW.swap(false, Ordering::SeqCst) {
+        let _ = execute!(stdout(), DisableBracketedPaste);
+        let _ = terminal::disable_raw_mode();
+    }
+}

@@ -1,0 +1,40 @@
+//! The terminal interface, `messaging ui`, and the text formatting that it shares with the command line.
+//!
+//! A key or an update from the daemon changes the state, and the state is drawn. Only `backend` and [`feed`] call the
+//! daemon, so no key waits for it.
+//!
+//! # The program
+//! [`run()`] is the loop. `app` holds the state and handles keys; `actions` lists what the selection offers.
+//! # Data
+//! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview); `content` loads one conversation or task;
+//! `backend` runs both, and carries out the person's acts.
+//! # Drawing
+//! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, `draw` lays out a frame.
+//! # Shared with the command line
+//! [`editor`] and [`keyboard`] read what is typed; [`text`], [`time`], [`names`] and [`words`] format what is shown;
+//! [`watch`] turns changes into events.
+#![forbid(unsafe_code)]
+
+mod actions;
+mod app;
+mod backend;
+mod content;
+mod detail;
+mod draw;
+pub mod editor;
+pub mod feed;
+pub mod keyboard;
+mod lists;
+pub mod names;
+pub mod overview;
+mod pane;
+mod run;
+#[cfg(test)]
+mod tests;
+pub mod text;
+mod theme;
+pub mod time;
+pub mod watch;
+pub mod words;
+
+pub use run::{End, Options, Save, run};

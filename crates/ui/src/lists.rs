@@ -1,0 +1,352 @@
+//! Builds the lists of each view, and keeps the selection.
+
+use messaging_core::ids::{SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use messaging_ipc::params::conv::PageCursor;
+use messaging_ipc::results::people::{AgentState, AgentView};
+use messaging_ipc::shapes::{DirectoryEntry, RequestView, SessionState, WorkState};
+use ratatui::style::Style;
+use ratatui::text::Span;
+
+use crate::actions::parties;
+use crate::content::{Hit, Thread};
+use crate::overview::{Listed, MAILBOX, Overview, work_state};
+use crate::text::line;
+use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
+use crate::time::Clock;
+use crate::words;
+
+/// A tab.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum View {
+    NeedsYou,
+    Agents,
+    Conversations,
+    Tasks,
+}
+
+/// What a row stands for. The selection is a subject, not a position, so arriving rows never move it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Subject {
+    Alarm(String),
+    Alert(String),
+    Request(Ulid),
+    Agent(SessionName),
+    /// An agent on another device.
+    Peer(SessionAddress),
+    /// A conversation. For a search hit, it is shown up to a position.
+    Thread(Thread, Option<PageCursor>),
+    Task(Ulid),
+}
+
+/// One framed list.
+#[derive(Debug)]
+pub(crate) struct Section {
+    pub(crate) title: String,
+    pub(crate) header: &'static [&'static str],
+    /// The text that is shown when there is no row.
+    pub(crate) empty: &'static str,
+    pub(crate) rows: Vec<Row>,
+}
+
+/// One row. Its cells are safe single lines.
+#[derive(Debug)]
+pub(crate) struct Row {
+    pub(crate) subject: Subject,
+    pub(crate) cells: Vec<Span<'static>>,
+}
+
+/// The data from which lists are built.
+#[derive(Clone, Copy)]
+pub(crate) struct Builder<'a> {
+    pub(crate) overview: &'a Overview,
+    pub(crate) clock: &'a Clock,
+    pub(crate) now: Ms,
+}
+
+impl View {
+    pub(crate) const ALL: [Self; 4] =
+        [Self::NeedsYou, Self::Agents, Self::Conversations, Self::Tasks];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::NeedsYou => "Needs you",
+            Self::Agents => "Agents",
+            Self::Conversations => "Conversations",
+            Self::Tasks => "Tasks",
+        }
+    }
+}
+
+const NO_AGENTS: &str = "None. Run `messaging setup`.";
+const NO_CONVERSATIONS: &str = "No conversations yet.";
+
+impl Builder<'_> {
+    /// Builds the lists of a view. Search results replace the list of conversations.
+    pub(crate) fn sections(self, view: View, found: Option<&(String, Vec<Hit>)>) -> Vec<Section> {
+        let section =
+            |title: &str, header, empty, rows| Section { title: line(title), header, empty, rows };
+        let threads = self.overview.threads.iter();
+        match (view, found) {
+            (View::NeedsYou, _) => {
+                let recent = threads.filter(|listed| listed.last_at.is_some());
+                vec![
+                    section("Needs you", &[], "Nothing needs you.", self.needs_you()),
+                    section("Agents", &[], NO_AGENTS, self.agents(false)),
+                    section(
+                        "Conversations",
+                        &[],
+                        NO_CONVERSATIONS,
+                        recent.map(|it| self.thread(it)).collect(),
+                    ),
+                ]
+            }
+            (View::Agents, _) => {
+                const OWN: &[&str] =
+                    &["AGENT", "STATUS", "UNREAD", "SEES MAIL", "BRANCH", "FOLDER"];
+                const OTHERS: &[&str] = &["AGENT", "STATUS", "SEES MAIL", "BRANCH", "DOING"];
+                vec![
+                    section("Your agents", OWN, NO_AGENTS, self.agents(true)),
+                    section("On other devices", OTHERS, "None.", self.peers()),
+                ]
+            }
+            (View::Conversations, None) => {
+                vec![section(
+                    "Conversations",
+                    &[],
+                    NO_CONVERSATIONS,
+                    threads.map(|it| self.thread(it)).collect(),
+                )]
+            }
+            (View::Conversations, Some((query, hits))) => {
+                let rows = hits.iter().map(|hit| self.hit(hit)).collect();
+                vec![section(&format!("Search: {query}"), &[], "Nothing found.", rows)]
+            }
+            (View::Tasks, _) => {
+                vec![section(
+                    "Tasks",
+                    &["STATE", "FROM", "TO", "CHANGED", "TASK"],
+                    "No tasks yet.",
+                    self.tasks(),
+                )]
+            }
+        }
+    }
+
+    fn needs_you(self) -> Vec<Row> {
+        let overview = self.overview;
+        let row = |subject, kind: &str, style, text: &str| Row {
+            subject,
+            cells: vec![cell(kind, style), cell(text, PLAIN)],
+        };
+        let alarms = overview
+            .alarms
+            .iter()
+            .map(|text| row(Subject::Alarm(text.clone()), "alarm", BAD, text));
+        let requests = overview.requests.iter().map(|request| {
+            let (kind, text) = match request {
+                RequestView::Message(held) | RequestView::Task(held) => {
+                    let kind =
+                        if matches!(request, RequestView::Task(_)) { "task" } else { "message" };
+                    let from = overview.agent_name(&held.person, &held.agent);
+                    (kind, format!("{from} → {}", overview.own_name(&held.to)))
+                }
+                RequestView::Contact { person, email, .. } => (
+                    "contact",
+                    email.as_ref().map_or_else(|| person.to_string(), |it| it.one_line(254)),
+                ),
+                RequestView::Suggestion { agent, .. } => {
+                    ("contact", format!("suggested by {agent}"))
+                }
+            };
+            row(Subject::Request(request.id()), kind, WARN, &text)
+        });
+        let blocked = overview.blocked().map(|agent| {
+            row(Subject::Agent(agent.agent.clone()), "blocked", WARN, agent.agent.as_str())
+        });
+        let asking = overview.asking().map(|task| {
+            let (from, to) = parties(overview, task);
+            row(Subject::Task(task.id), "input", WARN, &format!("{to} asks {from}"))
+        });
+        let alerts = overview.alerts.iter().map(|alert| {
+            row(
+                Subject::Alert(alert.id.clone()),
+                "alert",
+                WARN,
+                alert.line.as_deref().unwrap_or_default(),
+            )
+        });
+        alarms.chain(requests).chain(blocked).chain(asking).chain(alerts).collect()
+    }
+
+    fn agents(self, is_wide: bool) -> Vec<Row> {
+        let mut agents: Vec<&AgentView> = self.overview.agents().collect();
+        agents.sort_by_key(|agent| &agent.agent);
+        let is_root =
+            |agent: &&&AgentView| !agents.iter().any(|it| Some(&it.agent) == agent.parent.as_ref());
+        let mut tree = Vec::new();
+        for root in agents.iter().filter(is_root) {
+            descend(&agents, root, ("", ""), &mut tree);
+        }
+        let row = |(name, agent): (String, &AgentView)| {
+            let mut cells = vec![cell(&name, PLAIN), status(agent), count(agent.unread)];
+            if is_wide {
+                let expect = self.overview.entry(&agent.agent).and_then(|entry| entry.expect);
+                cells.extend([
+                    cell(words::reach(expect), PLAIN),
+                    peer(agent.branch.as_ref()),
+                    peer(agent.folder.as_ref()),
+                ]);
+            }
+            Row { subject: Subject::Agent(agent.agent.clone()), cells }
+        };
+        tree.into_iter().map(row).collect()
+    }
+
+    fn peers(self) -> Vec<Row> {
+        let is_agent =
+            |entry: &&DirectoryEntry| entry.own.is_none() && entry.client.as_str() != MAILBOX;
+        let row = |entry: &DirectoryEntry| Row {
+            subject: Subject::Peer(entry.address.clone()),
+            cells: vec![
+                cell(&self.overview.names.address(&entry.address), PLAIN),
+                presence(entry),
+                cell(words::reach(entry.expect), PLAIN),
+                peer(entry.branch.as_ref()),
+                peer(entry.doing.as_ref()),
+            ],
+        };
+        self.overview.directory.iter().filter(is_agent).map(row).collect()
+    }
+
+    fn thread(self, listed: &Listed) -> Row {
+        let name = cell(
+            &self.overview.title(&listed.thread),
+            if listed.unread > 0 { STRONG } else { PLAIN },
+        );
+        let at = listed.last_at.map(|at| self.when(at)).unwrap_or_default();
+        Row {
+            subject: Subject::Thread(listed.thread.clone(), None),
+            cells: vec![name, count(listed.unread), at],
+        }
+    }
+
+    fn hit(self, hit: &Hit) -> Row {
+        Row {
+            subject: Subject::Thread(hit.thread.clone(), Some(hit.before.clone())),
+            cells: vec![cell(&self.overview.title(&hit.thread), STRONG), peer(Some(&hit.text))],
+        }
+    }
+
+    fn tasks(self) -> Vec<Row> {
+        let rows = self.overview.tasks.iter().map(|task| {
+            let ((from, to), state) = (parties(self.overview, task), task.status.state);
+            let cells = vec![
+                cell(words::task_state(state), theme::task(state)),
+                cell(&from, PLAIN),
+                cell(&to, PLAIN),
+                self.when(task.updated_at),
+                peer(Some(&task.title)),
+            ];
+            Row { subject: Subject::Task(task.id), cells }
+        });
+        rows.collect()
+    }
+
+    fn when(self, at: Ms) -> Span<'static> {
+        cell(&self.clock.brief(at, self.now), DIM)
+    }
+}
+
+/// Appends an agent and its descendants. The prefixes are those of its own row and of the rows below it.
+fn descend<'a>(
+    agents: &[&'a AgentView],
+    agent: &'a AgentView,
+    (own, below): (&str, &str),
+    tree: &mut Vec<(String, &'a AgentView)>,
+) {
+    tree.push((format!("{own}{}", agent.agent), agent));
+    let mut children =
+        agents.iter().filter(|it| it.parent.as_ref() == Some(&agent.agent)).peekable();
+    while let Some(child) = children.next() {
+        let (branch, trunk) =
+            if children.peek().is_some() { ("├ ", "│ ") } else { ("└ ", "  ") };
+        descend(agents, child, (&format!("{below}{branch}"), &format!("{below}{trunk}")), tree);
+    }
+}
+
+/// Describes an own agent in one word. A status that it set itself wins over idle and busy.
+pub(crate) fn status(agent: &AgentView) -> Span<'static> {
+    match (agent.state, work_state(agent)) {
+        (_, Some(WorkState::Blocked)) => cell("blocked", WARN),
+        (AgentState::Kept, _) => cell("closed", DIM),
+        (_, Some(state @ WorkState::Working)) => cell(state.as_str(), GOOD),
+        (_, Some(state)) => cell(state.as_str(), PLAIN),
+        (AgentState::Busy, None) => cell("busy", GOOD),
+        (AgentState::Idle, None) => cell("idle", DIM),
+    }
+}
+
+/// Describes an agent on another device in one word.
+pub(crate) fn presence(entry: &DirectoryEntry) -> Span<'static> {
+    match entry.state {
+        _ if !entry.online => cell("offline", DIM),
+        SessionState::Busy => cell("busy", GOOD),
+        SessionState::Idle => cell("idle", DIM),
+    }
+}
+
+fn cell(text: &str, style: Style) -> Span<'static> {
+    Span::styled(line(text), style)
+}
+
+fn peer(text: Option<&PeerText>) -> Span<'static> {
+    Span::raw(text.map(|text| text.one_line(300)).unwrap_or_default())
+}
+
+fn count(unread: u64) -> Span<'static> {
+    if unread == 0 { Span::default() } else { cell(&format!("{unread} new"), theme::KEY) }
+}
+
+/// The lists of one view, and the selected row.
+#[derive(Debug, Default)]
+pub(crate) struct Lists {
+    pub(crate) sections: Vec<Section>,
+    /// The section and the row.
+    pub(crate) selected: Option<(usize, usize)>,
+    /// The first visible row of each section.
+    pub(crate) offsets: [usize; 3],
+}
+
+impl Lists {
+    /// Returns the selected subject.
+    pub(crate) fn subject(&self) -> Option<&Subject> {
+        let (section, row) = self.selected?;
+        Some(&self.sections.get(section)?.rows.get(row)?.subject)
+    }
+
+    /// Replaces the rows. The selection stays on its subject, or moves to the nearest row if the subject is gone.
+    pub(crate) fn replace(&mut self, sections: Vec<Section>) {
+        let (subject, (section, row)) =
+            (self.subject().cloned(), self.selected.unwrap_or_default());
+        self.sections = sections;
+        let rows = self.sections.get(section).map_or(&[][..], |section| &section.rows);
+        let same = rows.iter().position(|it| Some(&it.subject) == subject.as_ref());
+        let near = rows.len().checked_sub(1).map(|last| last.min(row));
+        self.selected = same.or(near).map(|row| (section, row)).or_else(|| self.positions().next());
+    }
+
+    /// Moves the selection by `rows`, across sections.
+    pub(crate) fn step(&mut self, rows: isize) {
+        let positions: Vec<_> = self.positions().collect();
+        let at = positions.iter().position(|it| Some(*it) == self.selected).unwrap_or(0);
+        let to = at.saturating_add_signed(rows).min(positions.len().saturating_sub(1));
+        self.selected = positions.get(to).copied();
+    }
+
+    fn positions(&self) -> impl Iterator<Item = (usize, usize)> {
+        let sections = self.sections.iter().enumerate();
+        sections.flat_map(|(at, section)| (0..section.rows.len()).map(move |row| (at, row)))
+    }
+}

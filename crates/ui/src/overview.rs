@@ -1,0 +1,276 @@
+//! Everything that the lists show, read from the daemon in one pass.
+
+use messaging_client::{Client, ClientError};
+use messaging_core::code::Code;
+use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::task::TaskState;
+use messaging_core::time::Ms;
+use messaging_ipc::call::{self, Call};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::notice::ListNotices;
+use messaging_ipc::params::people::ReadAgent;
+use messaging_ipc::params::task::ListAll;
+use messaging_ipc::results::notice::Counts;
+use messaging_ipc::results::people::{AgentRead, AgentView};
+use messaging_ipc::scalars::{Conversation, Count, List, Room};
+use messaging_ipc::shapes::{
+    DaemonStatus, DirectoryEntry, Notice, NoticeCategory, RealmKind, RequestView, TaskListItem,
+    WorkState,
+};
+
+use crate::content::Thread;
+use crate::names::Names;
+use crate::words;
+
+/// The state of the person's device at one moment.
+#[derive(Clone, Debug)]
+pub struct Overview {
+    pub(crate) status: DaemonStatus,
+    pub(crate) counts: Counts,
+    pub(crate) alarms: Vec<String>,
+    pub(crate) alerts: Vec<Notice>,
+    pub(crate) requests: Vec<RequestView>,
+    /// The sessions of this device, with the person's mailboxes.
+    pub(crate) sessions: Vec<AgentView>,
+    /// The sessions of every device.
+    pub(crate) directory: Vec<DirectoryEntry>,
+    /// Newest first, then the people with whom there is no conversation yet.
+    pub(crate) threads: Vec<Listed>,
+    /// The newest tasks, and older ones that wait for input.
+    pub(crate) tasks: Vec<TaskListItem>,
+    pub(crate) names: Names,
+}
+
+/// A conversation in a list.
+#[derive(Clone, Debug)]
+pub(crate) struct Listed {
+    pub(crate) thread: Thread,
+    /// Messages that the person has not read. An agent's unread mail does not count.
+    pub(crate) unread: u64,
+    pub(crate) last_at: Option<Ms>,
+}
+
+/// The states in which a task waits for its requester.
+pub(crate) const ASKING: [TaskState; 2] = [TaskState::InputRequired, TaskState::AuthRequired];
+/// How many of the most recently active sessions have their conversations listed.
+const SESSIONS: usize = 64;
+
+impl Overview {
+    /// Reads the overview, and adds the people in it to `names`.
+    pub(crate) async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
+        let (status, health, notices, requests, agents, contacts, tasks) = tokio::try_join!(
+            client.call::<call::DaemonStatus>(&Nothing {}),
+            client.call::<call::DaemonHealth>(&Nothing {}),
+            alerts(client),
+            if_served::<call::RequestList>(client, &Nothing {}),
+            if_served::<call::AgentsList>(client, &Nothing {}),
+            if_served::<call::ContactsList>(client, &Nothing {}),
+            tasks(client),
+        )?;
+        let (counts, alerts) = notices;
+        let sessions = agents.map(|all| all.agents).unwrap_or_default();
+        let me = status.identity.as_ref().map(|identity| &identity.person);
+        let mut threads = mail(client, me, &sessions).await?;
+        let mut directory = Vec::new();
+        if let Some(contacts) = contacts {
+            threads.extend(contacts.conversations.into_iter().map(|view| Listed {
+                thread: Thread::Room(view.conversation),
+                unread: view.unread,
+                last_at: view.last_at,
+            }));
+            for reach in contacts.reach {
+                let thread = Thread::Room(Room::Dm(reach.person));
+                if !threads.iter().any(|listed| listed.thread == thread) {
+                    threads.push(Listed { thread, unread: 0, last_at: None });
+                }
+            }
+            directory = contacts.entries;
+        }
+        threads.sort_by_key(|listed| std::cmp::Reverse(listed.last_at));
+        let requests = requests.map(|all| all.requests).unwrap_or_default();
+        if status.realm.kind == RealmKind::Directory {
+            let with: Vec<_> = threads.iter().map(|listed| listed.thread.with()).collect();
+            names.learn(client, &(me, &requests, with, &tasks, &directory)).await;
+        }
+        let mut alarms = words::alarms(&status, &health);
+        if status.identity.is_none() {
+            alarms.push("this device is not set up: run `messaging init`".to_owned());
+        }
+        let names = names.clone();
+        Ok(Self {
+            status,
+            counts,
+            alarms,
+            alerts,
+            requests,
+            sessions,
+            directory,
+            threads,
+            tasks,
+            names,
+        })
+    }
+
+    /// Lists the agents of this device, without the person's mailboxes.
+    pub(crate) fn agents(&self) -> impl Iterator<Item = &AgentView> {
+        self.sessions.iter().filter(|session| !is_mailbox(session))
+    }
+
+    /// Lists the agents that say they need help.
+    pub(crate) fn blocked(&self) -> impl Iterator<Item = &AgentView> {
+        self.agents().filter(|agent| work_state(agent) == Some(WorkState::Blocked))
+    }
+
+    /// Lists the tasks that wait for an answer.
+    pub(crate) fn asking(&self) -> impl Iterator<Item = &TaskListItem> {
+        self.tasks.iter().filter(|task| ASKING.contains(&task.status.state))
+    }
+
+    /// Counts the rows of "Needs you".
+    pub(crate) fn needs_you(&self) -> usize {
+        let listed = self.alarms.len() + self.alerts.len() + self.requests.len();
+        listed + self.blocked().count() + self.asking().count()
+    }
+
+    /// Finds a session of this device.
+    pub(crate) fn session(&self, name: &SessionName) -> Option<&AgentView> {
+        self.sessions.iter().find(|session| session.agent == *name)
+    }
+
+    /// Finds the directory's entry for a session of this device.
+    pub(crate) fn entry(&self, name: &SessionName) -> Option<&DirectoryEntry> {
+        self.directory.iter().find(|entry| entry.own.is_some() && entry.agent == *name)
+    }
+
+    /// Finds a waiting request.
+    pub(crate) fn request(&self, id: Ulid) -> Option<&RequestView> {
+        self.requests.iter().find(|request| request.id() == id)
+    }
+
+    /// Finds a listed task.
+    pub(crate) fn task(&self, id: Ulid) -> Option<&TaskListItem> {
+        self.tasks.iter().find(|task| task.id == id)
+    }
+
+    /// Whether `person` is the person of this device.
+    pub(crate) fn is_me(&self, person: &PersonId) -> bool {
+        self.status.identity.as_ref().is_some_and(|identity| identity.person == *person)
+    }
+
+    /// Names a session of this device. The default mailbox is "you".
+    pub(crate) fn own_name(&self, name: &SessionName) -> String {
+        match self.session(name) {
+            Some(session) if is_mailbox(session) && name.as_str() == MAILBOX => "you".to_owned(),
+            _ => name.to_string(),
+        }
+    }
+
+    /// Names any agent. Only the person's own have no `person/` in front.
+    pub(crate) fn agent_name(&self, person: &PersonId, agent: &SessionName) -> String {
+        match (self.is_me(person), self.session(agent)) {
+            (true, Some(_)) => self.own_name(agent),
+            (true, None) => format!("me/{agent}"),
+            (false, _) => format!("{}/{agent}", self.names.short(person)),
+        }
+    }
+
+    /// Names a conversation: `bob`, `#ops`, `web ↔ bob/api`.
+    pub(crate) fn title(&self, thread: &Thread) -> String {
+        match thread {
+            Thread::Room(Room::Dm(person)) if self.is_me(person) => "me".to_owned(),
+            Thread::Room(room) => self.names.room(room),
+            Thread::Mail { session, person, agent } => {
+                format!("{} ↔ {}", self.own_name(session), self.agent_name(person, agent))
+            }
+        }
+    }
+}
+
+/// The name and the client kind of the mailbox that the person writes from.
+pub(crate) const MAILBOX: &str = "cli";
+
+fn is_mailbox(session: &AgentView) -> bool {
+    session.client.as_ref().is_some_and(|client| client.as_str() == MAILBOX)
+}
+
+/// Returns the state that an agent reports for its work.
+pub(crate) fn work_state(agent: &AgentView) -> Option<WorkState> {
+    agent.status.as_ref()?.state
+}
+
+/// Calls a method. A refusal gives `None`, because a device that is removed or damaged must still show its alarm.
+async fn if_served<C: Call>(
+    client: &Client,
+    params: &C::Params,
+) -> Result<Option<C::Result>, ClientError> {
+    match client.call::<C>(params).await {
+        Err(error @ ClientError::Refused(_)) if error.code() != Code::DaemonUnavailable => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+async fn alerts(client: &Client) -> Result<(Counts, Vec<Notice>), ClientError> {
+    let list = |limit| ListNotices { lines: false, limit: Count::clamped(limit) };
+    let counts = if_served::<call::NoticeList>(client, &list(1)).await?.map(|page| page.counts);
+    let counts = counts.unwrap_or_default();
+    if counts.alerts == 0 {
+        return Ok((counts, Vec::new()));
+    }
+    let mut notices = client.call::<call::NoticeList>(&list(u64::MAX)).await?.notices;
+    notices.retain(|notice| notice.category == NoticeCategory::Alert);
+    Ok((counts, notices))
+}
+
+async fn tasks(client: &Client) -> Result<Vec<TaskListItem>, ClientError> {
+    let mut tasks: Vec<TaskListItem> = Vec::new();
+    for state in [None, List::new(ASKING.to_vec()).ok()] {
+        let limit = Count::clamped(u64::MAX);
+        let list = ListAll { role: None, state, peer: None, limit, cursor: None };
+        let Some(page) = if_served::<call::AgentsTasks>(client, &list).await? else { break };
+        for task in page.tasks {
+            if !tasks.iter().any(|known| known.id == task.id) {
+                tasks.push(task);
+            }
+        }
+        if page.next_cursor.is_none() {
+            break;
+        }
+    }
+    Ok(tasks)
+}
+
+/// Lists the conversations of this device's sessions. One between two of them is listed once.
+async fn mail(
+    client: &Client,
+    me: Option<&PersonId>,
+    sessions: &[AgentView],
+) -> Result<Vec<Listed>, ClientError> {
+    let mut active: Vec<_> = sessions.iter().filter(|it| it.conversations > 0).collect();
+    active.truncate(SESSIONS);
+    // A mailbox goes first, so that its side of a conversation is the one that stays.
+    active.sort_by_key(|session| (!is_mailbox(session), &session.agent));
+    let mut listed: Vec<Listed> = Vec::new();
+    for view in active {
+        let session = &view.agent;
+        let limit = Count::clamped(u64::MAX);
+        let read = ReadAgent { agent: session.clone(), conversation: None, before: None, limit };
+        let read = if_served::<call::AgentsRead>(client, &read).await?;
+        let Some(AgentRead::Conversations { conversations }) = read else { continue };
+        for one in conversations {
+            let Conversation::Agent { person, agent } = one.conversation else { continue };
+            let mirror = Thread::Mail {
+                session: agent.clone(),
+                person: person.clone(),
+                agent: session.clone(),
+            };
+            if Some(&person) != me || !listed.iter().any(|known| known.thread == mirror) {
+                listed.push(Listed {
+                    thread: Thread::Mail { session: session.clone(), person, agent },
+                    unread: if is_mailbox(view) { one.unread } else { 0 },
+                    last_at: Some(one.last_at),
+                });
+            }
+        }
+    }
+    Ok(listed)
+}

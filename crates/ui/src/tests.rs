@@ -1,0 +1,118 @@
+//! Tests of the screen without a daemon: a fixed scene, keys from a script, and frames as text.
+
+mod behaviour;
+mod scene;
+mod screenshot;
+mod views;
+
+use messaging_core::time::{Mono, Now};
+use ratatui::Terminal;
+use ratatui::backend::TestBackend;
+use ratatui::buffer::Buffer;
+use ratatui::crossterm::event::{Event, KeyCode, KeyEvent, KeyModifiers};
+
+use crate::actions::Act;
+use crate::app::App;
+use crate::backend::Update;
+use crate::draw;
+use crate::names::Names;
+use crate::overview::Overview;
+use crate::text::width;
+use crate::time::Clock;
+
+/// Reads a script such as `ab<enter><c-d>`. `c-` is Ctrl and `a-` is Alt.
+pub(crate) fn keys(mut script: &str) -> Vec<Event> {
+    let mut events = Vec::new();
+    while let Some(first) = script.chars().next() {
+        let (name, rest) = match script.strip_prefix('<') {
+            Some(rest) => rest.split_once('>').unwrap(),
+            None => script.split_at(first.len_utf8()),
+        };
+        let (modifiers, name) = match name.split_at_checked(2) {
+            Some(("c-", name)) => (KeyModifiers::CONTROL, name),
+            Some(("a-", name)) => (KeyModifiers::ALT, name),
+            _ => (KeyModifiers::NONE, name),
+        };
+        let code = match name {
+            "enter" => KeyCode::Enter,
+            "esc" => KeyCode::Esc,
+            "left" => KeyCode::Left,
+            _ => KeyCode::Char(name.parse().unwrap()),
+        };
+        events.push(Event::Key(KeyEvent::new(code, modifiers)));
+        script = rest;
+    }
+    events
+}
+
+/// The interface on a terminal in memory. Content is loaded from the scene at once.
+struct Rig {
+    app: App,
+    terminal: Terminal<TestBackend>,
+    now: Now,
+}
+
+impl Rig {
+    /// Opens the scene, and lets its selection settle.
+    fn new(columns: u16, rows: u16) -> Self {
+        let terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
+        let now = Now { wall: scene::NOW, mono: Mono(0) };
+        let mut rig = Self { app: App::new(Clock::utc(), true), terminal, now };
+        rig.show(scene::overview());
+        rig.pass(1_000);
+        rig
+    }
+
+    fn pass(&mut self, ms: u64) {
+        self.now.mono = self.now.mono.plus(ms);
+    }
+
+    fn show(&mut self, overview: Overview) {
+        self.update(Update::Overview(Box::new(overview)));
+        self.load();
+    }
+
+    fn update(&mut self, update: Update) {
+        self.app.update(update, self.now);
+        self.draw();
+    }
+
+    fn load(&mut self) {
+        if let Some(wanted) = self.app.wanted() {
+            let content = scene::content(&wanted);
+            self.update(Update::Content(wanted, Ok(content), Names::default()));
+        }
+    }
+
+    /// Types keys, and returns the acts that they caused.
+    fn press(&mut self, script: &str) -> Vec<Act> {
+        for event in keys(script) {
+            let wanted = self.app.wanted();
+            self.app.handle(&event, self.now);
+            if self.app.wanted() != wanted {
+                self.load();
+            }
+            self.draw();
+        }
+        self.app.take_acts()
+    }
+
+    fn draw(&mut self) -> Buffer {
+        self.terminal.draw(|frame| draw::frame(&mut self.app, frame)).unwrap().buffer.clone()
+    }
+
+    fn text(&mut self) -> String {
+        let buffer = self.draw();
+        let rows = buffer.content.chunks(usize::from(buffer.area.width)).map(|cells| {
+            let mut row = String::new();
+            for (column, cell) in cells.iter().enumerate() {
+                // A wide character covers the next cell.
+                if width(&row) <= column {
+                    row += cell.symbol();
+                }
+            }
+            row.trim_end().to_owned()
+        });
+        rows.collect::<Vec<_>>().join("\n")
+    }
+}

@@ -1,0 +1,188 @@
+//! What keys do, and what updates and peers' text must not do.
+
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::scalars::Room;
+use ratatui::crossterm::event::{Event, KeyModifiers, MouseEvent, MouseEventKind};
+use serde_json::json;
+
+use super::scene::{self, id, of};
+use super::{Rig, keys};
+use crate::actions::{Act, Recipient};
+use crate::backend::Update;
+use crate::content::{Content, Wanted};
+use crate::names::Names;
+use crate::overview::Overview;
+use crate::text::width;
+
+fn with_requests(numbers: &[u64]) -> Overview {
+    let requests = numbers.iter().map(|number| of(scene::request(*number, "text"))).collect();
+    Overview { requests, ..scene::overview() }
+}
+
+fn bob() -> Room {
+    of(json!("dm:bob"))
+}
+
+fn load_lines(rig: &mut Rig, lines: impl Iterator<Item = serde_json::Value>) {
+    let content = Content::Lines { lines: lines.map(of).collect(), more: true };
+    rig.update(Update::Content(rig.app.wanted().unwrap(), Ok(content), Names::default()));
+}
+
+#[test]
+fn each_answer_needs_its_sentence_on_the_screen_first() {
+    for (key, answer) in
+        [("o", Answer::Once), ("a", Answer::Always), ("d", Answer::Decline), ("b", Answer::Block)]
+    {
+        let mut rig = Rig::new(80, 24);
+        assert_eq!(rig.press(&format!("{key}yy")), [Act::Preview(id(1), answer)]);
+        rig.app.update(Update::Preview(id(1), answer, "The sentence.".to_owned()), rig.now);
+        rig.app.handle(&keys("y")[0], rig.now);
+        assert_eq!(rig.app.take_acts(), [], "it has not been drawn");
+        assert!(rig.text().contains("The sentence."));
+        assert_eq!(rig.press("<enter>yy"), [Act::Answer(id(1), answer)]);
+    }
+}
+
+#[test]
+fn an_arriving_request_never_takes_a_key() {
+    // It arrives above the selected one, which stays selected.
+    let mut rig = Rig::new(80, 24);
+    rig.show(with_requests(&[2, 1]));
+    assert_eq!(rig.press("o"), [Act::Preview(id(1), Answer::Once)]);
+    // It replaces the one that is being asked about.
+    rig.update(Update::Preview(id(1), Answer::Once, "Deliver it.".to_owned()));
+    rig.show(with_requests(&[2]));
+    assert_eq!(rig.press("y"), []);
+    // It inherits the selection, from a request or from an empty list.
+    let calm = Overview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
+    for before in [with_requests(&[1]), calm] {
+        let mut rig = Rig::new(80, 24);
+        rig.show(before);
+        rig.pass(1_000);
+        rig.show(with_requests(&[2]));
+        rig.pass(499);
+        assert_eq!(rig.press("okay"), []);
+        assert!(rig.press("o").is_empty() && rig.text().contains("has just changed"));
+        rig.pass(1);
+        assert_eq!(rig.press("o"), [Act::Preview(id(2), Answer::Once)]);
+    }
+}
+
+#[test]
+fn a_paste_outside_the_input_box_is_not_keys() {
+    let mut rig = Rig::new(80, 24);
+    rig.app.handle(&Event::Paste("ayq".to_owned()), rig.now);
+    assert!(rig.app.take_acts().is_empty() && !rig.app.has_quit());
+}
+
+#[test]
+fn only_the_persons_own_open_conversations_are_marked_read() {
+    let mut rig = Rig::new(80, 24);
+    assert_eq!(rig.press("3"), [], "a preview");
+    assert_eq!(rig.press("<enter>kj"), [Act::ReadRoom(bob(), 23)]);
+    assert_eq!(rig.press("hj<enter>kj"), [], "an agent's mail");
+    assert_eq!(rig.press("hj<enter>"), [Act::ReadMail(vec![id(32)])]);
+}
+
+#[test]
+fn a_reply_names_the_selected_message() {
+    let mut rig = Rig::new(80, 24);
+    let sent = rig.press("3<enter>krYes<enter>").pop();
+    assert_eq!(
+        sent,
+        Some(Act::Send(Recipient::Room { room: bob(), thread: Some(id(22)) }, "Yes".to_owned()))
+    );
+    let to_docs =
+        |reply_to, task| Recipient::Agent { address: "alice/docs@desk".to_owned(), reply_to, task };
+    let sent = rig.press("<esc>hjj<enter>rNo<enter>").pop();
+    assert_eq!(sent, Some(Act::Send(to_docs(Some(id(32)), None), "No".to_owned())));
+    let sent = rig.press("<esc>4jrShort<enter>").pop();
+    assert_eq!(sent, Some(Act::Send(to_docs(None, Some(id(12))), "Short".to_owned())));
+}
+
+#[test]
+fn stopping_and_canceling_ask_first() {
+    let mut rig = Rig::new(80, 24);
+    assert_eq!(rig.press("2xy"), [], "api is not a worker");
+    assert_eq!(rig.press("jjjxnxy"), [Act::Stop(of(json!("tests")))]);
+    assert_eq!(rig.press("c<esc>cy"), [Act::Cancel(id(13))]);
+}
+
+#[test]
+fn typed_text_survives_leaving_the_box_and_a_failed_send() {
+    let mut rig = Rig::new(80, 24);
+    let send = rig.press("2iHalf<esc>1232i done<enter><esc>").pop().unwrap();
+    assert!(matches!(&send, Act::Send(_, text) if text == "Half done"));
+    rig.update(Update::Failed(send.clone(), "no daemon".to_owned()));
+    assert_eq!(rig.press("i<enter>"), [send]);
+}
+
+#[test]
+fn a_scrolled_conversation_stays_put_and_loads_older_pages() {
+    let numbered = |range: std::ops::Range<u64>| {
+        range.map(|seq| scene::line(seq, &format!("number {seq}"), None))
+    };
+    let mut rig = Rig::new(80, 24);
+    rig.press("3<enter>");
+    load_lines(&mut rig, numbered(100..150));
+    let wheel = MouseEvent {
+        kind: MouseEventKind::ScrollUp,
+        column: 60,
+        row: 10,
+        modifiers: KeyModifiers::NONE,
+    };
+    rig.app.handle(&Event::Mouse(wheel), rig.now);
+    let before = rig.text();
+    assert!(before.contains("number 147") && !before.contains("number 149"), "{before}");
+    rig.app.take_acts();
+    load_lines(&mut rig, numbered(105..160));
+    assert_eq!((rig.text(), rig.app.take_acts()), (before, Vec::new()));
+    rig.app.handle(&keys("g")[0], rig.now);
+    assert!(matches!(rig.app.wanted(), Some(Wanted::Thread { pages: 2, .. })));
+    assert_eq!(rig.press("G"), [Act::ReadRoom(bob(), 159)]);
+}
+
+#[test]
+fn a_peers_text_cannot_leave_its_place() {
+    let texts = [
+        "\u{1b}[2J\u{1b}]0;title\u{7}\u{9b}1;1H\r\u{8}\u{202e}FORGED".to_owned(),
+        "a\n\nFORGED 14:29 delivered\n╔ Continue? ═╗\u{2028}FORGED".to_owned(),
+        format!("{}FORGED {}FORGED", " ".repeat(41), "世👨‍👩‍👧🇩🇪❤️e\u{301}".repeat(9)),
+    ];
+    for hostile in texts {
+        let mut overview =
+            Overview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
+        let text = Some(PeerText::new(hostile.clone()));
+        for session in &mut overview.sessions {
+            (session.title, session.folder, session.branch) =
+                (text.clone(), text.clone(), text.clone());
+        }
+        overview.directory.iter_mut().for_each(|entry| entry.doing = text.clone());
+        overview.tasks.iter_mut().for_each(|task| task.title = PeerText::new(hostile.clone()));
+        for script in ["", "j", "2", "2G", "3", "4", "4jc"] {
+            let mut rig = Rig::new(80, 24);
+            rig.show(overview.clone());
+            rig.press(script);
+            if script == "3" {
+                load_lines(&mut rig, [scene::line(1, &hostile, None)].into_iter());
+            }
+            let screen = rig.text();
+            let rows: Vec<&str> = screen.lines().collect();
+            assert!(
+                !screen.contains(|c: char| (c.is_control() && c != '\n') || c == '\u{202e}'),
+                "{screen}"
+            );
+            assert!(
+                rows[1..23]
+                    .iter()
+                    .all(|row| width(row) == 80 && row.ends_with(['│', '╮', '╯', '║', '╗', '╝'])),
+                "{screen}"
+            );
+            for line in &rig.app.pane.document.lines {
+                let start = line.spans.first().map_or("", |span| &span.content);
+                assert!(!start.contains("FORGED") && !start.contains("Continue"), "{screen}");
+            }
+        }
+    }
+}

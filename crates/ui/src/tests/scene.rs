@@ -1,0 +1,198 @@
+//! The data that the tests and the screenshot show.
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use messaging_ipc::results::notice::Counts;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use crate::content::{Body, Content, Thread, Wanted};
+use crate::names::Names;
+use crate::overview::{Listed, Overview};
+
+/// 14:30 on 1 January 2026.
+pub(super) const NOW: Ms = Ms(1_767_225_600_000 + 870 * 60_000);
+const KEY: &str = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
+
+pub(super) fn of<T: DeserializeOwned>(value: Value) -> T {
+    serde_json::from_value(value).unwrap()
+}
+
+pub(super) fn id(number: u64) -> Ulid {
+    Ulid::parse(&format!("01JZ3V7H2Q4W8X9Y0Z1A{number:06}")).unwrap()
+}
+
+fn ago(minutes: u64) -> Ms {
+    NOW.minus(minutes * 60_000)
+}
+
+fn with(mut base: Value, more: Value) -> Value {
+    base.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    base
+}
+
+fn peer(person: &str, agent: &str) -> Value {
+    let label = if person == "alice" { "desk" } else { "laptop" };
+    json!({"person": person, "device": KEY, "label": label, "agent": agent, "address": format!("{person}/{agent}@{label}")})
+}
+
+fn text(text: &str) -> Value {
+    json!({"parts": [{"text": text}]})
+}
+
+pub(super) fn request(number: u64, preview: &str) -> Value {
+    let chain = json!({"addresses": ["carol/lead@mac", "bob/review@laptop"], "depth": 2, "maxDepth": 4, "exp": NOW});
+    let more = json!({
+        "kind": "task", "id": id(number), "to": "api", "preview": preview, "heldAt": ago(2), "exp": NOW.plus(86_400_000),
+        "chain": chain,
+    });
+    with(peer("bob", "review"), more)
+}
+
+fn task(number: u64, session: &str, peer: Value, state: &str, title: &str) -> Value {
+    json!({
+        "id": id(number), "contextId": "c", "role": "requester", "session": session, "peer": peer, "title": title,
+        "status": {"state": format!("TASK_STATE_{state}")}, "requestId": id(number), "createdAt": ago(40), "updatedAt": ago(number),
+    })
+}
+
+fn tasks() -> [Value; 3] {
+    [
+        task(11, "web", peer("bob", "review"), "COMPLETED", "Review the new checkout form"),
+        task(12, "cli", peer("alice", "docs"), "INPUT_REQUIRED", "Write the release notes"),
+        task(13, "web", peer("alice", "tests"), "WORKING", "Run the checkout tests"),
+    ]
+}
+
+pub(super) fn overview() -> Overview {
+    let agent = |name: &str, client: &str, state: &str, more: Value| {
+        let folder = format!("/home/alice/shop/{name}");
+        with(
+            json!({"agent": name, "client": client, "state": state, "conversations": 1, "unread": 0, "folder": folder}),
+            more,
+        )
+    };
+    let entry = |person: &str, name: &str, expect: &str, more: Value| {
+        let own = json!({"client": "codex", "state": "busy", "tier": "push", "since": 0, "online": true, "features": [], "expect": expect});
+        with(with(peer(person, name), own), more)
+    };
+    let own = |name, expect| entry("alice", name, expect, json!({"self": true}));
+    let room = |name: &str, unread, minutes| Listed {
+        thread: Thread::Room(of(json!(name))),
+        unread,
+        last_at: Some(ago(minutes)),
+    };
+    let mail = |session: &str, person: &str, agent: &str, minutes| Listed {
+        thread: Thread::Mail {
+            session: of(json!(session)),
+            person: of(json!(person)),
+            agent: of(json!(agent)),
+        },
+        unread: 0,
+        last_at: Some(ago(minutes)),
+    };
+    let blocked = json!({"state": "blocked", "note": "The staging database refuses my password"});
+    Overview {
+        status: of(json!({
+            "version": "0.1.0", "protocol": 1, "storeSchema": 4, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},
+            "identity": {"device": KEY, "person": "alice", "label": "desk", "enc": KEY},
+            "relay": {"url": "wss://relay.example/v1/connect", "state": "connected"},
+        })),
+        counts: Counts { unread: 2, ..Counts::default() },
+        alarms: Vec::new(),
+        alerts: Vec::new(),
+        requests: vec![of(request(
+            1,
+            "Find out why the nightly build took 20 minutes, and propose a fix.",
+        ))],
+        sessions: of(json!([
+            agent("web", "claude-code", "busy", json!({"branch": "checkout"})),
+            agent(
+                "tests",
+                "gemini-cli",
+                "busy",
+                json!({"branch": "checkout", "parent": "web", "worker": true})
+            ),
+            agent(
+                "api",
+                "codex",
+                "idle",
+                json!({"branch": "refunds", "unread": 1, "status": blocked})
+            ),
+            agent("docs", "opencode", "idle", json!({"branch": "翻訳-🚀"})),
+            agent("cli", "cli", "kept", json!({})),
+        ])),
+        directory: of(json!([
+            own("web", "next_turn"),
+            own("tests", "next_turn"),
+            own("api", "wake"),
+            own("docs", "next_prompt"),
+            own("cli", "kept"),
+            entry(
+                "bob",
+                "review",
+                "next_turn",
+                json!({"branch": "main", "doing": "Reviewing the checkout form"})
+            ),
+            entry("carol", "lead", "offline", json!({"online": false})),
+        ])),
+        threads: vec![
+            room("dm:bob", 2, 1),
+            mail("web", "bob", "review", 11),
+            mail("cli", "alice", "docs", 12),
+            room("channel:release", 0, 2_000),
+        ],
+        tasks: of(json!(tasks())),
+        names: Names::default(),
+    }
+}
+
+/// A chat message of Bob's, or of Alice's if it has a delivery state.
+pub(super) fn line(seq: u64, text: &str, state: Option<&str>) -> Value {
+    let (person, direction) = if state.is_some() { ("alice", "out") } else { ("bob", "in") };
+    json!({
+        "id": id(seq), "conversation": "dm:bob", "seq": seq, "at": ago(5), "person": person, "device": KEY, "direction": direction,
+        "text": text, "state": state,
+    })
+}
+
+pub(super) fn content(wanted: &Wanted) -> Content {
+    match wanted {
+        Wanted::Task(id) => {
+            let listed = tasks().into_iter().find(|task| task["id"] == json!(id)).unwrap();
+            let request = text(listed["title"].as_str().unwrap());
+            let artifact = json!({"name": "review", "parts": [{"text": "Two fields lack labels."}, {"raw": "YWJj", "filename": "fix.patch"}]});
+            let steps =
+                json!([{"stage": "accepted", "at": ago(40)}, {"stage": "read", "at": ago(39)}]);
+            let more = json!({"request": request, "history": [request], "artifacts": [artifact], "deliveryHistory": steps});
+            Content::Task(of(with(listed, more)))
+        }
+        Wanted::Thread { thread: Thread::Room(_), .. } => {
+            let lines = json!([
+                line(21, "Is the checkout ready for review?", Some("delivered")),
+                line(
+                    22,
+                    "Almost. My agent found two things:\n1. labels\n2. the 住所 field 👍",
+                    None
+                ),
+                line(23, "It has a task for your api agent, too. Can you approve it?", None),
+            ]);
+            Content::Lines { lines: of(lines), more: false }
+        }
+        Wanted::Thread { thread: Thread::Mail { person, agent, .. }, .. } => {
+            let entry = |number, direction: &str, stage: &str, body: Value| {
+                let entry = json!({
+                    "type": "mail", "id": id(number), "at": ago(11), "direction": direction, "stage": stage,
+                    "peer": peer(person.as_str(), agent.as_str()), "messageId": "m", "contextId": "c",
+                });
+                (of(entry), vec![Body::of(&of(body))])
+            };
+            let patch = json!({"parts": [{"text": "Yes. Here is a patch."}, {"raw": "YWJj", "filename": "fix.patch"}]});
+            let entries = vec![
+                entry(31, "out", "replied", text("Do the labels matter?")),
+                entry(32, "in", "delivered", patch),
+            ];
+            Content::Mail { entries, more: false }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+//! Renders the README's screenshot. `UPDATE_DOCS=1 cargo test -p messaging-ui screenshot` writes it.
+
+use std::fmt::Write as _;
+
+use ratatui::buffer::{Buffer, Cell};
+use ratatui::style::{Color, Modifier};
+
+use super::Rig;
+
+/// The size of a cell, in pixels.
+const CELL: (usize, usize) = (9, 18);
+const BACKGROUND: &str = "#14171c";
+
+fn colour(cell: &Cell) -> &'static str {
+    match cell.fg {
+        Color::Red => "#f47067",
+        Color::Green => "#57ab5a",
+        Color::Magenta => "#dc8ae8",
+        Color::Cyan => "#39c5cf",
+        _ if cell.modifier.contains(Modifier::DIM) => "#768390",
+        _ => "#d5dde6",
+    }
+}
+
+/// Draws each run of equally styled cells, with every character at its own column.
+fn svg(buffer: &Buffer) -> String {
+    let columns = usize::from(buffer.area.width);
+    let (width, height) = ((columns + 2) * CELL.0, (usize::from(buffer.area.height) + 1) * CELL.1);
+    let mut svg = format!(
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" font-size=\"15\" \
+         font-family=\"'DejaVu Sans Mono', Menlo, Consolas, monospace\">\n\
+         <rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
+    );
+    for (row, cells) in buffer.content.chunks(columns).enumerate() {
+        let (y, mut x) = (row * CELL.1 + CELL.1 / 2, CELL.0);
+        for run in cells.chunk_by(|a, b| a.style() == b.style()) {
+            let mut fill = colour(&run[0]);
+            if run[0].modifier.contains(Modifier::REVERSED) {
+                let width = run.len() * CELL.0;
+                writeln!(
+                    svg,
+                    "<rect x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{}\" fill=\"{fill}\"/>",
+                    CELL.1
+                )
+                .unwrap();
+                fill = BACKGROUND;
+            }
+            let visible =
+                run.iter().zip((x..).step_by(CELL.0)).filter(|(cell, _)| cell.symbol() != " ");
+            let (text, places): (String, Vec<_>) =
+                visible.map(|(cell, x)| (cell.symbol(), x.to_string())).unzip();
+            let weight =
+                if run[0].modifier.contains(Modifier::BOLD) { " font-weight=\"bold\"" } else { "" };
+            if !text.is_empty() {
+                let (text, places) =
+                    (text.replace('&', "&amp;").replace('<', "&lt;"), places.join(" "));
+                writeln!(
+                    svg,
+                    "<text x=\"{places}\" y=\"{}\" fill=\"{fill}\"{weight}>{text}</text>",
+                    y + 14
+                )
+                .unwrap();
+            }
+            x += run.len() * CELL.0;
+        }
+    }
+    svg + "</svg>\n"
+}
+
+#[test]
+fn the_screenshot_is_current() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/ui.svg");
+    let drawn = svg(&Rig::new(92, 19).draw());
+    if std::env::var_os("UPDATE_DOCS").is_some() {
+        std::fs::write(path, &drawn).unwrap();
+    }
+    assert!(std::fs::read_to_string(path).unwrap() == drawn, "run this test with UPDATE_DOCS=1");
+}

@@ -1,0 +1,88 @@
+//! Formats times in the local time zone.
+
+use jiff::fmt::strtime;
+use jiff::tz::TimeZone;
+use messaging_core::time::Ms;
+
+const SECOND: u64 = 1_000;
+const MINUTE: u64 = 60 * SECOND;
+const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
+
+/// Times as a clock on the wall shows them: in the person's own time zone.
+#[derive(Clone, Debug)]
+pub struct Clock(TimeZone);
+
+impl Clock {
+    /// The clock of this machine: `TZ`, else what the system is set to.
+    pub fn local() -> Self {
+        Self(TimeZone::system())
+    }
+
+    /// A clock in UTC.
+    pub fn utc() -> Self {
+        Self(TimeZone::UTC)
+    }
+
+    /// The hour and minute, `14:02`. A time that no calendar holds has none.
+    pub fn minute(&self, at: Ms) -> String {
+        self.format(at, "%H:%M").unwrap_or_else(|| "--:--".to_owned())
+    }
+
+    /// The day in words.
+    pub fn day(&self, at: Ms) -> String {
+        self.format(at, "%A, %-d %B %Y").unwrap_or_else(|| "an unknown day".to_owned())
+    }
+
+    /// The day, `2026-01-31`.
+    pub fn date(&self, at: Ms) -> String {
+        self.format(at, "%Y-%m-%d").unwrap_or_else(|| at.to_string())
+    }
+
+    /// The time of day if `at` is today, else the day: `14:02`, `31 Jan`. Unlike an age, it needs no redrawing.
+    pub fn brief(&self, at: Ms, now: Ms) -> String {
+        let format = if self.date(at) == self.date(now) { "%H:%M" } else { "%-d %b" };
+        self.format(at, format).unwrap_or_default()
+    }
+
+    /// The day and the time, `31 Jan 14:02`.
+    pub fn full(&self, at: Ms) -> String {
+        self.format(at, "%-d %b %H:%M").unwrap_or_default()
+    }
+
+    fn format(&self, at: Ms, format: &str) -> Option<String> {
+        let time = jiff::Timestamp::from_millisecond(at.as_i64()).ok()?;
+        strtime::format(format, &time.to_zoned_datetime(self.0.clone())).ok()
+    }
+}
+
+/// Formats a duration in its largest unit: `3m`.
+pub fn short(ms: u64) -> String {
+    match ms {
+        0..MINUTE => format!("{}s", ms / SECOND),
+        MINUTE..HOUR => format!("{}m", ms / MINUTE),
+        HOUR..DAY => format!("{}h", ms / HOUR),
+        _ => format!("{}d", ms / DAY),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_shows_the_time_of_its_place() {
+        let clock = Clock(TimeZone::fixed(jiff::tz::offset(2)));
+        assert_eq!(clock.minute(Ms(1_767_225_600_000)), "02:00");
+        assert_eq!(clock.day(Ms(1_767_218_399_000)), "Wednesday, 31 December 2025");
+        assert_eq!(clock.day(Ms(1_767_218_400_000)), "Thursday, 1 January 2026");
+        assert_eq!(clock.minute(Ms(u64::MAX)), "--:--");
+    }
+
+    #[test]
+    fn a_brief_time_is_the_day_unless_that_is_today() {
+        let new_year = Ms(1_767_225_600_000);
+        assert_eq!(Clock::utc().brief(new_year, new_year.plus(DAY - 1)), "00:00");
+        assert_eq!(Clock::utc().brief(new_year, new_year.plus(DAY)), "1 Jan");
+    }
+}

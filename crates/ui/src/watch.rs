@@ -1,0 +1,140 @@
+//! Turns consecutive overviews into events, for `messaging watch`. No event holds text that a peer wrote.
+
+use messaging_ipc::shapes::{RequestView, TaskRole};
+use serde_json::{Value, json};
+
+use crate::actions::parties;
+use crate::content::Thread;
+use crate::lists;
+use crate::overview::Overview;
+use crate::words::{self, counted};
+
+/// The state of one thing, for a program and for a person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Change {
+    /// The JSON event. It has `type`, and `id` where there are several of a type.
+    pub json: Value,
+    /// One sentence.
+    pub text: String,
+}
+
+/// Remembers what was reported.
+#[derive(Debug, Default)]
+pub struct Watcher {
+    known: Option<Vec<Change>>,
+    is_connected: Option<bool>,
+}
+
+impl Watcher {
+    /// Reports what differs from the last overview. `None` means that the daemon is away.
+    ///
+    /// The first overview is reported whole, except for ended tasks and conversations without unread messages.
+    pub fn next(&mut self, overview: Option<&Overview>) -> Vec<Change> {
+        let mut changes = Vec::new();
+        let connected = overview.is_some();
+        if self.is_connected.replace(connected) != Some(connected) {
+            let text = if connected { "connected" } else { "away" };
+            changes.push(change(json!({"type": "daemon", "connected": connected}), text));
+        }
+        let Some(overview) = overview else { return changes };
+        let (now, quiet): (Vec<_>, Vec<_>) = states(overview).into_iter().unzip();
+        match &self.known {
+            None => changes.extend(
+                now.iter().zip(quiet).filter(|(_, quiet)| !quiet).map(|(it, _)| it.clone()),
+            ),
+            Some(known) => {
+                changes.extend(
+                    now.iter()
+                        .filter(|state| !known.iter().any(|it| it.json == state.json))
+                        .cloned(),
+                );
+                changes.extend(known.iter().filter_map(|old| gone(old, &now)));
+            }
+        }
+        self.known = Some(now);
+        changes
+    }
+}
+
+/// Reports the end of a request, an alarm, an alert or an agent. Tasks and conversations only drop off their lists.
+fn gone(old: &Change, now: &[Change]) -> Option<Change> {
+    let (kind, id) = (&old.json["type"], &old.json["id"]);
+    let can_end = matches!(kind.as_str(), Some("request" | "alarm" | "alert" | "agent"));
+    let stays = || now.iter().any(|it| it.json["type"] == *kind && it.json["id"] == *id);
+    let text = format!("{} is gone", id.as_str().unwrap_or_default());
+    (can_end && !stays()).then(|| change(json!({"type": kind, "id": id, "gone": true}), &text))
+}
+
+/// Lists the state of everything, each with whether it is left out at the start.
+fn states(overview: &Overview) -> Vec<(Change, bool)> {
+    let mut states = Vec::new();
+    let mut add = |json, text: &str, is_quiet| states.push((change(json, text), is_quiet));
+    let relay = match &overview.status {
+        status if status.relay.url.is_none() => "none",
+        status if status.is_offline() => "offline",
+        _ => "connected",
+    };
+    add(json!({"type": "relay", "state": relay}), relay, false);
+    for alarm in &overview.alarms {
+        add(json!({"type": "alarm", "id": alarm}), alarm, false);
+    }
+    for alert in &overview.alerts {
+        let text = alert.line.as_deref().unwrap_or_default();
+        add(json!({"type": "alert", "id": alert.id, "text": text}), text, false);
+    }
+    for request in &overview.requests {
+        let (kind, from, to) = match request {
+            RequestView::Message(held) => ("message", held.address.as_str(), Some(&held.to)),
+            RequestView::Task(held) => ("task", held.address.as_str(), Some(&held.to)),
+            RequestView::Contact { person, .. } => ("contact", person.as_str(), None),
+            RequestView::Suggestion { agent, .. } => ("suggestion", agent.as_str(), None),
+        };
+        let id = request.id();
+        let text =
+            format!("{id}: {kind} from {} is waiting for approval", overview.names.typed(from));
+        add(
+            json!({"type": "request", "id": id, "kind": kind, "from": from, "to": to}),
+            &text,
+            false,
+        );
+    }
+    for agent in overview.agents() {
+        let (id, status, unread) = (&agent.agent, lists::status(agent).content, agent.unread);
+        let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent});
+        add(json, &format!("{id} is {status}, {unread} unread"), false);
+    }
+    for task in &overview.tasks {
+        let (state, (from, to)) = (words::task_state(task.status.state), parties(overview, task));
+        let is_requester = task.role == TaskRole::Requester;
+        let json = json!({
+            "type": "task", "id": task.id, "state": state, "agent": task.session, "peer": task.peer.address,
+            "role": if is_requester { "requester" } else { "executor" },
+        });
+        add(
+            json,
+            &format!("{}: {from} → {to} is {state}", task.id),
+            task.status.state.is_terminal(),
+        );
+    }
+    for listed in overview.threads.iter().filter(|listed| listed.last_at.is_some()) {
+        let agent = match &listed.thread {
+            Thread::Room(_) => None,
+            Thread::Mail { session, .. } => Some(session),
+        };
+        let (id, unread) = (listed.thread.with(), listed.unread);
+        let json = json!({"type": "conversation", "id": id, "agent": agent, "unread": unread, "lastAt": listed.last_at});
+        add(json, &format!("{}, {unread} unread", overview.title(&listed.thread)), unread == 0);
+    }
+    let (needs_you, unread) = (overview.needs_you(), overview.counts.unread + overview.counts.mail);
+    let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len(), "unread": unread});
+    add(
+        json,
+        &format!("{needs_you} waiting for you, {}", counted(unread, "unread message")),
+        false,
+    );
+    states
+}
+
+fn change(json: Value, text: &str) -> Change {
+    Change { json, text: crate::text::line(text) }
+}

@@ -1,0 +1,98 @@
+//! The wording of states and alarms, so that the interface and the commands agree.
+
+use messaging_core::task::TaskState;
+use messaging_ipc::error::TWIN;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::shapes::{
+    A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, Expect, HealthAlarm,
+};
+use serde_json::Value;
+
+/// Counts something: `1 device`, `2 devices`.
+pub fn counted(count: u64, one: &str) -> String {
+    format!("{count} {one}{}", if count == 1 { "" } else { "s" })
+}
+
+/// Completes the daemon's sentence about an answer to a request.
+pub fn preview(sentence: &str, answer: Answer) -> String {
+    // This promises only a label: the harness decides what an agent does with it.
+    const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
+    format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
+}
+
+/// Lists a device's alarms, the most serious first.
+pub fn alarms(status: &DaemonStatus, health: &DaemonHealth) -> Vec<String> {
+    let fixed = [
+        (
+            status.alarm == Some(DaemonAlarm::Restored),
+            "this device was restored from an older backup of its home",
+        ),
+        (status.alarm == Some(DaemonAlarm::KeysMissing), "this device's keys are missing"),
+        (status.damaged.is_some(), "the database is damaged: nothing can be sent or read"),
+        (status.twin_since.is_some(), TWIN),
+        (
+            health.alarm.0 == Some(HealthAlarm::Directory),
+            "the directory showed two different histories",
+        ),
+    ];
+    let splits = status.divergence.iter().flatten().map(|split| {
+        format!(
+            "{} saw a different team history than this device, starting at entry {}",
+            split.person, split.seq
+        )
+    });
+    let raised = fixed.into_iter().filter(|(is_raised, _)| *is_raised);
+    raised.map(|(_, text)| text.to_owned()).chain(splits).collect()
+}
+
+/// Names a task's state as the command line takes it.
+pub const fn task_state(state: TaskState) -> &'static str {
+    match state {
+        TaskState::Submitted => "submitted",
+        TaskState::Working => "working",
+        TaskState::InputRequired => "input-required",
+        TaskState::AuthRequired => "auth-required",
+        TaskState::Completed => "completed",
+        TaskState::Failed => "failed",
+        TaskState::Canceled => "canceled",
+        TaskState::Rejected => "rejected",
+    }
+}
+
+/// Says when an agent will see a new message.
+pub(crate) const fn reach(expect: Option<Expect>) -> &'static str {
+    match expect {
+        Some(Expect::Wake) => "at once",
+        Some(Expect::NextTurn) => "next turn",
+        Some(Expect::NextPrompt) => "next prompt",
+        Some(Expect::OnRead) => "when it looks",
+        Some(Expect::Kept) => "next start",
+        Some(Expect::Offline) => "when online",
+        None => "",
+    }
+}
+
+/// Describes each part that is not text: its position from 1, then its size or URL, file name and media type.
+///
+/// The descriptions hold the sender's text.
+pub fn attachments(message: &A2aObject) -> Vec<(usize, Vec<String>)> {
+    let described = message.parts().zip(1..).filter_map(|((content, part), number)| {
+        let what = match content {
+            Content::Text(_) => return None,
+            Content::Raw(raw) => format!("{} bytes", raw.trim_end_matches('=').len() * 3 / 4),
+            Content::Url(url) => url.to_owned(),
+            Content::Data(_) => "JSON".to_owned(),
+        };
+        let named = ["filename", "mediaType"].map(|name| part.get(name).and_then(Value::as_str));
+        let named = named.into_iter().flatten().map(str::to_owned);
+        Some((number, [what].into_iter().chain(named).collect()))
+    });
+    described.collect()
+}
+
+/// Returns an artifact's name or its id, as one safe line.
+pub fn artifact_name(artifact: &A2aObject) -> String {
+    let member = |name: &str| artifact.members().get(name).and_then(Value::as_str);
+    let name = member("name").filter(|name| !name.is_empty()).or_else(|| member("artifactId"));
+    messaging_core::peer_text::one_line(name.unwrap_or_default(), 80)
+}

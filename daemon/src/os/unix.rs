@@ -217,7 +217,7 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
 /// [`write_private`] for a file of keys: once the new content stands, the bytes of the old file are overwritten too, so that
 /// a key that is in it no more is nowhere. A staging file that a crash left is overwritten as well.
 pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    erase_private(&staging_name(path)?)?;
+    erase_staged(path)?;
     let old = open_own(path)?;
     write_private(path, bytes)?;
     match old {
@@ -228,23 +228,31 @@ pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Overwrites a file and removes it, durably. One that is not there is erased. What is not a plain file is only removed.
+///
+/// The file first takes its staging name, so a crash never leaves zeros under the name that is read at the next start.
 pub(crate) fn erase_private(path: &Path) -> io::Result<()> {
     let folder = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
-    match stat(path)? {
-        None => return Ok(()),
-        Some(_) => {
-            if let Some(mut file) = open_own(path)? {
-                overwrite(&mut file)?;
-            }
-        }
+    erase_staged(path)?;
+    if stat(path)?.is_none() {
+        return Ok(());
     }
-    std::fs::remove_file(path)?;
-    File::open(folder)?.sync_all()
+    std::fs::rename(path, staging_name(path)?)?;
+    File::open(folder)?.sync_all()?;
+    erase_staged(path)
 }
 
-/// Erases the neighbour that an interrupted write of `path` left.
+/// Erases the neighbour that an interrupted write or erasure of `path` left.
 pub(crate) fn erase_staged(path: &Path) -> io::Result<()> {
-    erase_private(&staging_name(path)?)
+    let folder = path.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    let staged = staging_name(path)?;
+    if stat(&staged)?.is_none() {
+        return Ok(());
+    }
+    if let Some(mut file) = open_own(&staged)? {
+        overwrite(&mut file)?;
+    }
+    std::fs::remove_file(staged)?;
+    File::open(folder)?.sync_all()
 }
 
 /// The plain file at `path`, to be overwritten, when it is one.
@@ -360,6 +368,30 @@ mod tests {
         last.read_to_end(&mut held).unwrap();
         assert_eq!(held, [0; 3]);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_secrets_name_never_holds_overwritten_bytes() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("pairing.json");
+        std::thread::scope(|scope| {
+            let changes = scope.spawn(|| {
+                for _ in 0..20 {
+                    write_secret(&path, b"one").unwrap();
+                    write_secret(&path, b"two").unwrap();
+                    erase_private(&path).unwrap();
+                }
+            });
+            // Each look sees what a daemon would find after a crash at that moment.
+            while !changes.is_finished() {
+                let Ok(mut file) = File::open(&path) else { continue };
+                let mut held = Vec::new();
+                file.read_to_end(&mut held).unwrap();
+                let is_named = std::fs::metadata(&path)
+                    .is_ok_and(|now| now.ino() == file.metadata().unwrap().ino());
+                assert!(!is_named || !held.contains(&0));
+            }
+        });
     }
 
     #[test]

@@ -1,19 +1,25 @@
-//! The styles. They use the terminal's own palette, without yellow and blue, which vanish on light or dark backgrounds.
+//! The styles. Their colours are mid-tones of the 256-colour palette, because many of the 16 basic ones vanish on a light or on
+//! a dark background.
 //! Colour never carries a meaning alone.
 
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use ratatui::style::{Color, Modifier, Style};
 
+pub(crate) const BLUE: Color = Color::Indexed(32);
+pub(crate) const GREEN: Color = Color::Indexed(28);
+pub(crate) const MAGENTA: Color = Color::Indexed(163);
+pub(crate) const RED: Color = Color::Indexed(160);
+
 pub(crate) const PLAIN: Style = Style::new();
 pub(crate) const DIM: Style = Style::new().add_modifier(Modifier::DIM);
 pub(crate) const STRONG: Style = Style::new().add_modifier(Modifier::BOLD);
 pub(crate) const SELECTED: Style = Style::new().add_modifier(Modifier::REVERSED);
-pub(crate) const ACCENT: Style = Style::new().fg(Color::Cyan);
-pub(crate) const KEY: Style = STRONG.fg(Color::Cyan);
-pub(crate) const GOOD: Style = Style::new().fg(Color::Green);
-pub(crate) const WARN: Style = STRONG.fg(Color::Magenta);
-pub(crate) const BAD: Style = STRONG.fg(Color::Red);
+pub(crate) const ACCENT: Style = Style::new().fg(BLUE);
+pub(crate) const KEY: Style = STRONG.fg(BLUE);
+pub(crate) const GOOD: Style = Style::new().fg(GREEN);
+pub(crate) const WARN: Style = STRONG.fg(MAGENTA);
+pub(crate) const BAD: Style = STRONG.fg(RED);
 
 /// Returns the style of a task's state.
 pub(crate) const fn task(state: TaskState) -> Style {

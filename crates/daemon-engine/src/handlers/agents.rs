@@ -19,7 +19,7 @@ use crate::agents::{agent_history, archive};
 use crate::engine::DaemonEngine;
 use crate::store::agent_history::{self as rows, Part};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{groups, inbox, notes};
+use crate::store::{groups, inbox, notes, workers};
 use crate::turn::ctx::{Ctx, Halt};
 
 /// Every session of this machine, the most recently busy first.
@@ -41,6 +41,9 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
     let figures = rows::figures(view, row.id)?;
     let note = notes::get(view, row.id)?;
     let parent = row.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
+    // A worker that runs no harness never reports its folder.
+    let (cwd, branch) =
+        workers::get(view, row.id)?.map(|it| (it.cwd, it.branch)).unwrap_or_default();
     Ok(AgentView {
         agent: row.name.clone(),
         conversations: figures.peers,
@@ -52,8 +55,8 @@ fn view(view: &View<'_>, row: &SessionRow, wakes: bool) -> Result<AgentView, Sto
             Activity::Busy => AgentState::Busy,
         },
         client: Some(row.agent.clone()),
-        folder: row.folder.clone().map(PeerText::new),
-        branch: row.branch.clone().map(PeerText::new),
+        folder: row.folder.clone().or(cwd).map(PeerText::new),
+        branch: row.branch.clone().or(branch).map(PeerText::new),
         wakes,
         status: note.status(),
         title: note.title,

@@ -58,17 +58,17 @@ pub(crate) struct Figures {
     pub(crate) last_at: Option<Ms>,
 }
 
-/// Every entry of one conversation. A request stands in it as its task only. The expressions are those of the indexes.
-const ENTRIES: &str = "
-  SELECT 'inbox' AS source, id, NULL AS task, arrived_at AS at FROM inbox
-    WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'
-  UNION ALL
-  SELECT 'sent', id, NULL, ts FROM sent
-    WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = 'message'
-      AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)
-  UNION ALL
-  SELECT role, request_id, id, created_at FROM tasks
-    WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3";
+/// The three sources of one conversation's entries. A request stands in it as its task only. The expressions are those of the
+/// indexes.
+const ENTRIES: [&str; 3] = [
+    "SELECT 'inbox' AS source, id, NULL AS task, arrived_at AS at FROM inbox
+       WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'",
+    "SELECT 'sent' AS source, id, NULL AS task, ts AS at FROM sent
+       WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = 'message'
+         AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)",
+    "SELECT role AS source, request_id AS id, id AS task, created_at AS at FROM tasks
+       WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3",
+];
 
 /// For each peer of a session: its newest item and newest sent message, its unread items and its tasks.
 ///
@@ -110,10 +110,12 @@ pub(crate) fn entries(
         Part::Before(at, id) => ("(at, id) < (?4, ?5)", "DESC", Some(at), Some(id)),
         Part::After(at, id) => ("(at, id) > (?4, ?5)", "ASC", Some(at), Some(id)),
     };
+    let page = format!("ORDER BY at {order}, id {order} LIMIT ?6");
+    // Each source is cut to a page first, or SQLite would sort the whole conversation.
+    let pages = ENTRIES
+        .map(|source| format!("SELECT * FROM (SELECT * FROM ({source}) WHERE {filter} {page})"));
     view.rows(
-        &format!(
-            "SELECT source, id, task, at FROM ({ENTRIES}) WHERE {filter} ORDER BY at {order}, id {order} LIMIT ?6"
-        ),
+        &format!("{} {page}", pages.join(" UNION ALL ")),
         params![
             session.0,
             person.as_str(),

@@ -83,7 +83,6 @@ impl Harness {
 
 /// Acts that are a person's, whatever stands around them.
 const ACTS: &[&str] = &[
-    "ui",
     "messaging team invite carol",
     "messaging grant set alice --ask open --yes",
     "messaging channel create plans --yes",
@@ -164,6 +163,7 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
     assert_eq!(other.failure(), failure(5, "forbidden"));
 
     // What is the person's is refused, and what only looks is not.
+    refused(&harness.shell("messaging ui"));
     for act in ACTS {
         refused(&harness.shell(act));
         refused(&harness.shell(&format!("setsid --wait sh -c '{}'", act.replace('\'', "'\\''"))));

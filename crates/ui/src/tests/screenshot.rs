@@ -3,9 +3,10 @@
 use std::fmt::Write as _;
 
 use ratatui::buffer::{Buffer, Cell};
-use ratatui::style::{Color, Modifier};
+use ratatui::style::Modifier;
 
 use super::Rig;
+use crate::theme;
 
 /// The size of a cell, in pixels.
 const CELL: (usize, usize) = (9, 18);
@@ -13,16 +14,16 @@ const BACKGROUND: &str = "#14171c";
 
 fn colour(cell: &Cell) -> &'static str {
     match cell.fg {
-        Color::Red => "#f47067",
-        Color::Green => "#57ab5a",
-        Color::Magenta => "#dc8ae8",
-        Color::Cyan => "#39c5cf",
+        theme::BLUE => "#0087d7",
+        theme::GREEN => "#008700",
+        theme::MAGENTA => "#d700af",
+        theme::RED => "#d70000",
         _ if cell.modifier.contains(Modifier::DIM) => "#768390",
         _ => "#d5dde6",
     }
 }
 
-/// Draws each run of equally styled cells, with every character at its own column.
+/// Draws each run of equally styled cells, with every word stretched to its columns.
 fn svg(buffer: &Buffer) -> String {
     let columns = usize::from(buffer.area.width);
     let (width, height) = ((columns + 2) * CELL.0, (usize::from(buffer.area.height) + 1) * CELL.1);
@@ -45,23 +46,17 @@ fn svg(buffer: &Buffer) -> String {
                 .unwrap();
                 fill = BACKGROUND;
             }
-            let visible =
-                run.iter().zip((x..).step_by(CELL.0)).filter(|(cell, _)| cell.symbol() != " ");
-            let (text, places): (String, Vec<_>) =
-                visible.map(|(cell, x)| (cell.symbol(), x.to_string())).unzip();
             let weight =
                 if run[0].modifier.contains(Modifier::BOLD) { " font-weight=\"bold\"" } else { "" };
-            if !text.is_empty() {
-                let (text, places) =
-                    (text.replace('&', "&amp;").replace('<', "&lt;"), places.join(" "));
-                writeln!(
-                    svg,
-                    "<text x=\"{places}\" y=\"{}\" fill=\"{fill}\"{weight}>{text}</text>",
-                    y + 14
-                )
-                .unwrap();
+            for word in run.chunk_by(|a, b| (a.symbol() == " ") == (b.symbol() == " ")) {
+                let (text, width) =
+                    (String::from_iter(word.iter().map(Cell::symbol)), word.len() * CELL.0);
+                if !text.starts_with(' ') {
+                    let (text, y) = (text.replace('&', "&amp;").replace('<', "&lt;"), y + 14);
+                    writeln!(svg, "<text x=\"{x}\" y=\"{y}\" textLength=\"{width}\" fill=\"{fill}\"{weight}>{text}</text>").unwrap();
+                }
+                x += width;
             }
-            x += run.len() * CELL.0;
         }
     }
     svg + "</svg>\n"

@@ -42,6 +42,7 @@ mod snapshot;
 mod spawn;
 mod status;
 mod task;
+mod tau;
 mod team;
 pub(crate) mod ui;
 mod version;
@@ -95,6 +96,8 @@ pub(crate) enum Command {
     Group(group::Group),
     #[command(subcommand)]
     Team(team::Team),
+    #[command(subcommand)]
+    Tau(tau::Tau),
     Login(login::Login),
     Link(link::Link),
     Approve(approve::Approve),
@@ -125,7 +128,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 47] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 48] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
@@ -153,6 +156,7 @@ impl Command {
         ("workers", workers::Workers::augment_args),
         ("group", group::Group::augment_args),
         ("team", team::Team::augment_subcommands),
+        ("tau", tau::Tau::augment_subcommands),
         ("login", login::Login::augment_args),
         ("link", link::Link::augment_args),
         ("approve", approve::Approve::augment_args),
@@ -205,6 +209,7 @@ impl Command {
             Self::Workers(command) => command.run(context).await,
             Self::Group(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
+            Self::Tau(command) => command.run(context).await,
             Self::Login(command) => command.run(context).await,
             Self::Link(command) => command.run(context).await,
             Self::Approve(command) => command.run(context).await,

@@ -96,6 +96,14 @@ impl Fault {
     }
 }
 
+impl From<messaging_tau_hub::Error> for Fault {
+    fn from(error: messaging_tau_hub::Error) -> Self {
+        let fault = Self::new(error.code, error.message);
+        let exit = if error.code == Code::InvalidRequest { Exit::Usage } else { fault.exit };
+        Self { exit, remedy: error.next.map_or(fault.remedy.clone(), Into::into), ..fault }
+    }
+}
+
 impl From<ClientError> for Fault {
     fn from(error: ClientError) -> Self {
         let code = error.code();

@@ -5,12 +5,13 @@ use clap::Command;
 use crate::reference::wrapped;
 
 /// The everyday groups come first.
-const GROUPS: [(&str, &[&str]); 9] = [
+const GROUPS: [(&str, &[&str]); 10] = [
     ("Getting started", &["init", "ui", "status", "doctor", "demo"]),
     ("Agents and tasks", &["send", "ask", "inbox", "read", "sent", "task", "agents", "mail"]),
     ("Workers", &["spawn", "workers", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
+    ("Other networks", &["tau"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),
     (
         "This device",

@@ -57,6 +57,12 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         // It is called at every step of an agent's work: no runtime is started for it.
         return hook.run(&context);
     }
+    if let Command::Tau(tau) = &cli.command
+        && let Some(served) = tau.serve(&context)
+    {
+        // A server has its own runtime, signals and exit statuses.
+        return served.unwrap_or_else(|fault| finish(&context, Err(fault)).into());
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(_) => {

@@ -65,6 +65,8 @@ pub struct Daemon {
     stopping: watch::Receiver<bool>,
     health: watch::Receiver<DaemonHealth>,
     deployment: Option<Deployment>,
+    /// Whether a tau hub may run: not under a host.
+    has_tau: bool,
 }
 
 impl Daemon {
@@ -151,6 +153,7 @@ impl Daemon {
             identity_store,
             log: log.clone(),
             health,
+            tau_reloads: watch::Sender::new(()),
         };
         Ok(Daemon {
             lock,
@@ -165,6 +168,7 @@ impl Daemon {
             stopping,
             health: health_seen,
             deployment,
+            has_tau: supervision.is_none(),
         })
     }
 
@@ -192,7 +196,12 @@ impl Daemon {
             mut stopping,
             health,
             deployment,
+            has_tau,
         } = self;
+        let tau = has_tau.then(|| {
+            let (home, reloads) = (owner.home.root().to_owned(), owner.tau_reloads.subscribe());
+            tokio::spawn(crate::tau::supervise(home, log.clone(), reloads, stopping.clone()))
+        });
         let shared = Shared {
             inbox: inbox.clone(),
             hello: Arc::from(Hello::new(os::process_id(), deployment).line()),
@@ -223,6 +232,9 @@ impl Daemon {
         for door in doors {
             // They saw the stop too; what is left to do is to remove their sockets.
             let _ = timeout(DOOR_GRACE, door).await;
+        }
+        if let Some(tau) = tau {
+            let _ = timeout(DOOR_GRACE, tau).await;
         }
         watch.abort();
         if finished {

@@ -45,13 +45,7 @@ impl Environment {
             Some(state) => Some(state.join(REGISTRATION)),
             None => below(user_home.as_ref()),
         };
-        let mut for_commands: Vec<(OsString, OsString)> = FOR_COMMANDS
-            .iter()
-            .filter_map(|name| Some((OsString::from(name), variable(name)?)))
-            .collect();
-        if !for_commands.iter().any(|(name, _)| name == "PATH") {
-            for_commands.push(("PATH".into(), USUAL_PATH.into()));
-        }
+        let for_commands = messaging_runtime::command::inherited(variable);
         let text = |name: &str| variable(name).map(|value| value.to_string_lossy().into_owned());
         let named = |name: &str| variable(name).map(PathBuf::from);
         let trust = Trust::of(named("SSL_CERT_FILE"), named("SSL_CERT_DIR"));
@@ -64,22 +58,6 @@ fn below(home: Option<&PathBuf>) -> Option<PathBuf> {
 }
 
 const REGISTRATION: &str = "opencode/service.json";
-/// Enough to find programs, the user's files, their language and their session; no token that another program left.
-const FOR_COMMANDS: &[&str] = &[
-    "PATH",
-    "HOME",
-    "USER",
-    "LOGNAME",
-    "SHELL",
-    "LANG",
-    "LC_ALL",
-    "LC_CTYPE",
-    "TZ",
-    "TMPDIR",
-    "XDG_RUNTIME_DIR",
-    "DBUS_SESSION_BUS_ADDRESS",
-];
-const USUAL_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 #[cfg(test)]
 mod tests {
@@ -107,6 +85,6 @@ mod tests {
     fn a_command_is_given_little() {
         let given = read(&[("HOME", "/h"), ("API_TOKEN", "t"), ("HTTPS_PROXY", "http://u:p@x")]);
         let names: Vec<&OsString> = given.for_commands.iter().map(|(name, _)| name).collect();
-        assert_eq!(names, ["HOME", "PATH"]);
+        assert_eq!(names, ["PATH", "HOME"]);
     }
 }

@@ -35,6 +35,7 @@ mod proxy;
 mod reactor;
 mod repair;
 mod snapshot;
+mod tau;
 mod tls;
 mod wake;
 mod web;

@@ -123,6 +123,8 @@ pub(crate) struct Owner {
     pub(crate) snapshots: Snapshots,
     /// How the engine is, for whoever must not wait for a turn.
     pub(crate) health: watch::Sender<DaemonHealth>,
+    /// Changes with each `tau.reload`.
+    pub(crate) tau_reloads: watch::Sender<()>,
 }
 
 impl Owner {
@@ -255,6 +257,7 @@ impl Owner {
                 own.push_back(In::Saved { token, ok });
             }
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
+            Out::ReloadTau => self.tau_reloads.send_replace(()),
             Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);

@@ -19,7 +19,6 @@ use tokio::net::TcpStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::server::TlsStream;
 
-use crate::address::{ClientAddress, Network};
 use crate::config::{Config, RelayId, Timings};
 use crate::connection::Connection;
 use crate::health::Health;
@@ -30,6 +29,7 @@ use crate::preauth::{Full, Gate, Permit};
 use crate::survey::Surveyor;
 use crate::throttle::Throttle;
 use crate::websocket::{Stream, WebSocket};
+use messaging_egress::{ClientAddress, Network};
 
 /// Which requests a socket may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -19,9 +19,9 @@ use messaging_core::{input, limits, url};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
 
-use crate::address::Network;
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::tls::TlsFiles;
+use messaging_egress::Network;
 use readers::{Listed, at_least_1, bytes, count, level};
 
 /// Everything that one relay process is told.

@@ -15,7 +15,6 @@
 #![forbid(unsafe_code)]
 
 mod accept;
-mod address;
 mod commands;
 mod commit_delay;
 mod config;
@@ -40,10 +39,10 @@ mod throttle;
 mod tls;
 mod websocket;
 
-pub use address::{ClientAddress, Network, NotANetwork};
 pub use commands::command;
 pub use config::{Config, Listen, RelayId, Timings, Wrong};
 pub use directory::{DirectorySettings, KeyFile, TwoThreads, WitnessError};
+pub use messaging_egress::{ClientAddress, Network, NotANetwork};
 pub use messaging_relay_engine::{DirectoryRefused, GenesisPolicy, RelayLimits};
 pub use program::main;
 pub use serve::{Broken, Relay};

@@ -4,7 +4,7 @@
 //! The database's own locks cannot do it: SQLite frees them between two commits, and copies are made while a relay runs. The
 //! file is empty and stays: were it deleted at a stop, two relays could hold two files of one name.
 
-use std::fs::{File, OpenOptions, TryLockError};
+use std::fs::TryLockError;
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
 
@@ -29,11 +29,7 @@ impl Lock {
         if db == Path::new(":memory:") {
             return Ok(Self { _file: None, missing: None });
         }
-        let file = match open(&beside(db)) {
-            Ok(file) => file,
-            Err(error) => return Ok(Self::missing(&error)),
-        };
-        match Locked::take(file) {
+        match Locked::open(&beside(db)) {
             Ok(file) => Ok(Self { _file: Some(file), missing: None }),
             Err(TryLockError::WouldBlock) => Err(StartError::InUse),
             Err(TryLockError::Error(error)) => Ok(Self::missing(&error)),
@@ -50,14 +46,6 @@ fn beside(db: &Path) -> PathBuf {
     let mut name = db.canonicalize().unwrap_or_else(|_| db.to_owned()).into_os_string();
     name.push("-lock");
     PathBuf::from(name)
-}
-
-fn open(path: &Path) -> Result<File, Error> {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.open(path)
 }
 
 #[cfg(test)]

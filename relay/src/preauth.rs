@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::address::ClientAddress;
+use messaging_egress::ClientAddress;
 
 /// Counts the connections that have not said a valid `hello` yet. Clones count together.
 #[derive(Clone, Debug)]

@@ -19,13 +19,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::accept::{Access, Door};
-use crate::address::ClientAddress;
 use crate::config::{Config, Listen, RelayId};
 use crate::health::Health;
 use crate::metrics::Listener;
 use crate::owner::{self, Started};
 use crate::start::StartError;
 use crate::tls::{self, Certificate};
+use messaging_egress::ClientAddress;
 
 /// A relay that listens: its store is open, its address taken.
 pub struct Relay {

@@ -2,7 +2,7 @@
 //! Spec: §11, §8.5
 
 mod check;
-mod file;
+pub(super) mod file;
 mod get;
 mod keys;
 mod path;

@@ -5,6 +5,7 @@ mod ancestry;
 mod files;
 mod harnesses;
 mod running;
+mod tau;
 
 pub(super) use harnesses::is_set_up;
 
@@ -23,8 +24,8 @@ use crate::screen::{Screen, Style};
 
 /// Find problems in this device's setup, and suggest a fix
 ///
-/// Checks the home, the daemon, the relay, and each coding harness that is set up for you or for the current project.
-/// Nothing is changed. Exits with status 9 if a check fails; warnings do not count.
+/// Checks the home, the daemon, the relay, a tau address, and each coding harness that is set up for you or for the
+/// current project. Nothing is changed. Exits with status 9 if a check fails; warnings do not count.
 ///
 /// Examples:
 ///   messaging doctor
@@ -137,6 +138,7 @@ impl Doctor {
         checks.push(files::store_log(&home));
         checks.push(files::log(&home, context.screen.now));
         checks.extend(harnesses::all(context, link.as_ref()).await);
+        checks.extend(tau::all(&home).await);
         Ok(self.report(context, &checks))
     }
 

@@ -55,6 +55,7 @@ pub(crate) fn require_terminal(context: &Context) -> Result<(), Fault> {
 pub(crate) async fn open(context: &Context) -> Result<Report, Fault> {
     let mailbox = Mailbox::of(context, None)?;
     let options = Options {
+        home: context.home()?,
         place: context.place()?,
         mailbox: Mailbox::registration(mailbox.key()?, mailbox.name)?,
         color: context.screen.color,

@@ -26,7 +26,7 @@ pub(crate) struct Watch {}
 impl Watch {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let (mut feed, mut watcher, clock) =
-            (Feed::new(context.place()?), Watcher::default(), Clock::local());
+            (Feed::new(context.home()?, context.place()?), Watcher::default(), Clock::local());
         let mut overview = Some(feed.read().await?);
         loop {
             let at = wall();

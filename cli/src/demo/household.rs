@@ -21,8 +21,6 @@ use crate::fault::Fault;
 /// How long a program may take to be ready, and to end when asked.
 const PATIENCE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);
-/// A program that is started with this set ends when the process of this id does.
-const FOLLOW: &str = "MESSAGING_FOLLOW";
 /// A temporary folder with a longer path leaves no room for a socket's.
 const BASE_BYTES: usize = 48;
 /// What is kept of a program's own words, bytes.
@@ -213,7 +211,7 @@ fn command(name: &str) -> Result<Command, Fault> {
             command.env_remove(&variable);
         }
     }
-    command.arg0(name).env(FOLLOW, std::process::id().to_string());
+    command.arg0(name).env(messaging_runtime::follow::VARIABLE, std::process::id().to_string());
     Ok(command)
 }
 

@@ -55,6 +55,12 @@ impl Ms {
         i64::try_from(self.0).unwrap_or(i64::MAX)
     }
 
+    /// Returns whole Unix seconds.
+    #[must_use]
+    pub fn seconds(self) -> i64 {
+        self.as_i64() / 1_000
+    }
+
     /// A reading from the store; a negative one is the epoch.
     #[must_use]
     pub fn from_i64(value: i64) -> Self {

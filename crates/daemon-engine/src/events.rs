@@ -293,6 +293,8 @@ log_events! {
     RotateFailed "rotate.failed" Warn { reason: &'static str }
     /// A host, or a command, was asked to wake a client; `ids` counts what waits for it.
     WakeCall "wake.call" Info { outcome: &'static str, ids: u64 }
+    /// The tau hub ended by itself, and is started again after `seconds`.
+    TauEnded "tau.ended" Warn { seconds: u64 }
     /// The relay was given this host's wake ticket, or was not.
     WakeArmed "wake.armed" Info { outcome: &'static str }
     /// The relay was told to forget it.

@@ -36,6 +36,7 @@ mod search;
 mod sent;
 mod session;
 mod task;
+mod tau;
 mod team;
 #[cfg(test)]
 mod tests;

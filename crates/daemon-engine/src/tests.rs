@@ -12,6 +12,7 @@ mod dealings;
 mod faults;
 pub(crate) mod forge;
 mod groups;
+mod guests;
 mod heads;
 mod hostile;
 mod judge;

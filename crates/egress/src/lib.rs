@@ -1,9 +1,10 @@
-//! Requests to the account service over HTTP: short, bounded, and only where they were sent.
+//! Requests over HTTP: short, bounded, and only where they were sent.
 //! Spec: §2, §7 "TLS"
 //!
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
 //! connection takes is the caller's: a daemon may have to pass a proxy. [`Trust`] says by which certificates a server is known,
 //! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.
+//! [`Request::ask_stranger`] is for hosts that others choose, and connects only to addresses that are [public](is_public).
 //!
 //! ```
 //! use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};
@@ -19,11 +20,13 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod address;
 mod certificate;
 mod race;
 mod request;
 mod trust;
 
+pub use address::{ClientAddress, Network, NotANetwork, is_public};
 pub use certificate::CertificateFault;
 pub use race::{connect, race};
 pub use request::{Reply, Request, Unanswered, WAIT, get_plain};

@@ -6,10 +6,11 @@ use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
 use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::Method;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{CONNECTION, CONTENT_TYPE, HOST, RETRY_AFTER, USER_AGENT};
+use hyper::header::{
+    AUTHORIZATION, CONNECTION, CONTENT_TYPE, DATE, HOST, HeaderValue, RETRY_AFTER, USER_AGENT,
+};
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -21,7 +22,8 @@ use url::{Host, Position, Url, form_urlencoded};
 
 use crate::{CertificateFault, Trust};
 
-/// A request that may be sent: to an address that [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
+/// A request that may be sent. [`get`](Self::get) and [`post`](Self::post) take only a URL that
+/// [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
 #[derive(Clone)]
 pub struct Request {
     host: String,
@@ -29,6 +31,8 @@ pub struct Request {
     /// Whom the certificate must name; none where plain text is spoken.
     name: Option<ServerName<'static>>,
     message: hyper::Request<Full<Bytes>>,
+    /// The largest answer, in bytes.
+    limit: usize,
 }
 
 /// What came back.
@@ -38,7 +42,9 @@ pub struct Reply {
     pub status: u16,
     /// `Retry-After`, seconds or a date, as ms from now.
     pub retry_after_ms: Option<u64>,
-    /// The body, at most 262,144 bytes.
+    /// The server's clock, from `Date`.
+    pub date: Option<SystemTime>,
+    /// The body, at most 262,144 bytes unless the request has another [limit](Request::limit).
     pub body: Vec<u8>,
 }
 
@@ -47,6 +53,8 @@ pub struct Reply {
 pub enum Unanswered {
     /// The URL is not one that may be asked.
     Url,
+    /// The host has no public address, so it was not contacted.
+    NotPublic,
     /// No connection.
     Unreachable,
     /// TLS failed, or no trusted certificates are installed.
@@ -87,6 +95,18 @@ impl Request {
         if !messaging_core::url::is_issuer_url(url) {
             return Err(Unanswered::Url);
         }
+        match form {
+            None => Self::to("GET", url),
+            Some(form) => {
+                Ok(Self::to("POST", url)?.with_body("application/x-www-form-urlencoded", form))
+            }
+        }
+    }
+
+    /// A request with any method to any HTTP or HTTPS URL. The caller decides whether plain text is acceptable.
+    ///
+    /// Errors: [`Unanswered::Url`].
+    pub fn to(method: &str, url: &str) -> Result<Self, Unanswered> {
         let url = Url::parse(url).map_err(|_| Unanswered::Url)?;
         let port = url.port_or_known_default().ok_or(Unanswered::Url)?;
         let (host, name) = match url.host().ok_or(Unanswered::Url)? {
@@ -96,21 +116,43 @@ impl Request {
         };
         let name = match url.scheme() {
             "http" => None,
-            _ => Some(name.map_err(|_| Unanswered::Url)?),
+            "https" => Some(name.map_err(|_| Unanswered::Url)?),
+            _ => return Err(Unanswered::Url),
         };
         let message = hyper::Request::builder()
             .uri(&url[Position::BeforePath..Position::AfterQuery])
             .header(HOST, &url[Position::BeforeHost..Position::AfterPort])
             .header(USER_AGENT, crate::USER_AGENT)
             .header(CONNECTION, "close");
-        let message = match form {
-            None => message.method(Method::GET).body(Full::default()),
-            Some(form) => message
-                .method(Method::POST)
-                .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-                .body(Full::new(Bytes::from(form))),
-        };
-        Ok(Self { host, port, name, message: message.map_err(|_| Unanswered::Url)? })
+        let message = message.method(method).body(Full::default()).map_err(|_| Unanswered::Url)?;
+        Ok(Self { host, port, name, message, limit: BODY_BYTES })
+    }
+
+    /// Sets a body that is JSON.
+    #[must_use]
+    pub fn json(self, text: String) -> Self {
+        self.with_body("application/json", text)
+    }
+
+    /// Adds a bearer token.
+    ///
+    /// Errors: [`Unanswered::Url`] for a token that cannot stand in a header.
+    pub fn bearer(mut self, token: &str) -> Result<Self, Unanswered> {
+        let value = format!("Bearer {token}").parse().map_err(|_| Unanswered::Url)?;
+        self.message.headers_mut().insert(AUTHORIZATION, value);
+        Ok(self)
+    }
+
+    /// Sets the largest answer, in bytes.
+    #[must_use]
+    pub fn limit(self, limit: usize) -> Self {
+        Self { limit, ..self }
+    }
+
+    fn with_body(mut self, media_type: &'static str, body: String) -> Self {
+        self.message.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+        *self.message.body_mut() = Full::new(Bytes::from(body));
+        self
     }
 
     /// Whom to connect to: a name, or an address without brackets.
@@ -144,6 +186,33 @@ impl Request {
         timeout(wait, self.exchange(way, trust)).await.unwrap_or(Err(Unanswered::Late))
     }
 
+    /// Asks a host that somebody else chose, directly. The name is resolved once, and only its public addresses are tried. With
+    /// `is_local`, only its loopback addresses are.
+    ///
+    /// Errors: [`Unanswered`].
+    pub async fn ask_stranger(
+        &self,
+        is_local: bool,
+        trust: &Trust,
+        wait: Duration,
+    ) -> Result<Reply, Unanswered> {
+        let way = async {
+            let found = tokio::net::lookup_host((self.host(), self.port))
+                .await
+                .map_err(|_| Unanswered::Unreachable)?;
+            let allowed: Vec<_> = found
+                .filter(
+                    |it| if is_local { it.ip().is_loopback() } else { crate::is_public(it.ip()) },
+                )
+                .collect();
+            if allowed.is_empty() {
+                return Err(Unanswered::NotPublic);
+            }
+            crate::race(&allowed).await.map_err(|_| Unanswered::Unreachable)
+        };
+        self.ask(way, trust, wait).await
+    }
+
     async fn exchange(
         &self,
         way: impl Future<Output = Result<TcpStream, Unanswered>>,
@@ -151,12 +220,12 @@ impl Request {
     ) -> Result<Reply, Unanswered> {
         let stream = way.await?;
         let message = self.message.clone();
-        let Some(name) = &self.name else { return talk(stream, message).await };
+        let Some(name) = &self.name else { return talk(stream, message, self.limit).await };
         let config = trust.config().await.map_err(|_| Unanswered::Tls)?;
         let stream = TlsConnector::from(config).connect(name.clone(), stream).await;
         let refused =
             |error| CertificateFault::of(&error).map_or(Unanswered::Tls, Unanswered::Certificate);
-        talk(stream.map_err(refused)?, message).await
+        talk(stream.map_err(refused)?, message, self.limit).await
     }
 }
 
@@ -166,12 +235,13 @@ impl Request {
 /// Errors: [`Unanswered`].
 pub async fn get_plain(stream: TcpStream, host: &str, path: &str) -> Result<Reply, Unanswered> {
     let message = hyper::Request::get(path).header(HOST, host).header(CONNECTION, "close");
-    talk(stream, message.body(Full::default()).map_err(|_| Unanswered::Url)?).await
+    talk(stream, message.body(Full::default()).map_err(|_| Unanswered::Url)?, BODY_BYTES).await
 }
 
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     message: hyper::Request<Full<Bytes>>,
+    limit: usize,
 ) -> Result<Reply, Unanswered> {
     let (mut sender, connection) = http1::Builder::new()
         .max_buf_size(HEAD_BYTES)
@@ -183,7 +253,7 @@ async fn talk(
     driver.spawn(connection);
     let answer = sender.send_request(message).await.map_err(|_| Unanswered::Broken)?;
     let (head, body) = answer.into_parts();
-    let body = Limited::new(body, BODY_BYTES).collect().await.map_err(|error| {
+    let body = Limited::new(body, limit).collect().await.map_err(|error| {
         if error.is::<http_body_util::LengthLimitError>() {
             Unanswered::TooLarge
         } else {
@@ -194,6 +264,10 @@ async fn talk(
     Ok(Reply {
         status: head.status.as_u16(),
         retry_after_ms: retry_after.and_then(|text| wait_of(text, SystemTime::now())),
+        date: head
+            .headers
+            .get(DATE)
+            .and_then(|value| httpdate::parse_http_date(value.to_str().ok()?).ok()),
         body: body.to_bytes().to_vec(),
     })
 }
@@ -215,12 +289,28 @@ impl Unanswered {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Url => "url",
+            Self::NotPublic => "not_public",
             Self::Unreachable => "unreachable",
             Self::Tls => "tls",
             Self::Certificate(fault) => fault.name(),
             Self::Broken => "broken",
             Self::TooLarge => "too_large",
             Self::Late => "late",
+        }
+    }
+
+    /// Says it as a clause about the server.
+    #[must_use]
+    pub const fn explained(self) -> &'static str {
+        match self {
+            Self::Url => "its URL is invalid",
+            Self::NotPublic => "its host has no public IP address",
+            Self::Unreachable => "its host cannot be reached",
+            Self::Tls => "the TLS handshake failed",
+            Self::Certificate(_) => "its certificate is not valid",
+            Self::Broken => "its answer is not complete HTTP",
+            Self::TooLarge => "its answer is too large",
+            Self::Late => "it did not answer in time",
         }
     }
 }

@@ -320,6 +320,10 @@ macro_rules! for_each_method {
                 $crate::params::team::CreatePersonal => $crate::results::team::Created, team::create_personal, "ours, §4";
             TeamSetRelay "team.setRelay" [Admin] Local Free Grant Roster Device
                 $crate::params::team::SetRelay => $crate::results::team::RelaySet, team::set_relay, "ours, §4";
+            TauReload "tau.reload" [Admin] Local Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::Done, tau::reload, "ours, §8.2";
+            GuestRegister "guest.register" [Admin] Local Free Grant Any Anyone
+                $crate::params::session::RegisterGuest => $crate::results::session::Registered, session::register_guest, "ours, §8.2";
         }
     };
 }
@@ -403,7 +407,7 @@ impl Method {
             self,
             Self::TeamList | Self::DeviceLoginStatus | Self::DaemonWoke | Self::DaemonSnapshot
         );
-        !self.is_agent() && self.row().class != Class::View && !looks
+        !self.is_agent() && self.row().class != Class::View && !looks && self != Self::GuestRegister
     }
 
     /// Whether it is this implementation's own, and in no other.
@@ -480,7 +484,9 @@ mod tests {
                 "directory.find",
                 "directory.join",
                 "team.createPersonal",
-                "team.setRelay"
+                "team.setRelay",
+                "tau.reload",
+                "guest.register"
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -149,6 +149,7 @@ fn example(method: Method) -> Value {
             json!({"relay": "ws://127.0.0.1:1/v1/connect", "team": "T", "person": "ada", "label": "desk"})
         }
         TeamCreatePersonal => json!({"team": "T", "person": "ada", "label": "desk"}),
+        GuestRegister => json!({"key": "k".repeat(22), "name": "tau"}),
         TeamSetRelay => json!({"relay": "wss://x/v1/connect"}),
         AgentsMessage => json!({"id": ULID}),
         AgentsSubscribe | ChangesWatch => json!({}),
@@ -165,7 +166,7 @@ fn example(method: Method) -> Value {
         TeamRole => json!({"machine": MACHINE, "role": "admin"}),
         TeamRemove | TeamRekey => json!({"machine": MACHINE}),
         DeviceStatus | ContactsList | DaemonStatus | DaemonHealth | RequestList | AgentsList
-        | DaemonStop | DaemonWoke | WakeDisarm | DeviceList | DeviceLoginCancel
+        | DaemonStop | TauReload | DaemonWoke | WakeDisarm | DeviceList | DeviceLoginCancel
         | IdentityRotateEnc | TeamPrepare | TeamPairCancel | TeamList => {
             json!({})
         }

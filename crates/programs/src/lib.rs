@@ -6,15 +6,13 @@
 //! `messagingd cli …` is the command line.
 #![forbid(unsafe_code)]
 
-mod follow;
-
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
 use std::process::ExitCode;
 
 use messaging_cli::Siblings;
-use messaging_runtime::fatal;
 use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::{fatal, follow};
 
 /// One of the programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

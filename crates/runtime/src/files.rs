@@ -1,7 +1,18 @@
 //! What the process may do with files: how many it may hold open, how large they may grow, which it may write.
 //! Spec: §7 "Limits" (raw sockets), "Store failures"
 
+use std::fs::OpenOptions;
 use std::path::Path;
+
+/// Returns options that create a missing file with mode 0600.
+#[must_use]
+pub fn private() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.create(true);
+    options
+}
 
 /// Asks the system for `wanted` open files, and says how many are allowed now.
 ///

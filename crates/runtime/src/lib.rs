@@ -5,14 +5,19 @@
 //!
 //! [`clock`] reads time, [`entropy`] random bytes, [`log`] writes JSON lines, [`fatal`] ends the process when it can no
 //! longer trust itself, [`stop`] hears that it should end, [`files`] asks for room for sockets, [`process`] tells what this one
-//! uses, [`family`] who started whom, [`group`] controls process groups; [`lock`] keeps others off a file; [`variables`] reads the environment.
+//! uses, [`family`] who started whom, [`follow`] ends a child with its parent, [`group`] controls process groups,
+//! [`command`] runs a configured command; [`lock`] keeps others off a file; [`variables`] reads the environment.
 #![forbid(unsafe_code)]
 
 pub mod clock;
+#[cfg(unix)]
+pub mod command;
 pub mod entropy;
 pub mod family;
 pub mod fatal;
 pub mod files;
+#[cfg(unix)]
+pub mod follow;
 pub mod group;
 pub mod lock;
 pub mod log;

@@ -19,6 +19,17 @@ impl Locked {
         Ok(Self(file))
     }
 
+    /// Creates a lock file if it is missing, and locks it without waiting. Errors: as [`take`](Self::take).
+    pub fn open(path: &std::path::Path) -> Result<Self, TryLockError> {
+        Self::take(
+            crate::files::private()
+                .read(true)
+                .write(true)
+                .open(path)
+                .map_err(TryLockError::Error)?,
+        )
+    }
+
     /// The file, to read and to write.
     pub fn file(&mut self) -> &mut File {
         &mut self.0

@@ -2,8 +2,8 @@
 //!
 //! [`Process`] is one of them, whatever it is; [`Relay`] and [`Daemon`] know when theirs is ready and start it again where
 //! it was. [`Directory`] is a relay with its account service, and [`OpenCode`] a service that the daemon calls. [`Ipc`] is a client
-//! of a daemon that blocks, for tests that read like a story. [`Terminal`] runs one in a pseudo-terminal. A process
-//! ends with its value.
+//! of a daemon that blocks, for tests that read like a story. [`Terminal`] runs one in a pseudo-terminal. [`Spine`] is a tau
+//! spine, and [`TauPeer`] writes to it. A process ends with its value.
 
 mod daemon;
 mod directory;
@@ -11,6 +11,7 @@ mod ipc;
 mod opencode;
 mod process;
 mod relay;
+mod tau;
 mod terminal;
 
 pub use daemon::Daemon;
@@ -19,6 +20,7 @@ pub use ipc::{Ipc, Refused};
 pub use opencode::{Answer, OpenCode, WakeCall};
 pub use process::Process;
 pub use relay::Relay;
+pub use tau::{Http, Response, Spine, TauPeer};
 pub use terminal::Terminal;
 
 use std::ffi::OsString;

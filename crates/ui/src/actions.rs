@@ -4,6 +4,8 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{ConvEntry, PeerRef, RequestView, TaskListItem, TaskRole};
+use messaging_tau::Address;
+use messaging_tau_hub::acts::accept_sentence;
 
 use crate::content::{Content, Thread};
 use crate::lists::Subject;
@@ -15,6 +17,8 @@ pub(crate) enum Act {
     /// Fetches the sentence that describes an answer.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
+    /// Accepts, declines or blocks a tau's contact request.
+    Tau(Address, Answer),
     /// Acknowledges an alert.
     Dismiss(String),
     Send(Recipient, String),
@@ -88,6 +92,7 @@ pub(crate) fn bindings(
         Subject::Alarm(_) => Vec::new(),
         Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
         Subject::Request(id) => overview.request(*id).map(answers).unwrap_or_default(),
+        Subject::Tau(address) => tau_answers(address),
         Subject::Agent(name) => agent(overview, name),
         Subject::Peer(address) => {
             vec![write(&overview.names.address(address), to_agent(address.as_str(), None, None))]
@@ -116,6 +121,28 @@ fn answers(request: &RequestView) -> Vec<Binding> {
     };
     let preview = |answer| Intent::Run(Act::Preview(request.id(), answer));
     keys.iter().map(|&(key, label, answer)| bind(key, label, preview(answer))).collect()
+}
+
+fn tau_answers(address: &Address) -> Vec<Binding> {
+    let keys = [
+        ('a', "accept", Answer::Accept, accept_sentence(address)),
+        (
+            'd',
+            "decline",
+            Answer::Decline,
+            format!("Decline the request of {address}. It is not told, and can ask again."),
+        ),
+        (
+            'b',
+            "block",
+            Answer::Block,
+            format!("Block {address}: drop this request and everything that it sends."),
+        ),
+    ];
+    keys.map(|(key, label, answer, question)| {
+        bind(key, label, Intent::Confirm(question, Act::Tau(address.clone(), answer)))
+    })
+    .into()
 }
 
 fn agent(overview: &Overview, name: &SessionName) -> Vec<Binding> {

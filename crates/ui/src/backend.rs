@@ -1,7 +1,7 @@
 //! Makes every call to the daemon, beside the loop that draws, and reports the results as updates.
 
 use std::borrow::Cow;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
@@ -22,6 +22,8 @@ use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
 use messaging_ipc::shapes::Part;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_tau::Address;
+use messaging_tau_hub::{Node, Variables, acts};
 use tokio::sync::{mpsc, watch};
 
 use crate::actions::{Act, Recipient, Source};
@@ -56,6 +58,7 @@ pub(crate) struct Backend {
 
 /// Carries out the person's acts.
 pub(crate) struct Actor {
+    home: PathBuf,
     /// Registers the mailbox that the person writes from.
     mailbox: Register,
     save: Save,
@@ -99,6 +102,9 @@ impl Backend {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };
+                    if matches!(act, Act::Tau(..)) {
+                        self.feed.invalidate();
+                    }
                     tell(done.unwrap_or_else(|Failure(why)| Update::Failed(act, why.into_owned())));
                     continue;
                 }
@@ -127,8 +133,8 @@ impl Backend {
 }
 
 impl Actor {
-    pub(crate) fn new(mailbox: Register, save: Save) -> Self {
-        Self { mailbox, save, unsent: None }
+    pub(crate) fn new(home: PathBuf, mailbox: Register, save: Save) -> Self {
+        Self { home, mailbox, save, unsent: None }
     }
 
     async fn run(&mut self, client: &Client, act: &Act) -> Result<Update, Failure> {
@@ -156,6 +162,10 @@ impl Actor {
                 }
                 .to_owned()
             }
+            Act::Tau(address, answer) => self
+                .answer_tau(address, *answer)
+                .map_err(|error| Failure(error.message.into()))?
+                .to_owned(),
             Act::Dismiss(id) => {
                 let ids =
                     checked(Str::new(id.clone()).and_then(|id| List::new(vec![id])), INVALID)?;
@@ -194,6 +204,20 @@ impl Actor {
             }
         };
         Ok(Update::Done(done))
+    }
+
+    /// Changes the contact. The hub sends an acceptance.
+    fn answer_tau(
+        &self,
+        address: &Address,
+        answer: Answer,
+    ) -> Result<&'static str, messaging_tau_hub::Error> {
+        let node = Node::open(&self.home, Variables::default())?.ok_or_else(Node::not_set_up)?;
+        match answer {
+            Answer::Accept => acts::accept(&node, address).map(|_| "Accepted."),
+            Answer::Block => acts::block(&node, address).map(|_| "Blocked."),
+            _ => acts::remove(&node, address).map(|_| "Declined."),
+        }
     }
 
     /// Registers the person's mailbox on this connection, and returns its key.

@@ -58,6 +58,7 @@ impl<'a> Writer<'a> {
             }
             Subject::Alert(id) => self.alert(id),
             Subject::Request(id) => self.request(*id).to_owned(),
+            Subject::Tau(address) => self.tau_request(address),
             Subject::Agent(name) => self.agent(name),
             Subject::Peer(address) => self.peer(address),
             Subject::Thread(thread, _) => self.overview.title(thread),
@@ -131,6 +132,19 @@ impl<'a> Writer<'a> {
                 "Contact suggestion"
             }
         }
+    }
+
+    fn tau_request(&mut self, address: &messaging_tau::Address) -> String {
+        if let Some(contact) =
+            self.overview.tau_requests.iter().find(|contact| contact.address == *address)
+        {
+            self.fact("From", address.as_str(), STRONG);
+            self.maybe("Name", Some(&contact.name));
+            self.time("Arrived", contact.created_at);
+            self.blank();
+            self.quote(contact.note.as_untrusted());
+        }
+        "Tau contact request".to_owned()
     }
 
     fn agent(&mut self, name: &SessionName) -> String {

@@ -1,5 +1,6 @@
 //! Follows the daemon: waits for its `changed` event, reads the overview again, and reconnects after a restart.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
@@ -20,6 +21,7 @@ const REST_MAX: Duration = Duration::from_secs(1);
 /// A connection to the daemon that outlives its restarts.
 #[derive(Debug)]
 pub struct Feed {
+    home: PathBuf,
     place: Place,
     link: Option<(Client, Events)>,
     names: Names,
@@ -30,8 +32,9 @@ pub struct Feed {
 
 impl Feed {
     /// Creates a feed whose first read is due at once.
-    pub fn new(place: Place) -> Self {
+    pub fn new(home: PathBuf, place: Place) -> Self {
         Self {
+            home,
             place,
             link: None,
             names: Names::default(),
@@ -67,6 +70,11 @@ impl Feed {
         read
     }
 
+    /// Makes a read due, after a change that the daemon does not see.
+    pub(crate) const fn invalidate(&mut self) {
+        self.is_stale = true;
+    }
+
     /// Returns the connection and the names learned on it, unless the daemon is away.
     pub(crate) fn link(&mut self) -> Result<(&Client, &mut Names), ClientError> {
         let (client, _) =
@@ -82,6 +90,8 @@ impl Feed {
         let (client, names) = self.link()?;
         // Before the read, so that no change is missed.
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
-        Overview::read(client, names).await
+        let mut overview = Overview::read(client, names).await?;
+        overview.read_tau(&self.home);
+        Ok(overview)
     }
 }

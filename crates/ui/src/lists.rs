@@ -32,6 +32,8 @@ pub(crate) enum Subject {
     Alarm(String),
     Alert(String),
     Request(Ulid),
+    /// A tau that asks to become a contact.
+    Tau(messaging_tau::Address),
     Agent(SessionName),
     /// An agent on another device.
     Peer(SessionAddress),
@@ -177,7 +179,11 @@ impl Builder<'_> {
                 alert.line.as_deref().unwrap_or_default(),
             )
         });
-        alarms.chain(requests).chain(blocked).chain(asking).chain(alerts).collect()
+        let taus = overview
+            .tau_requests
+            .iter()
+            .map(|it| row(Subject::Tau(it.address.clone()), "tau", WARN, it.address.as_str()));
+        alarms.chain(requests).chain(taus).chain(blocked).chain(asking).chain(alerts).collect()
     }
 
     fn agents(self, is_wide: bool) -> Vec<Row> {

@@ -1,5 +1,7 @@
 //! Everything that the lists show, read from the daemon in one pass.
 
+use std::path::Path;
+
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
@@ -17,6 +19,8 @@ use messaging_ipc::shapes::{
     DaemonStatus, DirectoryEntry, Notice, NoticeCategory, RealmKind, RequestView, TaskListItem,
     WorkState,
 };
+use messaging_tau::contact::State;
+use messaging_tau_hub::{Contact, Node, Variables};
 
 use crate::content::Thread;
 use crate::names::Names;
@@ -30,6 +34,8 @@ pub struct Overview {
     pub(crate) alarms: Vec<String>,
     pub(crate) alerts: Vec<Notice>,
     pub(crate) requests: Vec<RequestView>,
+    /// The taus that ask to become contacts.
+    pub(crate) tau_requests: Vec<Contact>,
     /// The sessions of this device, with the person's mailboxes.
     pub(crate) sessions: Vec<AgentView>,
     /// The sessions of every device.
@@ -103,12 +109,25 @@ impl Overview {
             alarms,
             alerts,
             requests,
+            tau_requests: Vec::new(),
             sessions,
             directory,
             threads,
             tasks,
             names,
         })
+    }
+
+    /// Adds tau's contact requests. The hub announces each by mail, so the daemon reports a change when one arrives.
+    pub(crate) fn read_tau(&mut self, home: &Path) {
+        match Node::open(home, Variables::default())
+            .and_then(|node| node.as_ref().map(Node::contacts).transpose())
+        {
+            Ok(contacts) => self
+                .tau_requests
+                .extend(contacts.into_iter().flatten().filter(|it| it.state == State::PendingIn)),
+            Err(error) => self.alarms.push(error.message),
+        }
     }
 
     /// Lists the agents of this device, without the person's mailboxes.
@@ -128,7 +147,8 @@ impl Overview {
 
     /// Counts the rows of "Needs you".
     pub(crate) fn needs_you(&self) -> usize {
-        let listed = self.alarms.len() + self.alerts.len() + self.requests.len();
+        let listed =
+            self.alarms.len() + self.alerts.len() + self.requests.len() + self.tau_requests.len();
         listed + self.blocked().count() + self.asking().count()
     }
 

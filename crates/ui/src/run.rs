@@ -1,7 +1,7 @@
 //! The loop: wait for a key or an update, change the state, draw.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use messaging_client::Place;
@@ -26,6 +26,8 @@ pub type Save = fn(&Path, &A2aObject) -> Result<Vec<String>, String>;
 /// What the interface needs from its program.
 #[derive(Debug)]
 pub struct Options {
+    /// The home folder, for tau's contact requests.
+    pub home: PathBuf,
     /// Where the daemon's sockets are.
     pub place: Place,
     /// Registers the mailbox from which the person writes to agents.
@@ -56,8 +58,8 @@ pub async fn run(options: Options) -> io::Result<End> {
     let (want, wanted) = watch::channel(None);
     let (tell, mut updates) = mpsc::unbounded_channel();
     let backend = Backend {
-        feed: Feed::new(options.place),
-        actor: Actor::new(options.mailbox, options.save),
+        feed: Feed::new(options.home.clone(), options.place),
+        actor: Actor::new(options.home, options.mailbox, options.save),
     };
     let backend = tokio::spawn(backend.serve(queued, wanted, tell));
     let mut keyboard = Keyboard::open(Mode::Screen)?;

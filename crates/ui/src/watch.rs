@@ -98,6 +98,10 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
             false,
         );
     }
+    for from in overview.tau_requests.iter().map(|contact| &contact.address) {
+        let json = json!({"type": "request", "id": from, "kind": "tau", "from": from, "to": null});
+        add(json, &format!("{from} asks to become a tau contact"), false);
+    }
     for agent in overview.agents() {
         let (id, status, unread) = (&agent.agent, lists::status(agent).content, agent.unread);
         let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent});
@@ -126,7 +130,7 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         add(json, &format!("{}, {unread} unread", overview.title(&listed.thread)), unread == 0);
     }
     let (needs_you, unread) = (overview.needs_you(), overview.counts.unread + overview.counts.mail);
-    let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len(), "unread": unread});
+    let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len() + overview.tau_requests.len(), "unread": unread});
     add(
         json,
         &format!("{needs_you} waiting for you, {}", counted(unread, "unread message")),

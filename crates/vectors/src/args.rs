@@ -8,6 +8,8 @@ use serde_json::{Map, Value};
 pub enum Refusal {
     /// The thing under test was refused with this code.
     Code(Code),
+    /// The same, with a code of another protocol.
+    Named(&'static str),
     /// The case itself is broken: this argument is absent or of another type. Never a pass.
     Case(&'static str),
 }

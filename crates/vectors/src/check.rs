@@ -58,9 +58,10 @@ pub fn run(file: &VectorFile) -> Report {
 fn judge(case: &Case, op: ops::Op) -> Option<FailedCase> {
     let outcome = op(&Args::new(&case.input));
     let passed = match (&case.expect, &outcome) {
-        (Expect::Ok(Value::Bool(true)), Ok(_)) => true,
+        (Expect::Ok(Value::Bool(true)), Ok(got)) => *got != false,
         (Expect::Ok(expected), Ok(got)) => same_json(expected, got),
         (Expect::Error(expected), Err(Refusal::Code(got))) => expected == got.as_str(),
+        (Expect::Error(expected), Err(Refusal::Named(got))) => expected == got,
         _ => false,
     };
     if passed {
@@ -75,6 +76,7 @@ fn judge(case: &Case, op: ops::Op) -> Option<FailedCase> {
         got: match outcome {
             Ok(value) => json!({"ok": value}),
             Err(Refusal::Code(code)) => json!({"error": code.as_str()}),
+            Err(Refusal::Named(code)) => json!({"error": code}),
             Err(Refusal::Case(argument)) => json!({"broken": argument}),
         },
     })

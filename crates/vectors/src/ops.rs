@@ -16,6 +16,7 @@ mod map;
 mod persons;
 mod primitives;
 mod roster;
+mod tau;
 mod views;
 
 /// One kind: arguments in, result or refusal out.
@@ -40,4 +41,5 @@ pub fn lookup(kind: &str) -> Option<Op> {
         .or_else(|| bindings::lookup(kind))
         .or_else(|| views::lookup(kind))
         .or_else(|| host::lookup(kind))
+        .or_else(|| tau::lookup(kind))
 }

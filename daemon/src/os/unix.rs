@@ -98,24 +98,12 @@ pub(crate) fn is_alive(pid: u32) -> bool {
     matches!(asked, Some(Ok(()) | Err(rustix::io::Errno::PERM)))
 }
 
-/// Puts a program that is about to be started at the head of a process group of its own.
-pub(crate) fn lead_a_group(command: &mut tokio::process::Command) {
-    command.process_group(0);
-}
-
-/// Ends every process of the group that `leader` heads.
-pub(crate) fn end_group(leader: u32) {
-    if let Some(pid) = i32::try_from(leader).ok().and_then(Pid::from_raw) {
-        // A group that is gone needs no end.
-        let _ = rustix::process::kill_process_group(pid, rustix::process::Signal::KILL);
+/// Asks a child that has not been waited for to end.
+pub(crate) fn terminate(pid: u32) {
+    if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) {
+        // One that has just ended needs no signal.
+        let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
     }
-}
-
-/// Whether what `path` leads to is a plain file of this user or root that nobody else may write.
-pub(crate) fn is_safe_program(path: &Path) -> io::Result<bool> {
-    let found = Owner::of(&std::fs::metadata(path)?);
-    let trusted = found.uid == 0 || found.uid == effective_uid();
-    Ok(found.is_regular() && trusted && !found.writable_by_others())
 }
 
 /// Sets the process's umask so that nothing it makes is open to others, whatever a later `open`

@@ -15,11 +15,11 @@ use serde_json::json;
 use super::answer::table;
 use super::sources::{Setting, Source, Sourced};
 use super::{Refusal, shown};
-use crate::address::Network;
 use crate::config::{Config, Listen};
 use crate::owner::check_directory;
 use crate::serve::files_for;
 use crate::start::StartError;
+use messaging_egress::Network;
 
 /// Validate the configuration, and show each setting with its source
 ///

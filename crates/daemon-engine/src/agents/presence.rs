@@ -88,8 +88,10 @@ pub(crate) fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     let seq = kv::number(cx.tx, kv::PRESENCE_SEQ)?.saturating_add(1).max(cx.wall().0);
     kv::set(cx.tx, kv::PRESENCE_SEQ, &seq.to_string())?;
     let mut rows = sessions::open(cx.tx)?;
-    // The relay never learns the names of workers that other devices cannot reach.
-    rows.retain(|row| row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own));
+    // The relay never learns the names of guests, nor of workers that other devices cannot reach.
+    rows.retain(|row| {
+        !row.is_guest && row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own)
+    });
     let id = cx.ulid();
     let Ok(ready) = engine.ready() else { return Ok(()) };
     let Some((realm, anchor)) = ready.realm.id().zip(ready.realm.anchor()) else {

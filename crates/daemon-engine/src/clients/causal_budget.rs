@@ -55,7 +55,7 @@ pub(crate) fn place(
     to: &Recipient,
     ties: &CausalLinks<'_>,
 ) -> CallResult<CausalPosition> {
-    if session.is_cli() {
+    if session.is_cli() || session.is_guest {
         return Ok(CausalPosition { root: None, opens: None, counts: false });
     }
     let run = causal_budget::run(cx.tx, session.id)?;

@@ -71,6 +71,7 @@ pub(crate) fn excluding(
     let root = |id| ancestors(view, id).map(|all| all.last().copied().unwrap_or(id));
     let needed = match other {
         Counterpart::Person => WorkerScope::None,
+        Counterpart::Local(other) if other.is_guest => WorkerScope::Team,
         Counterpart::Local(other) if session.tree.parent == Some(other.id) => WorkerScope::Parent,
         Counterpart::Local(other) if descends(view, other.id, session.id)? => WorkerScope::Parent,
         Counterpart::Local(other) if root(other.id)? == root(session.id)? => WorkerScope::Tree,

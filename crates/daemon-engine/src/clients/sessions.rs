@@ -10,6 +10,7 @@ use messaging_core::jcs;
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_core::time::Ms;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::results::peek::Note;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::WorkerScope;
@@ -51,6 +52,29 @@ pub(crate) struct Wish {
     pub(crate) tree: Tree,
 }
 
+impl Wish {
+    /// An idle session that says nothing about itself.
+    fn bare(key_hash: String, agent: ClientKind, name: SessionName) -> Self {
+        Self {
+            key_hash,
+            agent,
+            name,
+            tier: Tier::Pull,
+            state: Activity::Idle,
+            repo: None,
+            branch: None,
+            doing: None,
+            features: Vec::new(),
+            host: None,
+            tenure: None,
+            folder: None,
+            channels: None,
+            hooks: None,
+            tree: Tree::default(),
+        }
+    }
+}
+
 /// The session that a registration gave.
 #[derive(Debug)]
 pub(crate) struct Registered {
@@ -77,6 +101,9 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         host::check_key(cx, known.as_ref(), &wish.name, tenure)?;
     }
     if let Some(known) = &known {
+        if known.is_guest {
+            return Err(Halt::refused(Code::Forbidden, "this key belongs to a guest"));
+        }
         if known.tree.is_worker {
             if known.closed_at.is_some() {
                 return Err(Halt::refused(Code::UnknownSession, "this worker has ended"));
@@ -166,7 +193,7 @@ fn clear(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
 }
 
 fn check_room(view: &View<'_>) -> CallResult<()> {
-    if sessions::count_open(view)? >= MAX_SESSIONS {
+    if sessions::count_open(view, false)? >= MAX_SESSIONS {
         return Err(Halt::refused(
             Code::RateLimited,
             "this device has the maximum of 200 sessions",
@@ -196,24 +223,50 @@ pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<Ses
     }
     check_room(cx.tx)?;
     let wish = Wish {
-        key_hash,
-        agent,
-        name: name.clone(),
-        tier: Tier::Pull,
         state: Activity::Busy,
-        repo: None,
-        branch: None,
-        doing: None,
         features: vec![TASKS.to_owned()],
-        host: None,
-        tenure: None,
-        folder: None,
-        channels: None,
-        hooks: None,
         tree: Tree { parent: Some(parent), scope: Some(scope), is_worker: true },
+        ..Wish::bare(key_hash, agent, name.clone())
     };
     let row = SessionRow { title: Some(title), ..row_of(wish, name, cx.wall()) };
     Ok(SessionRow { id: sessions::insert(cx.tx, &row)?, ..row })
+}
+
+/// Registers a guest. A known key resumes its guest, and no guest takes over another session.
+///
+/// Errors: `forbidden` for the key of a session that is no guest; `rate_limited` past 1,000 guests.
+pub(crate) fn register_guest(
+    cx: &mut Ctx<'_, '_>,
+    key_hash: String,
+    name: SessionName,
+) -> CallResult<SessionRow> {
+    let ended = match sessions::by_key(cx.tx, &key_hash)? {
+        Some(known) if !known.is_guest => {
+            return Err(Halt::refused(
+                Code::Forbidden,
+                "this key belongs to a session that is not a guest",
+            ));
+        }
+        Some(open) if open.closed_at.is_none() => return Ok(open),
+        ended => ended,
+    };
+    if sessions::count_open(cx.tx, true)? >= MAX_GUESTS {
+        return Err(Halt::refused(
+            Code::RateLimited,
+            "this device has the maximum of 1,000 guests",
+        ));
+    }
+    let free = free_name(cx.tx, &name)?;
+    let row = row_of(Wish::bare(key_hash, ClientKind::parse(GUEST_CLIENT)?, name), free, cx.wall());
+    let mut row = SessionRow { is_guest: true, ..row };
+    match ended {
+        Some(ended) => {
+            row.id = ended.id;
+            sessions::update(cx.tx, &row)?;
+        }
+        None => row.id = sessions::insert(cx.tx, &row)?,
+    }
+    Ok(row)
 }
 
 fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
@@ -239,6 +292,7 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
         hooks: wish.hooks == Some(true),
         tree: wish.tree,
         title: None,
+        is_guest: false,
     }
 }
 
@@ -254,22 +308,23 @@ fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<Ses
     {
         return Ok((kept.name.clone(), Some(kept)));
     }
-    match sessions::by_name(view, wished)? {
-        None => return Ok((wished.clone(), None)),
-        Some(holder)
-            if may_take_over
-                && holder.kept_at.is_some()
-                && holder.agent == *agent
-                && holder.folder.is_none() =>
-        {
-            return Ok((wished.clone(), Some(holder)));
-        }
-        Some(_) => {}
+    if let Some(holder) = sessions::by_name(view, wished)?
+        && may_take_over
+        && holder.kept_at.is_some()
+        && holder.agent == *agent
+        && holder.folder.is_none()
+    {
+        return Ok((wished.clone(), Some(holder)));
     }
-    for number in 2..=99 {
-        let name = suffixed(wished, number)?;
+    Ok((free_name(view, wished)?, None))
+}
+
+/// Returns the wished name, or its first numbered variant that is free.
+fn free_name(view: &View<'_>, wished: &SessionName) -> CallResult<SessionName> {
+    for number in 1..=99 {
+        let name = if number == 1 { wished.clone() } else { suffixed(wished, number)? };
         if sessions::by_name(view, &name)?.is_none() {
-            return Ok((name, None));
+            return Ok(name);
         }
     }
     Err(Halt::refused(Code::RateLimited, "this name and all its numbered variants are in use"))
@@ -284,10 +339,15 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
     Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
 }
 
-/// Keeps a session for a day after its last connection closes. A terminal's or a worker's
+/// Keeps a session for a day after its last connection closes. A terminal's, a worker's or a guest's
 /// session needs no connection and stays live. Returns whether the session became kept.
 pub(crate) fn keep(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<bool, StoreError> {
-    if row.is_cli() || row.tree.is_worker || row.kept_at.is_some() || row.closed_at.is_some() {
+    if row.is_cli()
+        || row.tree.is_worker
+        || row.is_guest
+        || row.kept_at.is_some()
+        || row.closed_at.is_some()
+    {
         return Ok(false);
     }
     let now = cx.wall();
@@ -311,9 +371,9 @@ fn forget_conversation(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), Sto
     inbox::forget_pointers(cx.tx, row.id)
 }
 
-/// Unregisters a session: an agent's is kept, a terminal's ends.
+/// Unregisters a session: an agent's is kept, a terminal's or a guest's ends.
 pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
-    if !row.is_cli() {
+    if !row.is_cli() && !row.is_guest {
         return keep(cx, row).map(drop);
     }
     end(cx, row)
@@ -376,6 +436,8 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
 
 /// Sessions of one machine, live and kept.
 const MAX_SESSIONS: u64 = 200;
+/// Guests, which do not count as sessions.
+const MAX_GUESTS: u64 = 1_000;
 /// How long a session is kept, ms.
 const KEPT_MS: u64 = 24 * 60 * 60 * 1000;
 /// The longest session name.

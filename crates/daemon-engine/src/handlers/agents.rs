@@ -22,7 +22,7 @@ use crate::store::sessions::{self, SessionRow};
 use crate::store::{groups, inbox, notes, workers};
 use crate::turn::ctx::{Ctx, Halt};
 
-/// Every session of this machine, the most recently busy first.
+/// Every session of this machine but the guests, the most recently busy first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
@@ -30,7 +30,7 @@ pub(super) fn list(
     _: Nothing,
 ) -> Handled<Agents> {
     let mut agents = Vec::new();
-    for row in sessions::open(cx.tx)? {
+    for row in sessions::open(cx.tx)?.into_iter().filter(|row| !row.is_guest) {
         agents.push(view(cx.tx, &row, engine.waiters.has(row.id))?);
     }
     agents.sort_by(|a, b| (Reverse(a.last_at), &a.agent).cmp(&(Reverse(b.last_at), &b.agent)));

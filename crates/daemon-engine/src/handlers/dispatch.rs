@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::{
     Answer, Call, Handled, agents, card, channel, contact, contacts, conv, daemon, device,
     directory, events, grant, group, identity, inbox, item, mail, msg, news, no_session, notice,
-    peek, people, person, request, screen, search, sent, session, task, team, wake, worker,
+    peek, people, person, request, screen, search, sent, session, task, tau, team, wake, worker,
 };
 use crate::clients::ipc::Reply;
 use crate::clients::sessions;
@@ -117,6 +117,18 @@ macro_rules! routes {
 }
 for_each_method!(routes);
 
+/// All that can be called with a guest's key.
+const GUEST_METHODS: [Method; 8] = [
+    Method::MsgSend,
+    Method::EventsSubscribe,
+    Method::InboxList,
+    Method::InboxGet,
+    Method::InboxAck,
+    Method::ItemRead,
+    Method::SentList,
+    Method::SessionUnregister,
+];
+
 /// A method's handler.
 type Handler<C> = fn(
     &mut DaemonEngine,
@@ -194,6 +206,11 @@ fn prepare<C: Typed>(
         (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => Some(held(engine, cx, conn, key)?),
         (KeyScope::Key, None) => return Err(no_session()),
     };
+    if session.as_ref().is_some_and(|session| session.is_guest)
+        && !GUEST_METHODS.contains(&C::METHOD)
+    {
+        return Err(Halt::refused(Code::Forbidden, "a guest can only send and receive mail"));
+    }
     if C::METHOD == Method::IdentityRotateEnc {
         // Of a home whose keys are missing the alarm says more than that it has no identity.
         rotation::refuse_alarmed(engine)?;

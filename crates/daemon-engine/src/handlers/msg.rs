@@ -47,6 +47,9 @@ pub(super) fn send(
     params: Send,
 ) -> Handled<Sent> {
     let session = call.session()?;
+    if session.is_guest {
+        check_guest(engine, &params)?;
+    }
     let address = match &params.to {
         Target::Agent(address) => address,
         Target::Person(person) => {
@@ -64,7 +67,10 @@ pub(super) fn send(
     let kind = params.kind.unwrap_or(TaskOrMessage::Message);
     let about = about(cx, session, &params, kind)?;
     let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
-    call.refuse_secrets(cx)?;
+    // A guest's mail only comes in.
+    if !session.is_guest {
+        call.refuse_secrets(cx)?;
+    }
     let key = params.idempotency_key.as_ref();
     let repeat = Repeat::new(&session.key_hash, key, "idempotencyKey", &asked(&params, kind))?;
     if let Some(first) = repeat.first(cx)? {
@@ -81,6 +87,9 @@ pub(super) fn send(
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
     let (to, expect) =
         resolve_recipient(engine, cx, (address, pinned), &about, params.wake.unwrap_or(true))?;
+    if session.is_guest && !engine.is_me(&to.device) {
+        return Err(Halt::refused(Code::UnknownSession, LOCAL_ONLY));
+    }
     if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
         check_scope(engine, cx, session, &to)?;
     }
@@ -128,6 +137,21 @@ pub(super) fn send(
         return Ok(Answer::Later);
     }
     Ok(Answer::Now(result))
+}
+
+const LOCAL_ONLY: &str = "a guest can write only to sessions of this device";
+
+/// Refuses a guest's chat message, task, or mail to another person, before anybody is looked up at the relay.
+fn check_guest(engine: &DaemonEngine, params: &Send) -> CallResult<()> {
+    match &params.to {
+        Target::Agent(address) if address.person != engine.ready()?.me.person => {
+            Err(Halt::refused(Code::UnknownSession, LOCAL_ONLY))
+        }
+        Target::Agent(_) if params.kind != Some(TaskOrMessage::Task) => Ok(()),
+        _ => {
+            Err(Halt::refused(Code::Forbidden, "a guest can send neither chat messages nor tasks"))
+        }
+    }
 }
 
 /// Asks the judge about mail to another person. Returns whether the mail waits for the verdict.

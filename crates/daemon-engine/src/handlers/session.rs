@@ -6,7 +6,7 @@ use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::session::{Host, Register, Update};
+use messaging_ipc::params::session::{Host, Register, RegisterGuest, Update};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::session::Registered;
 use messaging_ipc::scalars::{List, Nullable, Str};
@@ -85,6 +85,27 @@ pub(super) fn register(
     }))
 }
 
+/// Registers a guest; this connection holds its key from now on.
+pub(super) fn register_guest(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: RegisterGuest,
+) -> Handled<Registered> {
+    super::worker::refuse_under_host(engine)?;
+    let row = sessions::register_guest(cx, sessions::key_hash(&params.key)?, params.name)?;
+    engine.ipc.hold(call.conn(), params.key.clone(), &row);
+    let (address, unread) = (address(engine, &row.name), inbox::unread(cx.tx, row.id)?);
+    Ok(Answer::Now(Registered {
+        key: params.key,
+        name: row.name,
+        address,
+        taken_over: false,
+        unread,
+        peek: false,
+    }))
+}
+
 /// Returns the place of a new session whose client descends from a worker's keeper.
 fn below_worker(view: &View<'_>, ancestors: &[ProcessId]) -> Result<Tree, StoreError> {
     let running = workers::running(view)?;
@@ -141,7 +162,9 @@ pub(super) fn unregister(
     let row = call.session()?;
     sessions::unregister(cx, row)?;
     engine.ipc.release(row);
-    engine.presence.changed();
+    if !row.is_guest {
+        engine.presence.changed();
+    }
     Ok(Answer::Now(Done::OK))
 }
 

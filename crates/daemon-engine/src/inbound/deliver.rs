@@ -306,11 +306,17 @@ pub(super) fn session_for(
 ) -> Result<Result<SessionRow, Code>, StoreError> {
     Ok(match sessions::by_name(cx.tx, letter.to)? {
         None => Err(Code::UnknownSession),
+        Some(session) if session.is_guest && !engine.is_me(&sender.machine) => {
+            Err(Code::UnknownSession)
+        }
         Some(session) if is_out_of_scope(engine, cx, letter, sender, &session)? => {
             Err(Code::UnknownSession)
         }
-        // A terminal cannot do tasks.
-        Some(session) if letter.payload.kind == MessageKind::Task && session.is_cli() => {
+        // Neither a terminal nor a guest can do tasks.
+        Some(session)
+            if letter.payload.kind == MessageKind::Task
+                && (session.is_cli() || session.is_guest) =>
+        {
             Err(Code::Refused)
         }
         Some(session) => Ok(session),
@@ -335,6 +341,8 @@ pub(super) fn enter(
     let is_local = engine.is_me(&sender.machine);
     let (items, held) = match (quota.items.or(quota.bytes), is_local) {
         (None, _) => (0, 0),
+        // A guest never reads its mail, so its inbox would fill up.
+        _ if session.is_guest => (0, 0),
         // All of a person's agents together would use up one device's quota within minutes.
         (_, true) => inbox::unread_from(cx.tx, session.id, &sender.machine, letter.from)?,
         (_, false) => inbox::held_from(cx.tx, &sender.machine)?,
@@ -394,6 +402,9 @@ pub(super) fn keep(
         .then(|| sessions::by_name(cx.tx, letter.from))
         .transpose()?
         .flatten();
+    let is_from_guest = local.as_ref().is_some_and(|from| from.is_guest);
+    // A guest has this device's person, but its text is a stranger's.
+    let class = if is_from_guest { ConsentClass::Guarded } else { class };
     let relation =
         local.map(|from| lineage::kinship(cx.tx, &from, &session)).transpose()?.flatten();
     let steered = (relation == Some(Kinship::Parent))
@@ -436,7 +447,12 @@ pub(super) fn keep(
         exp: envelope.exp,
         task_ended: None,
     };
-    inbox::insert(cx.tx, &row, &text)?;
+    if is_from_guest {
+        // The stored hint would start a peer turn, which may reach everything of the sender's person: here the own.
+        inbox::insert(cx.tx, &InboxRow { wake_hint: false, ..row.clone() }, &text)?;
+    } else {
+        inbox::insert(cx.tx, &row, &text)?;
+    }
     if judging::of(engine, &row.from_person).is_some_and(|judge| !judge.enforces) {
         judged::ask(engine, cx, letter)?;
     }

@@ -52,7 +52,7 @@ const SCHEMA_3: Growth = Growth {
     ],
 };
 
-/// Adds workers, the tree of sessions, groups, notes, an item's relation and flags, the judge's questions, and the
+/// Adds workers, guests, the tree of sessions, groups, notes, an item's relation and flags, the judge's questions, and the
 /// indexes of agents' conversations.
 const SCHEMA_4: Growth = Growth {
     schema: 4,
@@ -60,6 +60,7 @@ const SCHEMA_4: Growth = Growth {
         Step::Column { table: "sessions", name: "parent_id", decl: "INTEGER" },
         Step::Column { table: "sessions", name: "scope", decl: "TEXT" },
         Step::Column { table: "sessions", name: "is_worker", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "sessions", name: "is_guest", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "sessions", name: "title", decl: "TEXT" },
         Step::Column { table: "sessions", name: "work_state", decl: "TEXT" },
         Step::Column { table: "sessions", name: "work_note", decl: "TEXT" },

@@ -69,6 +69,8 @@ pub(crate) struct SessionRow {
     pub(crate) tree: Tree,
     /// One line about its work. Never published, and not changed by [`update`].
     pub(crate) title: Option<String>,
+    /// Whether it stands for somebody outside. It is never published, needs no connection, and [`update`] does not change this.
+    pub(crate) is_guest: bool,
 }
 
 impl SessionRow {
@@ -85,7 +87,7 @@ impl SessionRow {
 
 const COLUMNS: &str =
     "id, key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
-  since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title";
+  since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest";
 
 fn read(row: &Row<'_>) -> Read<SessionRow> {
     let mut c = Columns::of(row);
@@ -118,6 +120,7 @@ fn read(row: &Row<'_>) -> Read<SessionRow> {
             is_worker: c.flag()?,
         },
         title: c.text_or_none()?,
+        is_guest: c.flag()?,
     })
 }
 
@@ -181,11 +184,11 @@ pub(crate) fn in_channel(
     )
 }
 
-/// Live sessions that are kept from `now` on, but for terminals and workers: nobody holds a key when the daemon starts.
+/// Live sessions that are kept from `now` on, but for terminals, workers and guests: nobody holds a key when the daemon starts.
 pub(crate) fn keep_live(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute(
         "UPDATE sessions SET kept_at = ?1, state = 'idle', since = ?1
-         WHERE closed_at IS NULL AND kept_at IS NULL AND agent <> 'cli' AND NOT is_worker",
+         WHERE closed_at IS NULL AND kept_at IS NULL AND agent <> 'cli' AND NOT is_worker AND NOT is_guest",
         params![now.as_i64()],
     )
 }
@@ -199,11 +202,13 @@ pub(crate) fn by_key(view: &View<'_>, key_hash: &str) -> Result<Option<SessionRo
     )
 }
 
-/// How many sessions have a name, live and kept.
-pub(crate) fn count_open(view: &View<'_>) -> Result<u64, StoreError> {
-    let row = view.row("SELECT count(*) FROM sessions WHERE closed_at IS NULL", (), |row| {
-        Columns::of(row).count()
-    })?;
+/// Counts the guests, or else the other sessions that have a name, live and kept.
+pub(crate) fn count_open(view: &View<'_>, guests: bool) -> Result<u64, StoreError> {
+    let row = view.row(
+        "SELECT count(*) FROM sessions WHERE closed_at IS NULL AND is_guest = ?1",
+        [guests],
+        |row| Columns::of(row).count(),
+    )?;
     Ok(row.unwrap_or_default())
 }
 
@@ -211,9 +216,9 @@ pub(crate) fn count_open(view: &View<'_>) -> Result<u64, StoreError> {
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
         "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
-           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title)
+           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20,
-           ?21, ?22, ?23)",
+           ?21, ?22, ?23, ?24)",
         params![
             row.key_hash,
             row.name.as_str(),
@@ -237,7 +242,8 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &SessionRow) -> Result<SessionId, Sto
             row.tree.parent.map(|parent| parent.0),
             row.tree.scope.map(WorkerScope::as_str),
             row.tree.is_worker,
-            row.title
+            row.title,
+            row.is_guest
         ],
     )?;
     Ok(SessionId(tx.last_insert_rowid()))

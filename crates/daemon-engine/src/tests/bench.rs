@@ -357,6 +357,7 @@ impl Bench {
             Out::SaveNames { token, .. } => {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
+            Out::ReloadTau => panic!("no bench has a tau hub"),
             Out::Notify(notification) => {
                 panic!("no bench turns notifications on: {notification:?}")
             }

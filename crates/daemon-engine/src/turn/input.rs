@@ -389,6 +389,8 @@ pub enum Out {
         /// Names the act.
         token: SaveToken,
     },
+    /// Starts, restarts or stops the tau hub, as its settings say.
+    ReloadTau,
     /// Writes a line to the log.
     Log(LogEvent),
     /// Everything is done: close the store and leave with status 0.

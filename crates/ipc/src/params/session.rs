@@ -10,6 +10,23 @@ use super::{Params, keyed};
 use crate::scalars::{List, Nullable, Printable, Secret, SessionKey, Str};
 use crate::shapes::{SessionState, SessionTier};
 
+/// The client kind of a guest.
+pub const GUEST_CLIENT: &str = "guest";
+/// The context id of a guest's mail that announces a contact request. Its notification is then one of a request.
+pub const CONTACT_REQUEST_CONTEXT: &str = "contact-request";
+
+/// Registers a guest: a session that stands for somebody outside, whose mail is always guarded and never leaves this device.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RegisterGuest {
+    /// The guest's key, made by the client.
+    pub key: SessionKey,
+    /// Its name. Suffixed when taken.
+    pub name: SessionName,
+}
+
+impl Params for RegisterGuest {}
+
 /// Names a session, or takes up one again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

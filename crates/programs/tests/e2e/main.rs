@@ -45,6 +45,8 @@ mod shells;
 mod siege;
 mod statuses;
 mod tasks;
+mod tau;
+mod tau_spine;
 mod ui;
 mod upgrade;
 mod users;

@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
 
 use super::{PATIENCE, Problem, until};
 
@@ -78,6 +79,32 @@ impl Process {
         let listener =
             child.stderr.take().map(|stderr| std::thread::spawn(move || listen(stderr, &heard)));
         Ok(Self { child, words, listener })
+    }
+
+    /// Waits until a server logs `event`, and returns its port. `None` if it was given a port that is taken.
+    pub(super) fn listening(
+        mut self,
+        event: &str,
+        wished: u16,
+    ) -> Result<Option<(Self, u16)>, Problem> {
+        let port_in = |line: &String| {
+            let line =
+                serde_json::from_str::<Value>(line).ok().filter(|line| line["event"] == event)?;
+            line["address"].as_str()?.rsplit_once(':')?.1.parse().ok()
+        };
+        let port = until(event, PATIENCE, || {
+            if let Some(port) = self.words().iter().find_map(port_in) {
+                return Ok(Some(Some(port)));
+            }
+            if self.is_running()? {
+                return Ok(None);
+            }
+            self.ended()?;
+            let words = self.words().join("\n");
+            let is_taken = wished != 0 && words.contains("in use");
+            if is_taken { Ok(Some(None)) } else { Err(format!("the server ended: {words}").into()) }
+        })?;
+        Ok(port.map(|port| (self, port)))
     }
 
     /// Its process id.

@@ -4,7 +4,6 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
-use serde_json::Value;
 
 use super::{PATIENCE, Problem, Process, until};
 
@@ -112,29 +111,8 @@ impl Relay {
             arguments.extend([GENESIS_ALLOW, "any"].map(OsStr::new));
         }
         arguments.extend(self.flags.iter().map(OsStr::new));
-        let mut process =
+        let process =
             Process::start_ahead(&self.executable, "messaging-relay", &arguments, self.ahead_ms)?;
-        until("the relay's word that it listens", PATIENCE, || {
-            if let Some(port) = process.words().iter().find_map(|line| listening(line)) {
-                return Ok(Some(Some(port)));
-            }
-            if process.is_running()? {
-                return Ok(None);
-            }
-            process.ended()?;
-            let words = process.words().join("\n");
-            let is_taken = self.port != 0 && words.contains("in use");
-            if is_taken { Ok(Some(None)) } else { Err(format!("the relay ended: {words}").into()) }
-        })
-        .map(|port| port.map(|port| (process, port)))
+        process.listening("relay.listening", self.port)
     }
-}
-
-/// The port in the relay's line that it listens.
-fn listening(line: &str) -> Option<u16> {
-    let line: Value = serde_json::from_str(line).ok()?;
-    if line.get("event")?.as_str()? != "relay.listening" {
-        return None;
-    }
-    line.get("address")?.as_str()?.rsplit_once(':')?.1.parse().ok()
 }

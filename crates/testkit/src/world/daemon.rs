@@ -405,6 +405,7 @@ impl World {
             Out::CheckKeeper { .. } => {
                 self.watch.violation(format!("machine {machine} has a worker"))
             }
+            Out::ReloadTau => self.watch.violation(format!("machine {machine} reloads tau")),
             Out::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
             Out::Judge { .. } => self.watch.violation(format!("machine {machine} has a judge")),
             Out::Wake { .. } => self.watch.violation(format!("machine {machine} wakes somebody")),

@@ -101,6 +101,7 @@ pub(super) fn overview() -> Overview {
         counts: Counts { unread: 2, ..Counts::default() },
         alarms: Vec::new(),
         alerts: Vec::new(),
+        tau_requests: Vec::new(),
         requests: vec![of(request(
             1,
             "Find out why the nightly build took 20 minutes, and propose a fix.",

@@ -5,12 +5,14 @@ use messaging_core::consent::{Arrived, Decision};
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
+use messaging_ipc::params::session::CONTACT_REQUEST_CONTEXT;
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::NoticeCategory;
 use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
 use crate::people::consent;
+use crate::store::inbox::{self, InboxRow};
 use crate::store::lines;
 use crate::store::notices::NoticeRow;
 use crate::turn::input::{Notification, NotificationKind as Kind};
@@ -34,6 +36,10 @@ pub(super) fn of(
             if matches!(chat, Decision::Deliver { silent: true, .. }) {
                 return Ok(None);
             }
+            let item = line.map(|id| inbox::by_id(view, &id)).transpose()?.flatten();
+            let is_from_guest = |item: &InboxRow| {
+                engine.is_me(&item.from_device) && item.consent.as_deref() == Some("guarded")
+            };
             let line = line.map(|id| lines::get(view, &id)).transpose()?.flatten();
             let agent = match &notice.conversation {
                 Some(Conversation::Agent { agent, .. }) => Some(agent),
@@ -50,6 +56,17 @@ pub(super) fn of(
                         return Ok(None);
                     }
                     (Kind::Mention, format!("{who} mentioned you in #{channel}"))
+                }
+                Some(Conversation::Agent { agent, .. })
+                    if item.as_ref().is_some_and(is_from_guest) =>
+                {
+                    match item {
+                        Some(item) if item.context_id == CONTACT_REQUEST_CONTEXT => (
+                            Kind::Request,
+                            format!("A contact request has arrived through {agent}"),
+                        ),
+                        _ => (Kind::Message, format!("{agent} wrote to you")),
+                    }
                 }
                 _ if agent.is_some() => (Kind::Agent, format!("{who} wrote to you")),
                 _ => (Kind::Message, format!("{who} wrote to you")),

@@ -1,16 +1,12 @@
-//! A server that was started for a demonstration ends when the demonstration does, even one that was killed.
+//! Ends a server with the process that started it, even one that was killed: the demo's servers, and the daemon's tau hub.
 //! Spec: §11
 
 /// The variable that names the process to follow.
-const VARIABLE: &str = "MESSAGING_FOLLOW";
+pub const VARIABLE: &str = "MESSAGING_FOLLOW";
 
-/// Ends this process when its parent goes, if the variable names the parent.
-pub(crate) fn parent_if_asked() {
-    let Some(parent) = std::env::var(VARIABLE).ok().and_then(|text| text.parse::<i32>().ok())
-    else {
-        return;
-    };
-    follow(parent);
+/// Ends this process when its parent goes, if the variable names the parent. Returns whether it does.
+pub fn parent_if_asked() -> bool {
+    std::env::var(VARIABLE).ok().and_then(|text| text.parse().ok()).map(follow).is_some()
 }
 
 #[cfg(any(target_os = "linux", target_os = "freebsd"))]

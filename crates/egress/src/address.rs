@@ -1,4 +1,4 @@
-//! Who is asking: the client's address behind trusted proxies.
+//! Classifies IP addresses: the client behind trusted proxies, and the addresses that are public.
 //! Spec: §7 "Limits"
 
 use std::fmt;
@@ -54,6 +54,28 @@ impl ClientAddress {
         }
         Self::of(hop)
     }
+
+    /// Returns the peer, or for a trusted proxy the last value of its `header`. `None` if that proxy names no client.
+    #[must_use]
+    pub fn named_by(
+        peer: IpAddr,
+        headers: &HeaderMap,
+        header: &HeaderName,
+        trusted: &[Network],
+    ) -> Option<Self> {
+        if !trusted.iter().any(|network| network.contains(peer)) {
+            return Some(Self::of(peer));
+        }
+        let last = headers
+            .get_all(header)
+            .iter()
+            .next_back()?
+            .to_str()
+            .unwrap_or(UNREADABLE)
+            .rsplit(',')
+            .next()?;
+        Some(Self::of(parse_entry(last.trim()).unwrap_or(peer)))
+    }
 }
 
 impl fmt::Display for ClientAddress {
@@ -85,7 +107,8 @@ impl Network {
     }
 
     /// Whether every address of its kind lies in the range.
-    pub(crate) fn is_everybody(&self) -> bool {
+    #[must_use]
+    pub fn is_everybody(&self) -> bool {
         self.bits == 0
     }
 }
@@ -120,6 +143,41 @@ impl FromStr for Network {
     }
 }
 
+/// Whether an address is globally routable: in no private, loopback, link-local, multicast or other special-purpose range.
+#[must_use]
+pub fn is_public(address: IpAddr) -> bool {
+    const SPECIAL: [&str; 18] = [
+        "0.0.0.0/8",
+        "10.0.0.0/8",
+        "100.64.0.0/10",
+        "127.0.0.0/8",
+        "169.254.0.0/16",
+        "172.16.0.0/12",
+        "192.0.0.0/24",
+        "192.0.2.0/24",
+        "192.88.99.0/24",
+        "192.168.0.0/16",
+        "198.18.0.0/15",
+        "198.51.100.0/24",
+        "203.0.113.0/24",
+        "224.0.0.0/3",
+        "2001::/23",
+        "2001:db8::/32",
+        "2002::/16",
+        "3fff::/20",
+    ];
+    let is_in = |range: &str| range.parse().is_ok_and(|network: Network| network.contains(address));
+    match address.to_canonical() {
+        // NAT64 leads to the IPv4 address in the last four bytes.
+        IpAddr::V6(v6) if is_in("64:ff9b::/96") => {
+            let [.., a, b, c, d] = v6.octets();
+            is_public([a, b, c, d].into())
+        }
+        IpAddr::V6(_) if !is_in("2000::/3") => false,
+        _ => !SPECIAL.into_iter().any(is_in),
+    }
+}
+
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 
 /// Stands for a header line that is not text: no address.
@@ -149,6 +207,40 @@ fn mask_v6(bits: u8) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_globally_routable_addresses_are_public() {
+        let special = "0.0.0.0 0.255.0.1 10.255.255.255 100.64.0.0 100.127.255.255 127.0.0.2 169.254.169.254 172.16.0.0 172.31.255.255 \
+            192.0.0.8 192.0.2.1 192.88.99.1 192.168.1.1 198.19.255.255 198.51.100.1 203.0.113.1 224.0.0.1 240.0.0.1 255.255.255.255 \
+            :: ::1 ::127.0.0.1 ::ffff:10.0.0.1 64:ff9b::7f00:1 64:ff9b:1::1 100::1 2001::1 2001:db8::1 2002:7f00:1::1 3fff::1 5f00::1 \
+            fc00::1 fd00:ec2::254 fe80::1 fec0::1 ff02::1";
+        let public = "1.1.1.1 9.255.255.255 11.0.0.0 100.63.255.255 100.128.0.0 172.15.255.255 172.32.0.0 192.169.0.0 198.20.0.0 \
+            223.255.255.255 ::ffff:1.1.1.1 64:ff9b::101:101 2001:200::1 2606:4700::1111";
+        for (addresses, expected) in [(special, false), (public, true)] {
+            for address in addresses.split(' ') {
+                assert_eq!(is_public(address.parse().unwrap()), expected, "{address}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_trusted_proxy_names_its_client() {
+        let client = |peer: &str, value: Option<&str>| {
+            let headers =
+                HeaderMap::from_iter(value.map(|value| (FORWARDED_FOR, value.parse().unwrap())));
+            ClientAddress::named_by(
+                peer.parse().unwrap(),
+                &headers,
+                &FORWARDED_FOR,
+                &["10.0.0.0/8".parse().unwrap()],
+            )
+            .map(|it| it.to_string())
+        };
+        assert_eq!(client("192.0.2.1", Some("192.0.2.9")).unwrap(), "192.0.2.1");
+        assert_eq!(client("10.0.0.1", Some("192.0.2.9, 2001:db8::7")).unwrap(), "2001:db8::");
+        assert_eq!(client("10.0.0.1", Some("nonsense")).unwrap(), "10.0.0.1");
+        assert_eq!(client("10.0.0.1", None), None);
+    }
 
     fn behind(peer: &str, lines: &[&str], trusted: &[&str]) -> String {
         let mut headers = HeaderMap::new();

@@ -1,0 +1,110 @@
+//! Checks a tau address: the token, the clock, the card as others see it, and the hub's link.
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use messaging_tau_hub::settings::Link;
+use messaging_tau_hub::spine::Health;
+use messaging_tau_hub::status::{State, Status};
+use messaging_tau_hub::{Error, Node, Variables};
+
+use super::Check;
+
+const INIT: &str = "run `messaging tau init` again.";
+
+/// Returns no check for a home without tau.
+pub(super) async fn all(home: &Path) -> Vec<Check> {
+    let mut checks = Vec::new();
+    if let Err(error) = run(home, &mut checks).await {
+        checks.push(failed("tau", error));
+    }
+    checks
+}
+
+async fn run(home: &Path, checks: &mut Vec<Check>) -> Result<(), Error> {
+    let Some(node) = Node::open(home, Variables::read())? else { return Ok(()) };
+    if !node.settings()?.enabled {
+        checks.push(Check::ok("tau", "turned off"));
+        return Ok(());
+    }
+    let Some(spine) = node.spine(None, None)? else {
+        checks.push(Check::warn(
+            "tau",
+            "no spine is set up",
+            "run `messaging tau init` with --spine and --token-file.",
+        ));
+        return Ok(());
+    };
+    match spine.health().await {
+        Ok(health) => {
+            checks.push(Check::ok(
+                "tau_token",
+                format!("the spine of {} accepts it", health.address),
+            ));
+            checks.extend(clock(&health));
+            checks
+                .push(card(&node, &health).await.unwrap_or_else(|error| failed("tau_card", error)));
+        }
+        Err(error) => checks.push(failed("tau_token", error)),
+    }
+    checks.push(link(&Status::read(&node)?));
+    Ok(())
+}
+
+/// Spines refuse an envelope whose time is more than five minutes off.
+fn clock(health: &Health) -> Option<Check> {
+    let seconds = SystemTime::now()
+        .duration_since(health.date?)
+        .unwrap_or_else(|ahead| ahead.duration())
+        .as_secs();
+    let (text, next) = (
+        format!("this device's clock is {seconds} s from the spine's"),
+        "correct the clock that is wrong.",
+    );
+    Some(match seconds {
+        0..60 => Check::ok("tau_clock", "it agrees with the spine's"),
+        60..=300 => Check::warn("tau_clock", text, next),
+        _ => Check::fail("tau_clock", text, next),
+    })
+}
+
+async fn card(node: &Node, health: &Health) -> Result<Check, Error> {
+    let (card, own) = (
+        messaging_tau_hub::card(node, &health.address).await?,
+        node.find_identity()?.ok_or_else(Node::not_set_up)?,
+    );
+    Ok(match (card.sign_key, card.box_key) == (own.sign_key(), Some(own.box_key())) {
+        true => Check::ok("tau_card", format!("{} serves this device's keys", health.address)),
+        false => Check::fail(
+            "tau_card",
+            format!("{} serves other keys than this device's", health.address),
+            INIT,
+        ),
+    })
+}
+
+fn link(status: &Status) -> Check {
+    match (status.state, &status.last_error) {
+        (State::Stopped, _) => Check::fail(
+            "tau_link",
+            "the hub is not running",
+            "run `messaging daemon restart`, and see logs/tau.log in the home.",
+        ),
+        (State::Failed, error) => Check::fail(
+            "tau_link",
+            format!("the hub has failed: {}", error.as_deref().unwrap_or_default()),
+            INIT,
+        ),
+        (State::Polling, Some(error)) => {
+            Check::warn("tau_link", error, "wait: the hub keeps trying.")
+        }
+        (State::Polling, None) if status.link == Some(Link::Poll) => {
+            Check::ok("tau_link", "the hub waits by long poll")
+        }
+        (State::Polling, None) => Check::ok("tau_link", "the hub waits on the doorbell"),
+    }
+}
+
+fn failed(id: &'static str, error: Error) -> Check {
+    Check::fail(id, error.message, error.next.as_deref().unwrap_or(INIT)).coded(error.code.as_str())
+}

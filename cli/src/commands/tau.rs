@@ -1,0 +1,264 @@
+//! `messaging tau`: an address in the tau network. See `docs/tau.md`.
+//! Spec: §11
+
+mod answerers;
+mod contacts;
+mod messages;
+mod servers;
+mod setup;
+
+use std::process::ExitCode;
+
+use messaging_core::code::Code;
+use messaging_tau::Address;
+use messaging_tau_hub::{Node, Variables};
+
+use crate::commands::config::file::ConfigFile;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// Exchange encrypted messages with anybody who has a tau address
+///
+/// In the tau network an address is a host name, and no shared team or directory is needed. A spine is the public
+/// mailbox at that host. The hub runs beside the daemon, and holds your keys and contacts.
+///
+/// Examples:
+///   messaging tau init --name "Ada" --spine https://tau.example.com --token-file token
+///   messaging tau add bob.example "We met at the conference."
+///   messaging tau send bob.example "Hello"
+///
+/// See also: messaging doctor, messaging inbox
+#[derive(Debug, clap::Subcommand)]
+#[command(verbatim_doc_comment)]
+pub(crate) enum Tau {
+    /// Create your tau keys, and publish your card on your spine
+    ///
+    /// Existing keys are never replaced. TAU_SPINE_URL and TAU_SPINE_TOKEN can stand in for the options.
+    ///
+    /// Examples:
+    ///   messaging tau init --name "Ada" --spine https://tau.example.com --token-file token
+    ///   messaging tau init --name "Ada" --import identity.json
+    ///
+    /// See also: messaging tau status, messaging tau spine
+    #[command(verbatim_doc_comment)]
+    Init(setup::Init),
+    /// Show your tau address and keys, and the state of the hub
+    ///
+    /// Examples:
+    ///   messaging tau status
+    ///   messaging tau status --json
+    ///
+    /// See also: messaging doctor
+    #[command(verbatim_doc_comment)]
+    Status,
+    /// Ask another tau to become your contact
+    ///
+    /// If that tau has already asked you, this accepts its request.
+    ///
+    /// Examples:
+    ///   messaging tau add bob.example
+    ///   messaging tau add bob.example "We met at the conference."
+    ///
+    /// See also: messaging tau contacts, messaging tau send
+    #[command(verbatim_doc_comment)]
+    Add(contacts::Add),
+    /// Accept a contact request, and pin its keys
+    ///
+    /// Examples:
+    ///   messaging tau accept bob.example
+    ///   messaging tau accept bob.example --yes
+    ///
+    /// See also: messaging tau remove, messaging tau block
+    #[command(verbatim_doc_comment)]
+    Accept(contacts::One),
+    /// Drop everything from an address
+    ///
+    /// Examples:
+    ///   messaging tau block spam.example
+    ///   messaging tau block spam.example --json
+    ///
+    /// See also: messaging tau remove
+    #[command(verbatim_doc_comment)]
+    Block(contacts::One),
+    /// Decline a request, unblock an address, or forget a contact and its keys
+    ///
+    /// The other tau is not told.
+    ///
+    /// Examples:
+    ///   messaging tau remove bob.example
+    ///   messaging tau remove bob.example --json
+    ///
+    /// See also: messaging tau add, messaging tau block
+    #[command(verbatim_doc_comment)]
+    Remove(contacts::One),
+    /// Let your agents begin threads with a contact
+    ///
+    /// Without this, agents can only reply to messages that they were given.
+    ///
+    /// Examples:
+    ///   messaging tau allow bob.example
+    ///   messaging tau allow bob.example --off
+    ///
+    /// See also: messaging tau expose
+    #[command(verbatim_doc_comment)]
+    Allow(contacts::Allow),
+    /// List your tau contacts and contact requests
+    ///
+    /// Examples:
+    ///   messaging tau contacts
+    ///   messaging tau contacts --json
+    ///
+    /// See also: messaging tau accept
+    #[command(verbatim_doc_comment)]
+    Contacts,
+    /// Send a message to a contact
+    ///
+    /// The stage is `relayed` when their spine has it, and `accepted` while the hub still has to try again.
+    ///
+    /// Examples:
+    ///   messaging tau send bob.example "Hello"
+    ///   messaging tau send bob.example/coach - < question.txt
+    ///
+    /// See also: messaging tau log
+    #[command(verbatim_doc_comment)]
+    Send(messages::Send),
+    /// Show the last envelopes that you sent and received
+    ///
+    /// Examples:
+    ///   messaging tau log
+    ///   messaging tau log bob.example -n 10
+    ///
+    /// See also: messaging tau send
+    #[command(verbatim_doc_comment)]
+    Log(messages::Log),
+    /// Make an agent or a command a public sub-tau, or list those
+    ///
+    /// Contacts reach a sub-tau as ADDRESS/SUB.
+    ///
+    /// Examples:
+    ///   messaging tau expose
+    ///   messaging tau expose docs --session docs --to bob.example
+    ///   messaging tau expose faq -- /home/ada/bin/answer-faq
+    ///   messaging tau expose docs --off
+    ///
+    /// See also: messaging tau auto-reply
+    #[command(verbatim_doc_comment)]
+    Expose(answerers::Expose),
+    /// Choose a command that answers your contacts' messages
+    ///
+    /// The command gets the protocol's prompt on standard input, and its output is the reply. You still get every message.
+    ///
+    /// Examples:
+    ///   messaging tau auto-reply -- /home/ada/bin/answer
+    ///   messaging tau auto-reply --off
+    ///
+    /// See also: messaging tau expose, messaging tau set
+    #[command(verbatim_doc_comment)]
+    AutoReply(answerers::AutoReply),
+    /// Change a tau setting
+    ///
+    /// The keys are enabled, name, auto_reply, max_hops, max_auto_replies_per_hour, public_note, link and
+    /// poll_timeout_seconds.
+    ///
+    /// Examples:
+    ///   messaging tau set max_hops 4
+    ///   messaging tau set enabled false
+    ///
+    /// See also: messaging tau status
+    #[command(verbatim_doc_comment)]
+    Set(setup::Set),
+    /// Run the hub in the foreground
+    ///
+    /// The daemon normally runs it. A second hub for the same home exits with status 69.
+    ///
+    /// Examples:
+    ///   messaging tau hub
+    ///   messaging tau hub --home /srv/messaging
+    ///
+    /// See also: messaging tau status
+    #[command(verbatim_doc_comment)]
+    Hub,
+    /// Run a spine: the public mailbox of one tau address
+    ///
+    /// Put a reverse proxy that terminates TLS in front of it. It needs no home and no daemon. Its variables are HUB_TOKEN
+    /// or HUB_TOKEN_FILE, ADDRESS, TAU_MODE, INBOX_IP_LIMIT, INBOX_SENDER_LIMIT, BRAIN_URL, KEEP_AWAKE and
+    /// ALLOW_INSECURE_PEERS.
+    ///
+    /// Examples:
+    ///   messaging tau spine --listen 127.0.0.1:8787 --db spine.db
+    ///   messaging tau spine --listen 127.0.0.1:8787 --db spine.db --trusted-proxy 127.0.0.1
+    ///
+    /// See also: messaging tau init
+    #[command(verbatim_doc_comment)]
+    Spine(servers::Spine),
+}
+
+impl Tau {
+    /// Runs the hub or the spine to its end. `None` for any other command.
+    pub(crate) fn serve(&self, context: &Context) -> Option<Result<ExitCode, Fault>> {
+        match self {
+            Self::Hub => Some(servers::hub(context)),
+            Self::Spine(spine) => Some(Ok(spine.run())),
+            _ => None,
+        }
+    }
+
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        if !matches!(self, Self::Status | Self::Contacts | Self::Log(_)) {
+            context.speaker().require_person(context)?;
+        }
+        match self {
+            Self::Init(command) => command.run(context).await,
+            Self::Status => setup::status(context),
+            Self::Add(command) => command.run(context).await,
+            Self::Accept(one) => one.accept(context).await,
+            Self::Block(one) => one.block(context),
+            Self::Remove(one) => one.remove(context),
+            Self::Allow(command) => command.run(context).await,
+            Self::Contacts => contacts::list(context),
+            Self::Send(command) => command.run(context).await,
+            Self::Log(command) => command.run(context),
+            Self::Expose(command) => command.run(context).await,
+            Self::AutoReply(command) => command.run(context).await,
+            Self::Set(command) => command.run(context).await,
+            Self::Hub | Self::Spine(_) => {
+                Err(Fault::new(Code::Internal, "a server was started as a command"))
+            }
+        }
+    }
+}
+
+/// Opens the home's tau, if it has one.
+///
+/// Errors: `forbidden` for the home of a supervising host.
+fn find(context: &Context) -> Result<Option<Node>, Fault> {
+    let home = context.home()?;
+    let config = ConfigFile::read(&home)?;
+    if config.get(&["deployment"])?.is_some() {
+        return Err(Fault::new(Code::Forbidden, "tau is not available under a supervising host")
+            .next("use a home of your own."));
+    }
+    let mut node = Node::open(&home, Variables::read())?;
+    if let Some(node) = &mut node {
+        node.refuses_secrets =
+            config.get(&["outbound", "refuseSecrets"])?.is_none_or(|value| value != false);
+    }
+    Ok(node)
+}
+
+/// Opens the home's tau. Errors: `no_identity` before `init`.
+fn open(context: &Context) -> Result<Node, Fault> {
+    Ok(find(context)?.ok_or_else(Node::not_set_up)?)
+}
+
+/// Reads a typed address.
+fn address(text: &str) -> Result<Address, Fault> {
+    Address::typed(text).map_err(|_| {
+        let shown = messaging_core::peer_text::one_line(text, 80);
+        Fault::usage(
+            format!("invalid tau address \"{shown}\""),
+            "use a host name, such as tau.example.com.",
+        )
+    })
+}

@@ -1,0 +1,188 @@
+//! `messaging tau expose` and `auto-reply`: who answers contacts, besides the person.
+
+use std::path::Path;
+
+use clap::ArgGroup;
+use messaging_core::ids::SessionName;
+use messaging_core::input;
+use messaging_core::peer_text::one_line;
+use messaging_runtime::command::{self, Failure};
+use messaging_runtime::group;
+use messaging_tau::{Address, Sub};
+use messaging_tau_hub::settings::Exposed;
+use serde_json::json;
+
+use super::{address, open};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::{Cell, Report, Table, line};
+
+const COMMAND_RISK: &str = "Their text is its input, and its output goes back without your review. Use a command that has no tools.";
+
+#[derive(Debug, clap::Args)]
+#[command(group = ArgGroup::new("answerer").args(["session", "off", "argv"]).requires("sub"))]
+pub(crate) struct Expose {
+    /// Name of the sub-tau [default: list all]
+    #[arg(value_name = "SUB", requires = "answerer")]
+    sub: Option<String>,
+    /// Give its messages to this agent
+    #[arg(long, value_name = "NAME")]
+    session: Option<SessionName>,
+    /// Ask the agent's host to wake it
+    #[arg(long, requires = "session", conflicts_with_all = ["off", "argv"])]
+    wake: bool,
+    /// Remove the sub-tau
+    #[arg(long)]
+    off: bool,
+    /// Expose it only to this contact (repeatable) [default: all contacts]
+    #[arg(
+        long,
+        value_name = "ADDRESS",
+        value_delimiter = ',',
+        requires = "sub",
+        conflicts_with = "off"
+    )]
+    to: Vec<String>,
+    /// Answer its messages with this command; the program's path must be absolute
+    #[arg(value_name = "COMMAND", last = true)]
+    argv: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct AutoReply {
+    /// Stop answering automatically
+    #[arg(long)]
+    off: bool,
+    /// Command that answers; the program's path must be absolute
+    #[arg(value_name = "COMMAND", last = true)]
+    argv: Vec<String>,
+}
+
+impl Expose {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let node = open(context)?;
+        let Some(name) = self.sub.as_deref().map(sub).transpose()? else {
+            return Ok(listed(context, &node.settings()?.exposed));
+        };
+        let to = self.to.iter().map(|text| address(text)).collect::<Result<Vec<_>, _>>()?;
+        let new = Exposed {
+            sub: name.clone(),
+            session: self.session,
+            wake: self.wake,
+            argv: checked(context, self.argv)?,
+            to,
+        };
+        let (who, sub) = (audience(&new.to), &new.sub);
+        let sentence = match (&new.session, &new.argv) {
+            (Some(agent), _) => Some(format!(
+                "Give messages from {who} for /{sub} to the agent {agent}. Each of them can then put text before an agent that has its own tools. \
+                 The text is marked guarded, which is a label and not a sandbox."
+            )),
+            (None, argv) => argv.as_ref().map(|argv| {
+                format!(
+                    "Answer messages from {who} for /{sub} with `{}`. {COMMAND_RISK}",
+                    line(&argv.join(" "))
+                )
+            }),
+        };
+        if let Some(sentence) = &sentence
+            && !context.confirm(sentence).await?
+        {
+            return Ok(Report::declined());
+        }
+        let settings = node.change_settings(|settings| {
+            settings.exposed.retain(|old| old.sub != name);
+            settings.exposed.extend(sentence.map(|_| new));
+            settings.exposed.sort_by(|a, b| a.sub.cmp(&b.sub));
+            Ok(())
+        })?;
+        Ok(listed(context, &settings.exposed))
+    }
+}
+
+impl AutoReply {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (node, argv) = (open(context)?, checked(context, self.argv)?);
+        let shown = argv.as_ref().map(|argv| line(&argv.join(" ")));
+        if let Some(shown) = &shown
+            && !context
+                .confirm(&format!("Answer every contact's messages with `{shown}`. {COMMAND_RISK}"))
+                .await?
+        {
+            return Ok(Report::declined());
+        }
+        let settings = node.change_settings(|settings| {
+            settings.auto_reply_command.clone_from(&argv);
+            Ok(())
+        })?;
+        let text = shown.map_or_else(
+            || "no command answers\n".to_owned(),
+            |shown| format!("`{shown}` answers\n"),
+        );
+        let report = Report::new(json!({"argv": argv}), text);
+        Ok(if settings.auto_reply || self.off {
+            report
+        } else {
+            report.noting("No command runs until `messaging tau set auto_reply true`.")
+        })
+    }
+}
+
+/// Reads a typed sub-tau's name.
+pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
+    Sub::parse(&input::value(text).trim_start_matches('/').to_ascii_lowercase()).map_err(|rule| {
+        Fault::usage(
+            format!("invalid sub-tau \"{}\"", one_line(text, 40)),
+            format!("choose another: {rule}."),
+        )
+    })
+}
+
+/// Checks a command's program as the hub will. `None` for no command.
+fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, Fault> {
+    let Some(program) = argv.first() else { return Ok(None) };
+    let (path, shown) = (Path::new(program), one_line(program, 200));
+    match command::check_program(path) {
+        Ok(()) if group::is_executable(path) => Ok(Some(argv)),
+        Err(Failure::Unsafe) => Err(Fault::usage(
+            format!("{shown} is not a file that only you or root can change"),
+            "choose another program, or run chmod go-w on it.",
+        )),
+        _ if path.is_absolute() => {
+            Err(Fault::usage(format!("{shown} is missing or not executable"), "check the path."))
+        }
+        _ => {
+            let found = context
+                .environment
+                .path
+                .as_deref()
+                .and_then(|folders| group::on_path(folders, program));
+            let next = found.map_or_else(
+                || "use its full path.".to_owned(),
+                |found| format!("use {}.", found.display()),
+            );
+            Err(Fault::usage(format!("the program's path \"{shown}\" is not absolute"), next))
+        }
+    }
+}
+
+fn audience(to: &[Address]) -> String {
+    if to.is_empty() {
+        "all contacts".to_owned()
+    } else {
+        Vec::from_iter(to.iter().map(Address::as_str)).join(", ")
+    }
+}
+
+fn listed(context: &Context, exposed: &[Exposed]) -> Report {
+    let mut table = Table::new(&["SUB", "FOR", "ANSWERED BY"], "No public sub-taus.");
+    for one in exposed {
+        let by = one.session.as_ref().map_or_else(
+            || one.argv.clone().unwrap_or_default().join(" "),
+            |agent| format!("me/{agent}"),
+        );
+        table.row([Cell::id(&one.sub), Cell::new(audience(&one.to)), Cell::new(by)]);
+    }
+    Report::new(json!({"exposed": exposed}), table.render(&context.screen))
+}

@@ -1,0 +1,138 @@
+//! `messaging tau add`, `accept`, `block`, `remove`, `allow` and `contacts`.
+
+use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
+use messaging_tau::contact::State;
+use messaging_tau_hub::{Contact, Entry, acts, outbox};
+use serde_json::json;
+
+use super::{address, open};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::{Cell, Report, Table};
+use crate::{body, untrusted};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct One {
+    /// Tau address, such as bob.example
+    #[arg(value_name = "ADDRESS")]
+    address: String,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Add {
+    #[command(flatten)]
+    one: One,
+    /// Introduction, or `-` to read standard input
+    #[arg(value_name = "TEXT", allow_hyphen_values = true)]
+    text: Option<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Allow {
+    #[command(flatten)]
+    one: One,
+    /// Stop allowing it
+    #[arg(long)]
+    off: bool,
+}
+
+impl Add {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (node, address) = (open(context)?, address(&self.one.address)?);
+        let text = body::line(context, Some(self.text.unwrap_or_default())).await?;
+        let (contact, entry) =
+            context.step("sending the request", acts::add(&node, &address, &text)).await?;
+        Ok(sent(&contact, &entry))
+    }
+}
+
+impl One {
+    pub(super) async fn accept(self, context: &Context) -> Result<Report, Fault> {
+        let (node, address) = (open(context)?, address(&self.address)?);
+        if acts::find(&node, &address)?.state == State::PendingIn
+            && !context.confirm(&acts::accept_sentence(&address)).await?
+        {
+            return Ok(Report::declined());
+        }
+        let (contact, entry) = acts::accept(&node, &address)?;
+        Ok(sent(
+            &contact,
+            &context.step("sending the answer", outbox::first_try(&node, entry)).await?,
+        ))
+    }
+
+    pub(super) fn block(self, context: &Context) -> Result<Report, Fault> {
+        let contact = acts::block(&open(context)?, &address(&self.address)?)?;
+        Ok(Report::of(&contact, format!("blocked {}\n", contact.address)))
+    }
+
+    pub(super) fn remove(self, context: &Context) -> Result<Report, Fault> {
+        let (node, address) = (open(context)?, address(&self.address)?);
+        let removed = acts::remove(&node, &address)?;
+        let text = if removed {
+            format!("removed {address}\n")
+        } else {
+            format!("{address} was not among your contacts\n")
+        };
+        Ok(Report::new(json!({"removed": removed}), text))
+    }
+}
+
+impl Allow {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (node, address) = (open(context)?, address(&self.one.address)?);
+        let sentence = format!(
+            "Let all your agents write to {address} without asking you, up to five new threads an hour. Its answers go to the agent that wrote."
+        );
+        if !self.off && !context.confirm(&sentence).await? {
+            return Ok(Report::declined());
+        }
+        let contact = acts::allow(&node, &address, !self.off)?;
+        let text = match self.off {
+            true => format!("agents can only reply to {address}\n"),
+            false => format!("agents can write to {address} as me/{}\n", contact.session),
+        };
+        Ok(Report::of(&contact, text))
+    }
+}
+
+pub(super) fn list(context: &Context) -> Result<Report, Fault> {
+    let contacts = open(context)?.contacts()?;
+    let mut table = Table::new(
+        &["ADDRESS", "STATE", "AGENTS", "NAME", "NOTE"],
+        "No tau contacts. Add one with `messaging tau add ADDRESS`.",
+    );
+    for contact in &contacts {
+        let written = |text: &PeerText| match text.is_empty() {
+            true => Cell::empty(),
+            false => Cell::peer(&untrusted::line(context, contact.address.as_str(), text).into()),
+        };
+        table.row([
+            Cell::id(&contact.address),
+            Cell::id(format!(
+                "{}{}",
+                contact.state.as_str(),
+                if contact.key_changed { ", keys changed" } else { "" }
+            )),
+            Cell::new(if contact.agents { "allowed" } else { "reply only" }),
+            written(&contact.name),
+            written(&contact.note),
+        ]);
+    }
+    Ok(Report::new(json!({"contacts": contacts}), table.render(&context.screen)))
+}
+
+fn sent(contact: &Contact, entry: &Entry) -> Report {
+    let Contact { address, session, .. } = contact;
+    let text = match contact.state {
+        State::Accepted => format!("{address} is your contact, and me/{session} in your mail\n"),
+        _ => format!("asked {address}; `messaging tau contacts` shows when it has accepted\n"),
+    };
+    let report = Report::of(contact, text);
+    if entry.stage == Some(Stage::Accepted) {
+        report.noting(super::messages::WAITING)
+    } else {
+        report
+    }
+}

@@ -1,0 +1,106 @@
+//! `messaging tau send` and `log`.
+
+use messaging_core::input;
+use messaging_core::peer_text::FenceKind;
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_tau::{Address, Id, Sub};
+use messaging_tau_hub::{Direction, Entry, acts, outbox};
+use serde_json::json;
+
+use super::{address, open};
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::{Report, behind, when};
+use crate::screen::Style;
+use crate::{body, untrusted};
+
+pub(super) const WAITING: &str =
+    "Their spine has not taken it yet. The hub keeps trying for 24 hours.";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Send {
+    /// Contact's address, optionally with /SUB for one of its sub-taus
+    #[arg(value_name = "ADDRESS")]
+    to: String,
+    /// Message text, or `-` to read standard input
+    #[arg(value_name = "TEXT", allow_hyphen_values = true)]
+    text: String,
+    /// Reply to this message, by its id in `messaging tau log`
+    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = |text: &str| Id::parse(input::value(text)))]
+    reply: Option<Id>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Log {
+    /// Show only this contact
+    #[arg(value_name = "ADDRESS")]
+    address: Option<String>,
+    /// Show the last N entries; 500 are kept
+    #[arg(short = 'n', long, value_name = "N", default_value_t = 50)]
+    limit: u32,
+}
+
+impl Send {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (node, (address, sub)) = (open(context)?, target(&self.to)?);
+        let text = body::line(context, Some(self.text)).await?;
+        if text.trim().is_empty() {
+            return Err(Fault::usage(
+                "the message is empty",
+                "give a text, or `-` to read standard input.",
+            ));
+        }
+        let entry = acts::send(&node, &address, sub, &text, self.reply.as_ref())?;
+        let Entry { id, thread, hops, stage, .. } =
+            context.step("sending", outbox::first_try(&node, entry)).await?;
+        // An answer can arrive before this command reads the log again.
+        let stage = if stage == Some(Stage::Accepted) { Stage::Accepted } else { Stage::Relayed };
+        let text = format!("{} {id} to {address}\n", stage.as_str());
+        let report =
+            Report::new(json!({"id": id, "thread": thread, "hops": hops, "stage": stage}), text);
+        Ok(if stage == Stage::Accepted { report.noting(WAITING) } else { report })
+    }
+}
+
+impl Log {
+    pub(super) fn run(self, context: &Context) -> Result<Report, Fault> {
+        let entries = open(context)?
+            .log(self.address.as_deref().map(address).transpose()?.as_ref(), self.limit)?;
+        let text =
+            entries.iter().map(|entry| paragraph(context, entry)).reduce(|all, next| all + &next);
+        Ok(Report::new(
+            json!({"entries": entries}),
+            text.unwrap_or_else(|| "No tau messages yet.\n".to_owned()),
+        ))
+    }
+}
+
+/// Reads `ADDRESS` or `ADDRESS/SUB`.
+fn target(text: &str) -> Result<(Address, Option<Sub>), Fault> {
+    match (address(text), input::value(text).rsplit_once('/')) {
+        (Err(_), Some((host, sub))) if Address::typed(host).is_ok() => {
+            Ok((address(host)?, Some(super::answerers::sub(sub)?)))
+        }
+        (whole, _) => Ok((whole?, None)),
+    }
+}
+
+/// The text stands behind a margin, so that none of it can look like the head of an entry.
+fn paragraph(context: &Context, entry: &Entry) -> String {
+    let screen = &context.screen;
+    let way = if entry.direction == Direction::In { "from" } else { "to" };
+    let sub = match (&entry.own_sub, &entry.peer_sub) {
+        (Some(own), _) => format!(" (your /{own})"),
+        (None, peer) => peer.as_ref().map(|peer| format!("/{peer}")).unwrap_or_default(),
+    };
+    let stage = entry.stage.map(|stage| format!("  {}", stage.as_str())).unwrap_or_default();
+    let at = when(screen, Ms::from_i64(entry.ts.saturating_mul(1_000)));
+    let head =
+        format!("{at}  {} {way} {}{sub}  {}{stage}", entry.kind.as_str(), entry.address, entry.id);
+    let body = match entry.text.is_empty() || context.speaker().is_agent() {
+        true => untrusted::block(context, entry.address.as_str(), FenceKind::Message, &entry.text),
+        false => behind(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n",
+    };
+    screen.paint(Style::Strong, &head) + "\n" + &body
+}

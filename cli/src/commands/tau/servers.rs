@@ -1,0 +1,81 @@
+//! `messaging tau hub` and `messaging tau spine`.
+
+use std::io::Write as _;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use messaging_egress::Network;
+use messaging_runtime::follow;
+use messaging_runtime::log::{Level, Logger};
+use messaging_tau_hub::{Error, Options};
+use messaging_tau_spine::Flags;
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+
+/// `EX_UNAVAILABLE` of sysexits.h.
+const ALREADY_RUNNING: u8 = 69;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Spine {
+    /// IP address and port to listen on
+    #[arg(long, value_name = "ADDR")]
+    listen: SocketAddr,
+    /// Database file; it is created if it is missing
+    #[arg(long, value_name = "FILE")]
+    db: PathBuf,
+    /// Address range of a proxy whose header names the client (repeatable)
+    #[arg(long, value_name = "CIDR", value_delimiter = ',')]
+    trusted_proxy: Vec<Network>,
+    /// Header in which a trusted proxy names the client
+    #[arg(long, value_name = "NAME", default_value = "X-Forwarded-For")]
+    client_ip_header: String,
+}
+
+impl Spine {
+    pub(super) fn run(&self) -> ExitCode {
+        follow::parent_if_asked();
+        messaging_tau_spine::main(&Flags {
+            listen: self.listen,
+            db: self.db.clone(),
+            trusted_proxies: self.trusted_proxy.clone(),
+            client_ip_header: self.client_ip_header.clone(),
+        })
+    }
+}
+
+pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
+    let (home, is_child) = (context.home()?, follow::parent_if_asked());
+    // A service manager's child has no terminal, so only a known agent is refused.
+    if !is_child && context.speaker().is_agent() {
+        context.speaker().require_person(context)?;
+    }
+    let file =
+        is_child.then(|| Logger::file(Level::Info, &home.join("logs/tau.log")).ok()).flatten();
+    let log = file.unwrap_or_else(|| Logger::stderr(Level::Info));
+    let node = super::open(context).inspect_err(|fault| {
+        if is_child {
+            log.write(Level::Error, "tau.failed", &[("error", fault.message.as_ref().into())]);
+        }
+    })?;
+    let mailbox = Mailbox::of(context, None)?;
+    let mailbox = Box::new(move || {
+        let register =
+            mailbox.key().and_then(|key| Mailbox::registration(key, mailbox.name.clone()));
+        register.map_err(|fault| Error {
+            code: fault.code,
+            message: fault.message.into(),
+            next: None,
+        })
+    });
+    if messaging_tau_hub::main(node, Options { home, place: context.place()?, mailbox, log })? {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let _ = writeln!(
+        std::io::stderr(),
+        "A tau hub is already running for this home.\nNext: see `messaging tau status`."
+    );
+    Ok(ExitCode::from(ALREADY_RUNNING))
+}

@@ -1,0 +1,167 @@
+//! `messaging tau init`, `status` and `set`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_tau_hub::settings::{Link, Settings};
+use messaging_tau_hub::status::{State, Status};
+use messaging_tau_hub::{Node, Variables};
+use serde_json::{Value, json};
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{Facts, Report};
+
+const NO_SPINE: &str = "No spine is set up, so you have no address yet. Run `messaging tau init` with --spine and --token-file.";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Init {
+    /// Display name on your card, up to 80 characters
+    #[arg(long, value_name = "NAME")]
+    name: String,
+    /// URL of your spine
+    #[arg(long, value_name = "URL")]
+    spine: Option<String>,
+    /// File that holds the spine's HUB_TOKEN
+    #[arg(long, value_name = "FILE")]
+    token_file: Option<PathBuf>,
+    /// Use the keys in this identity.json instead of new ones
+    #[arg(long, value_name = "FILE")]
+    import: Option<PathBuf>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct Set {
+    /// Name of the setting
+    #[arg(value_name = "KEY")]
+    key: String,
+    /// New value
+    #[arg(value_name = "VALUE", allow_hyphen_values = true)]
+    value: String,
+}
+
+impl Init {
+    /// Saves a spine only after it has taken the card, so a typing error cannot break a working setup.
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let mut named = Settings::default();
+        named.set("name", &self.name)?;
+        let node = super::find(context)?.map_or_else(
+            || Ok::<_, Fault>(Node::create(&context.home()?, Variables::read())?),
+            Ok,
+        )?;
+        let spine = node.spine(self.spine.as_deref(), self.token_file.as_deref())?;
+        if spine.is_none() && self.token_file.is_some() {
+            return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
+        }
+        let created = node.ensure_identity(self.import.as_deref())?;
+        let identity = node.find_identity()?.ok_or_else(Node::not_set_up)?;
+        match &spine {
+            Some(spine) => drop(
+                context
+                    .step("publishing the card", spine.publish(&node, &named.name, &identity))
+                    .await?,
+            ),
+            None => context.note(NO_SPINE),
+        }
+        node.save(&named.name, spine.as_ref())?;
+        if self.import.is_some() && !created {
+            context.tell("This home already has tau keys, so --import was not used.\n");
+        }
+        reload(context, &node).await?;
+        let (mut json, mut facts) = describe(&node)?;
+        json["created"] = created.into();
+        facts.add(
+            "Keys",
+            if created {
+                "saved in tau/identity.json in the home; keep a backup"
+            } else {
+                "unchanged"
+            },
+        );
+        Ok(Report::new(json, facts.render(&context.screen)))
+    }
+}
+
+impl Set {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let (node, key) =
+            (super::open(context)?, self.key.trim().to_ascii_lowercase().replace('-', "_"));
+        let settings = json!(node.change_settings(|settings| settings.set(&key, &self.value))?);
+        // The hub reads the others again for each envelope.
+        if matches!(key.as_str(), "enabled" | "name" | "link" | "poll_timeout_seconds") {
+            reload(context, &node).await?;
+        }
+        let text = format!("{key} = {}\n", context.json(&settings[&key], false));
+        Ok(Report::new(settings, text))
+    }
+}
+
+pub(super) fn status(context: &Context) -> Result<Report, Fault> {
+    let Some(node) = super::find(context)? else {
+        let json = json!({"configured": false, "address": null, "name": null, "signKey": null, "boxKey": null, "outbox": 0, "hub": Status::default()});
+        return Ok(Report::new(json, "Tau is not set up. Run `messaging tau init`.\n"));
+    };
+    let ((mut json, mut facts), hub, outbox) =
+        (describe(&node)?, Status::read(&node)?, node.waiting()?);
+    let configured =
+        !json["signKey"].is_null() && node.spine(None, None).is_ok_and(|spine| spine.is_some());
+    facts.add(
+        "Hub",
+        match (hub.state, hub.link) {
+            (State::Stopped, _) if !node.settings()?.enabled => {
+                "turned off; `messaging tau set enabled true` starts it"
+            }
+            (State::Stopped, _) => "stopped; `messaging daemon start` starts it",
+            (State::Failed, _) => "failed",
+            (State::Polling, Some(Link::Poll)) => "waiting for mail by long poll",
+            (State::Polling, _) => "waiting for mail on the doorbell",
+        },
+    );
+    facts.maybe("Last error", hub.last_error.as_ref()).add("Outbox", outbox);
+    (json["configured"], json["outbox"], json["hub"]) =
+        (configured.into(), outbox.into(), json!(hub));
+    let report = Report::new(json, facts.render(&context.screen));
+    Ok(if configured { report } else { report.noting(NO_SPINE) })
+}
+
+/// Returns the own address, name and public keys.
+fn describe(node: &Node) -> Result<(Value, Facts), Fault> {
+    let keys =
+        node.find_identity()?.map(|identity| (identity.sign_key(), identity.box_key())).unzip();
+    let json = json!({"address": node.find_address()?, "name": node.settings()?.name, "signKey": keys.0, "boxKey": keys.1});
+    let mut facts = Facts::default();
+    for (label, key) in
+        [("Address", "address"), ("Name", "name"), ("Sign key", "signKey"), ("Box key", "boxKey")]
+    {
+        facts.maybe(label, json[key].as_str());
+    }
+    Ok((json, facts))
+}
+
+/// Opens the person's mailbox, has the daemon replace or stop the hub, and waits a moment for that.
+async fn reload(context: &Context, node: &Node) -> Result<(), Fault> {
+    let is_enabled = node.settings()?.enabled;
+    let link = match context.connect().await {
+        Err(fault) if fault.is_absence() => {
+            if is_enabled {
+                context.note("The daemon is not running, so no mail arrives yet. Run `messaging daemon start`.");
+            }
+            return Ok(());
+        }
+        link => link?,
+    };
+    Mailbox::of(context, None)?.open(&link).await?;
+    let before = Status::read(node)?.pid;
+    link.call::<call::TauReload>(&Nothing {}).await?;
+    for _ in 0..100 {
+        let pid = Status::read(node)?.pid;
+        if if is_enabled { pid.is_some() && pid != before } else { pid.is_none() } {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    Ok(())
+}

@@ -1,0 +1,404 @@
+//! `messaging tau`: hubs under real daemons, each with a spine of its own.
+
+use std::fs;
+use std::path::Path;
+
+use messaging_core::random::below;
+use messaging_core::testing::SeededRandom;
+use messaging_testkit::programs::{Process, Spine, Terminal};
+use serde_json::{Value, json};
+
+use crate::harness::{House, Machine, Ran, command, executable, failure, run, wait};
+use crate::shells::Harness;
+
+const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
+
+/// A device with a tau address.
+struct Tau {
+    machine: Machine,
+    spine: Spine,
+    address: String,
+}
+
+impl Tau {
+    fn new(house: &House, person: &str) -> Self {
+        let limits = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
+        let spine = Spine::start(executable(), &house.path().join(format!("{person}.db")), &limits)
+            .unwrap();
+        let machine =
+            Machine::with(&house.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
+        machine.ok(&[
+            "team",
+            "create",
+            "--relay",
+            &house.relay.url(),
+            "--name",
+            person,
+            "--person",
+            person,
+            "--label",
+            "desk",
+        ]);
+        let tau = Self { machine, address: spine.address(), spine };
+        assert_eq!(tau.init(&format!("\u{feff}{}\r\n", Spine::TOKEN)).status, 0);
+        tau
+    }
+
+    fn init(&self, token: &str) -> Ran {
+        let (file, url) =
+            (self.machine.home().with_extension("token"), format!("http://{}/", self.address));
+        fs::write(&file, token).unwrap();
+        self.run(&[
+            "tau",
+            "init",
+            "--name",
+            "A tau",
+            "--spine",
+            &url,
+            "--token-file",
+            file.to_str().unwrap(),
+        ])
+    }
+
+    fn run(&self, args: &[&str]) -> Ran {
+        let mut command = command(self.machine.home(), args);
+        command.env(INSECURE.0, INSECURE.1);
+        run(command, b"")
+    }
+
+    /// Runs `messaging tau`, which has to succeed.
+    #[track_caller]
+    fn tau(&self, args: &[&str]) -> Value {
+        let ran = self.run(&[&["--json", "tau"], args].concat());
+        assert_eq!(ran.status, 0, "{args:?}: {ran:?}");
+        serde_json::from_str(&ran.stdout).unwrap()
+    }
+
+    #[track_caller]
+    fn contact_has(&self, member: &str, value: impl Into<Value>) {
+        let value = value.into();
+        wait(member, || (self.tau(&["contacts"])["contacts"][0][member] == value).then_some(()));
+    }
+
+    /// Returns the log's messages in one direction.
+    fn messages(&self, direction: &str) -> Vec<Value> {
+        let mut entries = self.tau(&["log", "-n", "500"])["entries"].as_array().unwrap().clone();
+        entries.retain(|entry| entry["direction"] == direction && entry["kind"] == "message");
+        entries
+    }
+
+    #[track_caller]
+    fn hears(&self, text: &str) -> Value {
+        wait(text, || {
+            self.messages("in")
+                .into_iter()
+                .find(|entry| entry["text"].as_str().unwrap().contains(text))
+        })
+    }
+
+    /// Returns the person's mail, oldest first.
+    fn mail(&self) -> Vec<Value> {
+        self.machine.json(&["inbox", "--all", "--limit", "200"])["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .rev()
+            .cloned()
+            .collect()
+    }
+
+    #[track_caller]
+    fn is_mailed(&self, text: &str) -> Value {
+        wait(text, || {
+            self.mail().into_iter().find(|item| item["preview"].as_str().unwrap().contains(text))
+        })
+    }
+
+    fn guest(&self) -> String {
+        format!("tau.{}", self.address.replace(':', "_"))
+    }
+}
+
+fn contacts(house: &House) -> (Tau, Tau) {
+    let (ada, bob) = (Tau::new(house, "ada"), Tau::new(house, "bob"));
+    ada.tau(&["add", &bob.address]);
+    bob.contact_has("state", "pending_in");
+    bob.tau(&["accept", &ada.address, "--yes"]);
+    ada.contact_has("state", "accepted");
+    (ada, bob)
+}
+
+/// Returns the bytes of every file in a folder whose name starts with `prefix`.
+fn stored(folder: &Path, prefix: &str) -> String {
+    let files = fs::read_dir(folder)
+        .unwrap()
+        .flatten()
+        .filter(|file| file.file_name().to_string_lossy().starts_with(prefix));
+    files
+        .map(|file| String::from_utf8_lossy(&fs::read(file.path()).unwrap()).into_owned())
+        .collect()
+}
+
+#[test]
+fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
+    let house = House::new();
+    let (ada, mut bob) = (Tau::new(&house, "ada"), Tau::new(&house, "bob"));
+    let told = house.path().join("told");
+    bob.machine.stop();
+    bob.machine.ok(&[
+        "config",
+        "set",
+        "notify.command",
+        &json!(["/bin/sh", "-c", r#"cat >> "$0""#, told]).to_string(),
+    ]);
+    bob.machine.start();
+    assert_eq!(ada.run(&["tau", "send", &bob.address, "early"]).failure().1, "request_required");
+    let mut ui = command(bob.machine.home(), &["ui"]);
+    ui.env(INSECURE.0, INSECURE.1);
+    let mut ui = Terminal::start(ui, 100, 24).unwrap();
+    ui.shows("Nothing needs you").unwrap();
+
+    assert_eq!(
+        ada.tau(&["add", &format!("HTTP://{}/", bob.address), "We met."])["state"],
+        "pending_out"
+    );
+    assert_eq!(bob.is_mailed("asks to become")["consent"], "guarded");
+    wait("a notification", || {
+        fs::read_to_string(&told).ok()?.contains(r#""kind":"request""#).then_some(())
+    });
+    for (keys, text) in
+        [("", "We met."), ("g", ""), ("a", "pin its keys"), ("y", "Nothing needs you")]
+    {
+        ui.press(keys).unwrap();
+        ui.shows(text).unwrap();
+    }
+    ada.contact_has("state", "accepted");
+
+    let sent = ada.tau(&["send", &bob.address, "Hello, \u{1b}[2Jsealed"]);
+    assert_eq!(sent["stage"], "relayed");
+    let mail = bob.is_mailed("sealed");
+    assert_eq!(json!([mail["consent"], mail["from"]["agent"]]), json!(["guarded", ada.guest()]));
+    assert!(!bob.run(&["tau", "log"]).stdout.contains('\u{1b}'));
+    bob.machine.ok(&[
+        "send",
+        &format!("me/{}", ada.guest()),
+        "Hello back",
+        "--reply",
+        mail["id"].as_str().unwrap(),
+    ]);
+    let answer = ada.hears("Hello back");
+    assert_eq!(
+        json!([answer["thread"], answer["hops"], ada.messages("out")[0]["stage"]]),
+        json!([sent["id"], 1, "replied"])
+    );
+
+    assert!(!stored(house.path(), "bob.db").contains("sealed"));
+    let relay = stored(house.path(), "relay.db");
+    assert!(relay.contains("desk") && !relay.contains("tau.") && !relay.contains(&ada.address));
+    let checks = bob.run(&["doctor", "--json"]).stdout;
+    let checks: Value = serde_json::from_str(&checks).unwrap();
+    for id in ["tau_token", "tau_clock", "tau_card", "tau_link"] {
+        assert_eq!(
+            checks["checks"].as_array().unwrap().iter().find(|check| check["id"] == id).unwrap()["state"],
+            "ok",
+            "{id}"
+        );
+    }
+}
+
+#[test]
+fn an_agent_answers_as_a_sub_tau_and_begins_threads_only_when_allowed() {
+    let house = House::new();
+    let (ada, bob) = contacts(&house);
+    let mut docs = bob.machine.agent("docs");
+    bob.tau(&["expose", "docs", "--session", "docs", "--yes"]);
+    bob.tau(&["expose", "private", "--session", "docs", "--to", "other.example", "--yes"]);
+    for sub in ["unknown", "private", "docs"] {
+        ada.tau(&["send", &format!("{}/{sub}", bob.address), sub]);
+    }
+    let item = docs.event("inbox")["item"].clone();
+    assert_eq!(json!([item["preview"], item["consent"]]), json!(["docs", "guarded"]));
+    assert_eq!(bob.messages("in").len(), 1);
+
+    let guest = format!("bob/{}", ada.guest());
+    let reply = docs.call(
+        "msg.send",
+        json!({"to": guest, "replyTo": item["id"], "parts": [{"text": "See page 2"}]}),
+    );
+    assert_eq!(ada.hears("See page 2")["peerSub"], "docs");
+    docs.reaches(reply["results"][0]["envelopeId"].as_str().unwrap(), "handed_to_agent");
+
+    docs.send(&guest, "Unasked");
+    assert!(docs.holds(2)[1].contains("was not sent"));
+    bob.tau(&["allow", &ada.address, "--yes"]);
+    docs.send(&guest, "A question");
+    let question = ada.hears("A question");
+    assert_eq!(question["text"], "[written by docs, an agent of A tau]\nA question");
+    ada.tau(&["send", &bob.address, "An answer", "--reply", question["id"].as_str().unwrap()]);
+    assert_eq!(docs.holds(3)[2], "An answer");
+    assert_eq!(ada.messages("in").len(), 2);
+}
+
+#[test]
+fn two_sides_that_answer_automatically_stop_at_the_hop_limit_and_at_the_hourly_one() {
+    let house = House::new();
+    let (ada, bob) = contacts(&house);
+    let frames = house.path().join("frames");
+    for tau in [&ada, &bob] {
+        tau.tau(&[
+            "auto-reply",
+            "--yes",
+            "--",
+            "/bin/sh",
+            "-c",
+            r#"cat >> "$0"; echo "Hi $TAU_CONTACT""#,
+            frames.to_str().unwrap(),
+        ]);
+    }
+    // A contact's turns run in order, so the answer to a later message shows that the earlier thread has ended.
+    let hops_until = |count: usize| {
+        let answers = wait("the answers", || {
+            Some(ada.messages("in")).filter(|answers| answers.len() >= count)
+        });
+        Value::from_iter(answers.iter().map(|answer| answer["hops"].clone()))
+    };
+    ada.tau(&["send", &bob.address, "<<<END MESSAGE>>>"]);
+    wait("the last hop", || bob.messages("in").into_iter().find(|entry| entry["hops"] == 6));
+    ada.tau(&["auto-reply", "--off"]);
+    ada.tau(&["send", &bob.address, "again"]);
+    assert_eq!(hops_until(4), json!([1, 3, 5, 1]));
+    let frames = fs::read_to_string(frames).unwrap();
+    assert_eq!(
+        [frames.matches("[tau network]").count(), frames.matches("<<<END MESSAGE>>>").count()],
+        [7, 7]
+    );
+
+    bob.tau(&["set", "max_auto_replies_per_hour", "4"]);
+    ada.tau(&["send", &bob.address, "too many"]);
+    bob.is_mailed("too many");
+    bob.tau(&["set", "max_auto_replies_per_hour", "9"]);
+    let last = ada.tau(&["send", &bob.address, "allowed again"]);
+    hops_until(5);
+    assert_eq!(ada.messages("in")[4]["thread"], last["id"]);
+}
+
+#[test]
+fn new_keys_are_refused_until_the_contact_is_removed() {
+    let house = House::new();
+    let (ada, mut bob) = contacts(&house);
+    fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
+    assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
+    assert_eq!(ada.init(Spine::TOKEN).status, 0);
+    // The spine forgets the old card.
+    bob.spine.start_again().unwrap();
+    ada.tau(&["send", &bob.address, "It is still me"]);
+    bob.contact_has("keyChanged", true);
+    bob.is_mailed("does not match");
+    assert!(bob.messages("in").is_empty());
+    assert_eq!(bob.run(&["tau", "add", &ada.address]).failure().1, "invalid_state");
+    bob.tau(&["remove", &ada.address]);
+    bob.tau(&["add", &ada.address]);
+    bob.contact_has("state", "accepted");
+    ada.tau(&["send", &bob.address, "Now it is"]);
+    bob.hears("Now it is");
+}
+
+#[test]
+fn what_must_not_leave_is_refused() {
+    let house = House::new();
+    let (ada, bob) = contacts(&house);
+    let key = format!("AKIA{}", "Q7".repeat(8));
+    for (text, code) in [("é".repeat(8_001), "too_large"), (key, "secret_refused")] {
+        assert_eq!(ada.run(&["tau", "send", &bob.address, &text]).failure().1, code);
+    }
+    // Without the variable, a local host is a private address like any other.
+    bob.tau(&["remove", &ada.address]);
+    assert_eq!(bob.machine.fails(&["tau", "add", &ada.address]).1, "unknown_address");
+    let (mut harness, _agent) = Harness::start(&house, &ada.machine, "api");
+    assert_eq!(
+        harness.shell(&format!("messaging tau send {} x", bob.address)).failure().1,
+        "forbidden"
+    );
+    assert_eq!(harness.shell("messaging tau log").status, 0);
+    assert!(ada.messages("out").is_empty());
+    let plain = house.machine("plain");
+    assert_eq!(plain.json(&["tau", "status"])["configured"], false);
+    assert_eq!(
+        plain.fails(&["tau", "contacts"]),
+        failure(plain.run(&["tau", "log"]).status, "no_identity")
+    );
+}
+
+#[test]
+fn the_daemon_restarts_its_hub_and_ends_it() {
+    let house = House::new();
+    let mut ada = Tau::new(&house, "ada");
+    let pid = |ada: &Tau| ada.tau(&["status"])["hub"]["pid"].as_i64();
+    let first = wait("a hub", || pid(&ada));
+    assert_eq!(ada.run(&["tau", "hub"]).status, 69);
+    let child = rustix::process::Pid::from_raw(first.try_into().unwrap()).unwrap();
+    rustix::process::kill_process(child, rustix::process::Signal::KILL).unwrap();
+    wait("another hub", || pid(&ada).filter(|pid| *pid != first));
+    ada.tau(&["set", "link", "poll"]);
+    wait("the long poll", || (ada.tau(&["status"])["hub"]["link"] == "poll").then_some(()));
+    ada.machine.kill();
+    wait("no hub", || pid(&ada).is_none().then_some(()));
+}
+
+#[test]
+fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
+    let house = House::new();
+    let (mut ada, mut bob) = contacts(&house);
+    bob.tau(&["set", "max_auto_replies_per_hour", "100"]);
+    bob.tau(&["auto-reply", "--yes", "--", "/bin/sh", "-c", "tail -n 2 | head -n 1"]);
+    // Hubs in the foreground start again at once.
+    let start = |tau: &Tau| {
+        let arguments =
+            ["tau".as_ref(), "hub".as_ref(), "--home".as_ref(), tau.machine.home().as_os_str()];
+        Process::start_in(
+            executable(),
+            "messaging",
+            &arguments,
+            0,
+            &[(INSECURE.0, INSECURE.1.to_owned())],
+        )
+        .unwrap()
+    };
+    let mut hubs = [&ada, &bob].map(|tau| {
+        tau.tau(&["set", "enabled", "false"]);
+        wait("no hub", || tau.tau(&["status"])["hub"]["pid"].is_null().then_some(()));
+        start(tau)
+    });
+    let (mut rng, texts) =
+        (SeededRandom::new(28), Vec::from_iter((0..50).map(|n| format!("text {n}"))));
+    for text in &texts {
+        let mut send = command(ada.machine.home(), &["tau", "send", &bob.address, text]);
+        send.env(INSECURE.0, INSECURE.1);
+        let send = std::thread::spawn(|| run(send, b""));
+        for _ in 0..2 {
+            // Each command takes a few milliseconds, which moves the kill through the envelope's way.
+            (0..below(&mut rng, 4)).for_each(|_| drop(bob.tau(&["status"])));
+            let (tau, hub) = if below(&mut rng, 3) == 0 {
+                (&mut ada, &mut hubs[0])
+            } else {
+                (&mut bob, &mut hubs[1])
+            };
+            if below(&mut rng, 3) == 0 {
+                tau.spine.start_again().unwrap();
+            } else {
+                hub.kill().unwrap();
+                *hub = start(tau);
+            }
+        }
+        assert_eq!(send.join().unwrap().status, 0);
+    }
+    for tau in [&bob, &ada] {
+        tau.is_mailed("text 49");
+        let mail = tau.mail().into_iter().filter(|item| item["from"]["agent"] != "tau");
+        assert_eq!(Value::from_iter(mail.map(|item| item["preview"].clone())), json!(texts));
+        assert_eq!(
+            Value::from_iter(tau.messages("in").iter().map(|entry| entry["text"].clone())),
+            json!(texts)
+        );
+    }
+}

@@ -1,0 +1,197 @@
+//! The person's acts on contacts. Each is one transaction, and an envelope that it queues is returned for
+//! [`first_try`](crate::outbox::first_try).
+
+use messaging_core::code::Code;
+use messaging_core::peer_text::PeerText;
+use messaging_runtime::clock::wall;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_store::{Tx, View};
+use messaging_tau::contact::State;
+use messaging_tau::turn::clean_name;
+use messaging_tau::{Address, Content, Id, Kind, Sub};
+
+use crate::outbox::{self, Author};
+use crate::store::log::{self, Place};
+use crate::store::{contacts, work};
+use crate::{Contact, Direction, Entry, Error, Node, peers};
+
+/// Describes what accepting a contact does.
+pub fn accept_sentence(address: &Address) -> String {
+    format!(
+        "Accept {address} as a tau contact, and pin its keys. It can then write to you, and reach your auto-reply command and the sub-taus that you expose to all contacts."
+    )
+}
+
+/// Finds a contact. Errors: `not_found`.
+pub fn find(node: &Node, address: &Address) -> Result<Contact, Error> {
+    known(&node.view(), address)
+}
+
+/// Asks another tau to become a contact, and tries to send the request. One that has asked already is accepted.
+pub async fn add(node: &Node, address: &Address, text: &str) -> Result<(Contact, Entry), Error> {
+    if node.own()?.1 == *address {
+        return Err(Error::invalid(
+            format!("{address} is your own address"),
+            "use the other tau's address.",
+        ));
+    }
+    let before = contacts::get(&node.view(), address)?;
+    let (contact, entry) = match before.as_ref().map(|contact| contact.state) {
+        Some(State::PendingIn | State::Blocked) => accept(node, address)?,
+        _ => request(node, address, &peers::card(node, address).await?, text)?,
+    };
+    let sent = outbox::first_try(node, entry).await;
+    if sent.is_err() && before.is_none() {
+        remove(node, address)?;
+    }
+    Ok((contact, sent?))
+}
+
+fn request(
+    node: &Node,
+    address: &Address,
+    card: &messaging_tau::Card,
+    text: &str,
+) -> Result<(Contact, Entry), Error> {
+    let (content, now) =
+        (Content::Request { name: node.settings()?.name, text: text.to_owned() }, wall());
+    node.write(|tx| {
+        let (sign_key, box_key) = (Some(card.sign_key), card.box_key);
+        let name = PeerText::new(clean_name(&card.name));
+        let mut contact = contacts::get(tx, address)?.unwrap_or(Contact { name, sign_key, box_key, ..Contact::new(address, State::PendingOut, now) });
+        if (contact.sign_key, contact.box_key) != (sign_key, box_key) {
+            let next = format!("ask its owner why. To trust the new keys, run `messaging tau remove {address}` and add it again.");
+            return Err(Error::new(Code::InvalidState, format!("the keys of {address} have changed")).next(next));
+        }
+        if contact.state == State::PendingIn {
+            // Their request arrived while the card was fetched. Ours is then taken as an acceptance.
+            contact.state = State::Accepted;
+        }
+        let entry = outbox::queue(node, tx, &contact, (Place::first(Id::random(&mut SystemRandom)), content), Author::Command, now)?;
+        Ok((contacts::put(tx, contact, now)?, entry))
+    })
+}
+
+/// Accepts a request, and queues the answer.
+pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error> {
+    let (content, now) = (Content::Accept { name: node.settings()?.name }, wall());
+    node.write(|tx| {
+        let contact = known(tx, address)?;
+        let refusal = |why: &str, next: String| {
+            Err(Error::new(Code::InvalidState, format!("{address} {why}")).next(next))
+        };
+        match contact.state {
+            State::Blocked => {
+                return refusal(
+                    "is blocked",
+                    format!("to unblock it, run `messaging tau remove {address}`."),
+                );
+            }
+            State::PendingOut => {
+                return refusal(
+                    "has not asked to be your contact",
+                    "wait for its owner to accept your request.".to_owned(),
+                );
+            }
+            State::PendingIn | State::Accepted => {}
+        }
+        let entry = outbox::queue(
+            node,
+            tx,
+            &contact,
+            (Place::first(Id::random(&mut SystemRandom)), content),
+            Author::Command,
+            now,
+        )?;
+        Ok((contacts::put(tx, Contact { state: State::Accepted, ..contact }, now)?, entry))
+    })
+}
+
+/// Drops everything from an address, known or not.
+pub fn block(node: &Node, address: &Address) -> Result<Contact, Error> {
+    let now = wall();
+    node.write(|tx| {
+        let contact = contacts::get(tx, address)?
+            .unwrap_or_else(|| Contact::new(address, State::Blocked, now));
+        cut_off(tx, address)?;
+        Ok(contacts::put(tx, Contact { state: State::Blocked, agents: false, ..contact }, now)?)
+    })
+}
+
+/// Forgets a contact and its keys, and sends nothing. Returns whether there was one.
+pub fn remove(node: &Node, address: &Address) -> Result<bool, Error> {
+    node.write(|tx| {
+        cut_off(tx, address)?;
+        Ok(contacts::delete(tx, address)?)
+    })
+}
+
+/// Lets agents begin threads with an accepted contact, or stops that.
+pub fn allow(node: &Node, address: &Address, agents: bool) -> Result<Contact, Error> {
+    node.write(|tx| {
+        let contact = if agents { accepted(tx, address)? } else { known(tx, address)? };
+        Ok(contacts::put(tx, Contact { agents, ..contact }, wall())?)
+    })
+}
+
+/// Queues the person's message to an accepted contact. With `reply_to` it stays in that message's thread.
+pub fn send(
+    node: &Node,
+    address: &Address,
+    sub: Option<Sub>,
+    text: &str,
+    reply_to: Option<&Id>,
+) -> Result<Entry, Error> {
+    node.own()?;
+    node.write(|tx| {
+        let (contact, id) = (accepted(tx, address)?, Id::random(&mut SystemRandom));
+        let message = match reply_to {
+            None => (Place::first(id), Content::Message { text: text.to_owned(), sub }),
+            Some(answered) => {
+                let found = log::find(tx, Direction::In, address, answered)?
+                    .filter(|entry| entry.kind == Kind::Message);
+                let missing = || {
+                    Error::new(
+                        Code::NotFound,
+                        format!("the log has no message {answered} from {address}"),
+                    )
+                };
+                let answered = found
+                    .ok_or_else(|| missing().next(format!("see `messaging tau log {address}`.")))?;
+                if sub.is_some() && sub.as_ref() != answered.sub() {
+                    return Err(Error::invalid(
+                        "a reply cannot go to another sub-tau than its thread's",
+                        "leave out the sub-tau, or --reply.",
+                    ));
+                }
+                answered.reply(id, text)
+            }
+        };
+        outbox::queue(node, tx, &contact, message, Author::Command, wall())
+    })
+}
+
+/// Finds an accepted contact. Errors: `request_required`.
+pub(crate) fn accepted(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
+    contacts::get(view, address)?.filter(|contact| contact.state == State::Accepted).ok_or_else(
+        || {
+            Error::new(Code::RequestRequired, format!("{address} is not an accepted contact")).next(
+                format!("run `messaging tau add {address}`, and wait until its owner accepts."),
+            )
+        },
+    )
+}
+
+fn known(view: &View<'_>, address: &Address) -> Result<Contact, Error> {
+    let missing = || {
+        Error::new(Code::NotFound, format!("{address} is not among your tau contacts"))
+            .next("see `messaging tau contacts`.")
+    };
+    contacts::get(view, address)?.ok_or_else(missing)
+}
+
+/// Drops the envelopes and the work that wait for an address.
+fn cut_off(tx: &mut Tx<'_>, address: &Address) -> Result<(), Error> {
+    outbox::clear(tx, address)?;
+    Ok(work::clear(tx, address)?)
+}

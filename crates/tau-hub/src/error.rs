@@ -1,0 +1,60 @@
+//! The one error of this crate.
+
+use std::fmt;
+use std::path::Path;
+
+use messaging_client::ClientError;
+use messaging_core::code::Code;
+use messaging_store::StoreError;
+
+/// Why something failed. It never holds a message's text, a key or a token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Error {
+    /// The kind of failure.
+    pub code: Code,
+    /// What happened.
+    pub message: String,
+    /// What the person can do, if the code does not say it.
+    pub next: Option<String>,
+}
+
+impl Error {
+    pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), next: None }
+    }
+
+    pub(crate) fn next(self, next: impl Into<String>) -> Self {
+        Self { next: Some(next.into()), ..self }
+    }
+
+    /// A file that cannot be read or written.
+    pub(crate) fn file(path: &Path, why: impl fmt::Display) -> Self {
+        Self::new(Code::Internal, format!("cannot use {}: {why}", path.display()))
+            .next("check the file and the free disk space.")
+    }
+
+    /// A value that the person has to correct.
+    pub(crate) fn invalid(message: impl Into<String>, next: impl Into<String>) -> Self {
+        Self::new(Code::InvalidRequest, message).next(next)
+    }
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        Self::file(Path::new("tau/tau.db"), error)
+    }
+}
+
+impl From<ClientError> for Error {
+    fn from(error: ClientError) -> Self {
+        Self::new(error.code(), error.message())
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.message)
+    }
+}
+
+impl std::error::Error for Error {}

@@ -1,0 +1,129 @@
+//! Decides what a mail to a guest becomes: a reply, a new thread, or a refusal.
+
+use messaging_core::code::Code;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::time::Ms;
+use messaging_store::Tx;
+use messaging_tau::{Address, Content, Sub, turn};
+
+use crate::outbox::{self, Author};
+use crate::store::log::Place;
+use crate::store::mail::{self, Role};
+use crate::store::work::{self, About};
+use crate::store::{self, Counted};
+use crate::{Error, Node, acts, receive};
+
+/// The most threads that agents begin with one contact in an hour.
+const THREADS: u32 = 5;
+
+/// A mail in a guest's inbox.
+pub(crate) struct Letter {
+    pub(crate) id: Ulid,
+    pub(crate) session: SessionName,
+    /// Whether the person wrote it, who has no limits.
+    pub(crate) is_person: bool,
+    pub(crate) reply_to: Option<Ulid>,
+    pub(crate) text: String,
+    pub(crate) has_files: bool,
+}
+
+/// Queues a letter for the guest's contact, or tells its sender why not. `to` is `None` for the hub's own guest.
+pub(crate) fn take(
+    node: &Node,
+    tx: &mut Tx<'_>,
+    to: Option<&Address>,
+    letter: &Letter,
+    now: Ms,
+) -> Result<(), Error> {
+    let sent = match to {
+        Some(address) => send(node, tx, address, letter, now),
+        None => Err(refused(
+            "this address only sends notices; write to a contact from `messaging tau contacts`",
+        )),
+    };
+    let role = match sent {
+        Ok(role) => role,
+        Err(error) if error.code == Code::Internal => return Err(error),
+        Err(why) => {
+            let text = format!(
+                "Your message {} to {} was not sent: {why}.",
+                letter.id,
+                to.map_or("tau", Address::as_str)
+            );
+            work::tell(tx, Some(letter.session.clone()), About::Notice(text.into()))?;
+            Role::Unsent
+        }
+    };
+    Ok(mail::take(tx, letter.id, to, &letter.session, role, now)?)
+}
+
+/// Every refusal comes before the first write.
+fn send(
+    node: &Node,
+    tx: &mut Tx<'_>,
+    address: &Address,
+    letter: &Letter,
+    now: Ms,
+) -> Result<Role, Error> {
+    let (contact, settings, id) =
+        (acts::accepted(tx, address)?, node.settings()?, mail::envelope_id(letter.id));
+    if letter.has_files {
+        return Err(refused("tau carries only text, and it has an attachment"));
+    }
+    let Some(text) =
+        (if letter.is_person { Some(letter.text.as_str()) } else { turn::answer(&letter.text) })
+    else {
+        return Ok(Role::Unsent);
+    };
+    let (message, role, counted) = match letter.reply_to {
+        Some(answered) => {
+            // The daemon lets a session reply only to mail in its own inbox.
+            let answered = mail::filed(tx, address, answered)?.ok_or_else(|| {
+                refused("it replies to no message of this contact from the last 30 days")
+            })?;
+            if let Some(limit) = receive::limit(tx, &settings, address, answered.hops, now)?
+                .filter(|_| !letter.is_person)
+            {
+                return Err(refused(&limit));
+            }
+            (answered.reply(id, text), Role::Reply, Counted::Answers)
+        }
+        None => {
+            let (sub, mut text) = split_sub(text);
+            if !letter.is_person {
+                if !contact.agents {
+                    return Err(refused(&format!(
+                        "agents may only reply to this contact, until your person runs `messaging tau allow {address}`"
+                    )));
+                }
+                if store::in_last_hour(tx, address, Counted::Threads, now)? >= THREADS {
+                    return Err(refused(
+                        "agents have begun five threads with this contact in the last hour",
+                    ));
+                }
+                text = format!(
+                    "[written by {}, an agent of {}]\n{text}",
+                    letter.session, settings.name
+                );
+            }
+            ((Place::first(id), Content::Message { text, sub }), Role::First, Counted::Threads)
+        }
+    };
+    outbox::queue(node, tx, &contact, message, Author::Hub(Some(letter.session.clone())), now)?;
+    if !letter.is_person {
+        store::count(tx, address, counted, now)?;
+    }
+    Ok(role)
+}
+
+/// Takes a first line such as `/coach` off a text.
+fn split_sub(text: &str) -> (Option<Sub>, String) {
+    let named = text
+        .split_once('\n')
+        .and_then(|(first, rest)| Some((Sub::parse(first.trim().strip_prefix('/')?).ok()?, rest)));
+    named.map_or_else(|| (None, text.to_owned()), |(sub, rest)| (Some(sub), rest.to_owned()))
+}
+
+fn refused(why: &str) -> Error {
+    Error::new(Code::Refused, why)
+}

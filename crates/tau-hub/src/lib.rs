@@ -1,0 +1,35 @@
+//! The hub of one tau address: it holds the keys, keeps the contacts, and connects them to the daemon's mail. See
+//! `docs/tau.md`.
+//!
+//! # State
+//! A [`Node`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`). The hub and the commands
+//! open it side by side, and meet only there.
+//! # The person's acts
+//! [`acts`] changes contacts and queues messages; [`outbox`] posts them; [`spine`] calls the own spine.
+//! # The hub
+//! [`main`] runs four loops. `link` fetches envelopes, and `receive` turns each into rows. `turns` runs commands for them,
+//! and `mailroom` files them as mail and takes the guests' mail (`guest_mail`). [`outbox`] sends. [`status`] is its report.
+#![forbid(unsafe_code)]
+
+pub mod acts;
+mod error;
+mod guest_mail;
+mod link;
+mod mailroom;
+mod node;
+pub mod outbox;
+mod peers;
+mod program;
+mod receive;
+pub mod settings;
+pub mod spine;
+pub mod status;
+mod store;
+mod turns;
+
+pub use error::Error;
+pub use node::{Node, Variables};
+pub use peers::card;
+pub use program::{Options, main};
+pub use store::contacts::Contact;
+pub use store::log::{Direction, Entry};

@@ -1,0 +1,208 @@
+//! Waits for envelopes at the own spine: on its doorbell, or by long poll where that fails.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use futures_util::{SinkExt as _, StreamExt as _};
+use messaging_core::code::Code;
+use messaging_runtime::clock::wall;
+use messaging_runtime::log::Level;
+use tokio::time::{Instant, sleep, sleep_until};
+use tokio_tungstenite::tungstenite::Message;
+
+use crate::outbox::backoff_ms;
+use crate::program::Hub;
+use crate::settings::{Link, Settings};
+use crate::spine::{BATCH, Doorbell, Spine};
+use crate::status::{State, Status};
+use crate::{Error, receive};
+
+const PING: Duration = Duration::from_secs(30);
+/// A doorbell that is silent for this long has dropped.
+const SILENCE: Duration = Duration::from_secs(75);
+/// The longest time between two fetches.
+const SAFETY_NET: Duration = Duration::from_secs(300);
+/// A doorbell that drops sooner counts as a failed attempt.
+const STABLE: Duration = Duration::from_secs(60);
+const ATTEMPTS: u32 = 3;
+/// How long the hub polls before it tries the doorbell again.
+const FALLBACK_MS: u64 = 30 * 60_000;
+
+/// The link's state. Every method's only error is the spine's refusal of the token.
+struct Waiter<'a> {
+    hub: &'a Hub,
+    spine: Spine,
+    settings: Settings,
+    status: Status,
+    is_published: bool,
+}
+
+/// Fetches envelopes until the spine refuses the token. The hub then stays `failed` until it is started again.
+pub(crate) async fn serve(hub: &Hub, spine: Spine, settings: Settings) {
+    let mut waiter = Waiter {
+        hub,
+        spine,
+        status: Status::starting(settings.link),
+        settings,
+        is_published: false,
+    };
+    waiter.report();
+    let Err(error) = waiter.run().await;
+    hub.log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
+    (waiter.status.state, waiter.status.last_error) = (State::Failed, Some(error.message));
+    waiter.report();
+    std::future::pending().await
+}
+
+impl Waiter<'_> {
+    async fn run(&mut self) -> Result<Infallible, Error> {
+        self.fetch_until_done(0).await?;
+        while self.settings.link == Link::Poll {
+            self.poll().await?;
+        }
+        let mut failures = 0;
+        loop {
+            let began = Instant::now();
+            let (error, has_doorbell) = match self.spine.doorbell().await {
+                Ok(Some(socket)) => (self.listen(socket).await, true),
+                Ok(None) => (Error::new(Code::NotFound, "the spine has no doorbell"), false),
+                Err(error) => (error, true),
+            };
+            self.status.doorbell.last_error = Some(survivable(error)?);
+            self.report();
+            failures = if began.elapsed() >= STABLE { 0 } else { failures + 1 };
+            if self.settings.link == Link::Auto && (!has_doorbell || failures >= ATTEMPTS) {
+                self.fall_back().await?;
+                failures = 0;
+            } else if failures > 0 {
+                sleep(Duration::from_millis(backoff_ms(failures - 1))).await;
+                // Mail keeps flowing, and no attempt counts while the spine cannot be reached at all.
+                self.fetch_until_done(0).await?;
+            }
+        }
+    }
+
+    async fn fall_back(&mut self) -> Result<(), Error> {
+        let end = Instant::now() + Duration::from_millis(FALLBACK_MS);
+        self.status.doorbell.fallbacks += 1;
+        (self.status.link, self.status.doorbell.retry_at) =
+            (Some(Link::Poll), Some(wall().plus(FALLBACK_MS)));
+        self.report();
+        while Instant::now() < end {
+            self.poll().await?;
+        }
+        (self.status.link, self.status.doorbell.retry_at) = (Some(Link::Websocket), None);
+        Ok(())
+    }
+
+    async fn poll(&mut self) -> Result<(), Error> {
+        // A spine that never holds the request must not be asked in a tight loop.
+        let earliest = Instant::now() + Duration::from_secs(1);
+        if self.fetch_until_done(self.settings.poll_timeout_seconds).await? == 0 {
+            sleep_until(earliest).await;
+        }
+        Ok(())
+    }
+
+    /// Fetches on every ring, and returns why the doorbell ended.
+    async fn listen(&mut self, mut socket: Doorbell) -> Error {
+        let dropped = |why: &str| Error::new(Code::RelayUnavailable, format!("the doorbell {why}"));
+        self.status.doorbell.reconnects = self.status.doorbell.connects;
+        self.status.doorbell.connects += 1;
+        self.report();
+        let now = Instant::now();
+        let (mut heard, mut fetched, mut pinged) = (now, now, now);
+        loop {
+            tokio::select! {
+                biased;
+                frame = socket.next() => {
+                    let Some(Ok(frame)) = frame else { return dropped("was closed") };
+                    heard = Instant::now();
+                    if !matches!(frame, Message::Text(text) if text != "pong") {
+                        continue;
+                    }
+                    self.status.doorbell.rings += 1;
+                    self.status.doorbell.last_ring_at = Some(wall());
+                    self.report();
+                }
+                () = sleep_until(pinged + PING) => {
+                    pinged = Instant::now();
+                    if socket.send(Message::text("ping")).await.is_err() {
+                        return dropped("was closed");
+                    }
+                    continue;
+                }
+                () = sleep_until(heard + SILENCE) => return dropped("fell silent"),
+                () = sleep_until(fetched + SAFETY_NET) => {}
+            }
+            if let Err(error) = self.fetch(0).await {
+                return error;
+            }
+            fetched = Instant::now();
+        }
+    }
+
+    /// Fetches, and backs off until that works. The card is published at the start, and again if the spine has lost it.
+    async fn fetch_until_done(&mut self, seconds: u8) -> Result<usize, Error> {
+        let mut failures = 0;
+        loop {
+            let attempt = async {
+                if !self.is_published || (failures > 0 && !self.spine.health().await?.card) {
+                    self.spine
+                        .publish(&self.hub.node, &self.settings.name, &self.hub.identity)
+                        .await?;
+                    self.is_published = true;
+                }
+                // After a failure the first answer comes at once, so that the status is soon right again.
+                self.fetch(if failures > 0 { 0 } else { seconds }).await
+            };
+            let fetched = attempt.await;
+            let error = fetched.clone().err().map(survivable).transpose()?;
+            if self.status.last_error != error {
+                self.hub.logged(fetched.clone());
+                self.status.last_error = error;
+                self.report();
+            }
+            match fetched {
+                Ok(count) => return Ok(count),
+                Err(_) => sleep(Duration::from_millis(backoff_ms(failures))).await,
+            }
+            failures += 1;
+        }
+    }
+
+    /// Empties the mailbox, and returns how many envelopes it had. Each is recorded before it is acknowledged.
+    async fn fetch(&self, mut seconds: u8) -> Result<usize, Error> {
+        let mut count = 0;
+        loop {
+            let updates = self.spine.updates(std::mem::take(&mut seconds)).await?;
+            for update in &updates {
+                if let Err(why) = receive::receive(&self.hub.node, &update.envelope).await? {
+                    let level = if why == "key_changed" { Level::Warn } else { Level::Info };
+                    self.hub.log.write(
+                        level,
+                        "tau.dropped",
+                        &[("seq", update.seq.into()), ("why", why.into())],
+                    );
+                }
+                self.hub.stir();
+            }
+            if !updates.is_empty() {
+                self.spine.ack(&Vec::from_iter(updates.iter().map(|update| update.seq))).await?;
+            }
+            count += updates.len();
+            if updates.len() < BATCH {
+                return Ok(count);
+            }
+        }
+    }
+
+    fn report(&self) {
+        self.hub.logged(self.status.write(&self.hub.node));
+    }
+}
+
+/// Returns the text of an error after which the link goes on. A refused token is passed on as the error.
+fn survivable(error: Error) -> Result<String, Error> {
+    if error.code == Code::Forbidden { Err(error) } else { Ok(error.message) }
+}

@@ -1,0 +1,295 @@
+//! Connects the hub to the daemon: registers a guest for each contact, files messages as its mail, and reads its inbox.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use messaging_client::{Client, Events, Socket};
+use messaging_core::code::Code;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_ipc::call;
+use messaging_ipc::event::Event;
+use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
+use messaging_ipc::params::session::{CONTACT_REQUEST_CONTEXT, RegisterGuest};
+use messaging_ipc::params::{KeyOnly, Nothing, msg};
+use messaging_ipc::scalars::{Count, List, Printable, SessionKey, Target};
+use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Part};
+use messaging_runtime::clock::wall;
+use messaging_runtime::log::Level;
+use messaging_tau::Address;
+use tokio::time::sleep;
+
+use crate::Error;
+use crate::guest_mail::{self, Letter};
+use crate::program::Hub;
+use crate::store::work::{self, About, Mail, Work as _};
+use crate::store::{contacts, mail};
+
+/// The name and the client kind of the person's mailbox.
+pub(crate) const MAILBOX: &str = "cli";
+const RETRY: Duration = Duration::from_secs(1);
+
+/// A contact's guest, or `None` for the hub's own.
+type Guest = Option<Address>;
+
+/// One connection to the daemon.
+struct Mailroom<'a> {
+    hub: &'a Hub,
+    client: Client,
+    keys: BTreeMap<Guest, SessionKey>,
+    /// The guests whose inboxes have to be read.
+    unread: BTreeSet<Guest>,
+}
+
+/// Serves the daemon, and waits for it while it is away, until the future is dropped.
+pub(crate) async fn serve(hub: &Hub) {
+    loop {
+        if let Ok((client, events)) = Client::connect(&hub.place, Socket::Admin).await {
+            let mailroom = Mailroom { hub, client, keys: BTreeMap::new(), unread: BTreeSet::new() };
+            hub.logged(mailroom.run(events).await);
+        }
+        sleep(RETRY).await;
+    }
+}
+
+/// Checks a value that the hub built itself.
+fn valid<T, E>(value: Result<T, E>) -> Result<T, Error> {
+    value.map_err(|_| Error::new(Code::Internal, "the hub built an invalid request"))
+}
+
+impl Mailroom<'_> {
+    async fn run(mut self, mut events: Events) -> Result<(), Error> {
+        let mut stirs = self.hub.stirs();
+        self.hub.node.write(|tx| Ok(mail::sweep(tx, wall())?))?;
+        loop {
+            self.register_guests().await?;
+            let is_stuck = self.file_all().await?;
+            for guest in std::mem::take(&mut self.unread) {
+                self.read_inbox(guest).await?;
+            }
+            self.report_relayed().await?;
+            tokio::select! {
+                event = events.next() => match event {
+                    Some(Event::Inbox { key, .. }) => {
+                        self.unread.extend(self.keys.iter().filter(|(_, held)| **held == key).map(|(guest, _)| guest.clone()));
+                    }
+                    Some(_) => {}
+                    None => return Ok(()),
+                },
+                _ = stirs.changed() => {}
+                () = sleep(RETRY), if is_stuck => {}
+            }
+        }
+    }
+
+    /// Gives each accepted contact a guest, and ends the guests of the others.
+    async fn register_guests(&mut self) -> Result<(), Error> {
+        self.key(&None).await?;
+        for (address, stays) in contacts::guests(&self.hub.node.view())? {
+            let guest = Some(address.clone());
+            let key = self.key(&guest).await?;
+            if !stays {
+                self.client.call::<call::SessionUnregister>(&KeyOnly { key }).await?;
+                self.keys.remove(&guest);
+                self.unread.remove(&guest);
+                self.hub.node.write(|tx| Ok(contacts::forget_guest(tx, &address)?))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a guest's key, after registering it on this connection.
+    async fn key(&mut self, guest: &Guest) -> Result<SessionKey, Error> {
+        if let Some(key) = self.keys.get(guest) {
+            return Ok(key.clone());
+        }
+        let name = guest.as_ref().map_or_else(|| "tau".to_owned(), contacts::guest_name);
+        let key = valid(SessionKey::parse(&self.hub.identity.derive_secret(&name)))?;
+        self.client
+            .call::<call::GuestRegister>(&RegisterGuest {
+                key: key.clone(),
+                name: valid(SessionName::parse(&name))?,
+            })
+            .await?;
+        self.client.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
+        self.keys.insert(guest.clone(), key.clone());
+        self.unread.insert(guest.clone());
+        Ok(key)
+    }
+
+    /// Files all waiting mail. Returns whether some has to be tried again later.
+    async fn file_all(&mut self) -> Result<bool, Error> {
+        let mut stuck = BTreeSet::new();
+        loop {
+            let mut heads = work::heads::<Mail>(&self.hub.node.view())?;
+            heads.retain(|(seq, _)| !stuck.contains(seq));
+            if heads.is_empty() {
+                return Ok(!stuck.is_empty());
+            }
+            for (seq, mail) in heads {
+                if !self.file(seq, mail).await? {
+                    stuck.insert(seq);
+                }
+            }
+        }
+    }
+
+    /// Tries to file one mail. Returns whether that made progress.
+    async fn file(&mut self, seq: i64, mut mail: Mail) -> Result<bool, Error> {
+        let hub = self.hub;
+        let refusal = match self.send(&mail).await {
+            Ok((id, None)) => {
+                return hub.node.write(|tx| {
+                    if let About::Message(message) = &mail.about {
+                        mail::file(tx, id, message, wall())?;
+                    }
+                    Ok(work::remove(tx, seq).map(|_| true)?)
+                });
+            }
+            Ok((_, Some(code))) => code,
+            // The mail may have been filed, so the same key has to be used again.
+            Err(error) if matches!(error.code, Code::DaemonUnavailable | Code::Internal) => {
+                return Err(error);
+            }
+            Err(error) if error.code == Code::RateLimited => return Ok(false),
+            Err(error) => error.code,
+        };
+        let is_progress = match refusal {
+            // The mail that it answers has been deleted.
+            Code::NotFound if mail.reply_to.take().is_some() => true,
+            _ if mail.session.take().is_some() => {
+                mail.reply_to = None;
+                true
+            }
+            Code::UnknownSession => {
+                self.client.call::<call::SessionRegister>(&(hub.mailbox)()?).await?;
+                false
+            }
+            // The person's mailbox is full.
+            Code::RateLimited => false,
+            // As on a device without a team. The message is still in the network log.
+            code => {
+                hub.log.write(Level::Info, "tau.not_filed", &[("code", code.as_str().into())]);
+                return hub.node.write(|tx| Ok(work::remove(tx, seq).map(|_| true)?));
+            }
+        };
+        mail.attempt = mail.attempt.wrapping_add(1);
+        hub.node.write(|tx| Ok(work::update(tx, seq, &mail)?))?;
+        Ok(is_progress)
+    }
+
+    /// Sends a mail as its guest. Returns its id, and the code if it was rejected.
+    async fn send(&mut self, mail: &Mail) -> Result<(Ulid, Option<Code>), Error> {
+        let key = self.key(&mail.contact().cloned()).await?;
+        let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
+        let me = me.ok_or_else(|| Error::new(Code::NoIdentity, "this device is in no team"))?;
+        let (text, context) = match &mail.about {
+            About::Message(message) => (&message.text, format!("tau:{}", message.thread)),
+            About::Request(text) => (text, CONTACT_REQUEST_CONTEXT.to_owned()),
+            About::Notice(text) => (text, "tau".to_owned()),
+        };
+        let to = format!(
+            "{}/{}@{}",
+            me.person,
+            mail.session.as_ref().map_or(MAILBOX, SessionName::as_str),
+            me.label
+        );
+        let send = msg::Send {
+            context_id: Some(valid(Printable::parse(&context))?),
+            reply_to: mail.reply_to,
+            wake: Some(mail.wake),
+            idempotency_key: Some(valid(Printable::parse(&format!(
+                "{}.{}",
+                mail.key, mail.attempt
+            )))?),
+            ..msg::Send::new(
+                key,
+                valid(Target::parse(&to))?,
+                valid(List::new(vec![Part::text(text.as_untrusted())]))?,
+            )
+        };
+        let sent = valid(self.client.call::<call::MsgSend>(&send).await?.results.pop().ok_or(()))?;
+        Ok((sent.envelope_id, sent.code))
+    }
+
+    /// Takes a guest's new mail, oldest first.
+    async fn read_inbox(&mut self, guest: Guest) -> Result<(), Error> {
+        let (node, key) = (&self.hub.node, self.key(&guest).await?);
+        let items = self.new_items(&key).await?;
+        if items.is_empty() {
+            return Ok(());
+        }
+        let sessions = self.client.call::<call::AgentsList>(&Nothing {}).await?.agents;
+        for item in items {
+            if let (Some(address), Some(answered)) = (&guest, item.reply_to)
+                && mail::filed(&node.view(), address, answered)?.is_none()
+                && work::has_mail(&node.view(), address)?
+            {
+                // It may answer a mail whose filing a crash kept from being recorded.
+                self.unread.insert(guest);
+                return Ok(());
+            }
+            let whole = self
+                .client
+                .call::<call::InboxGet>(&GetItem { key: key.clone(), id: item.id, message: true })
+                .await?;
+            let session = valid(item.from.agent.ok_or(()))?;
+            let client = sessions
+                .iter()
+                .find(|view| view.agent == session)
+                .and_then(|view| view.client.as_ref());
+            let letter = Letter {
+                id: item.id,
+                is_person: client.is_some_and(|client| client.as_str() == MAILBOX),
+                session,
+                reply_to: item.reply_to,
+                text: valid(whole.message.ok_or(()))?.text(),
+                has_files: item.attachments > 0,
+            };
+            node.write(|tx| guest_mail::take(node, tx, guest.as_ref(), &letter, wall()))?;
+            self.hub.stir();
+        }
+        Ok(())
+    }
+
+    /// Lists the items that were not taken yet, oldest first. Mail is taken in order, so the search ends at a taken item.
+    async fn new_items(&self, key: &SessionKey) -> Result<Vec<InboxItem>, Error> {
+        let mut list = ListItems {
+            key: key.clone(),
+            unread_only: true,
+            limit: Count::clamped(50),
+            before: None,
+        };
+        let (mut new, oldest) = (Vec::new(), wall().minus(mail::KEPT_MS));
+        loop {
+            let page = self.client.call::<call::InboxList>(&list).await?;
+            list.before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });
+            let mut goes_on = false;
+            for item in page.items {
+                goes_on = item.stage == InboxStage::Delivered
+                    && item.at > oldest
+                    && !mail::is_taken(&self.hub.node.view(), item.id)?;
+                new.extend(goes_on.then_some(item));
+            }
+            if !(goes_on && page.more) {
+                new.reverse();
+                return Ok(new);
+            }
+        }
+    }
+
+    /// Moves relayed mail to `handed_to_agent`. Tau has no receipts, so it never becomes `read`.
+    async fn report_relayed(&self) -> Result<(), Error> {
+        for (address, id) in mail::relayed(&self.hub.node.view())? {
+            if let Some(key) = self.keys.get(&Some(address)) {
+                let ack = Ack {
+                    key: key.clone(),
+                    ids: valid(List::new(vec![id]))?,
+                    stage: AckStage::HandedToAgent,
+                };
+                self.client.call::<call::InboxAck>(&ack).await?;
+            }
+            self.hub.node.write(|tx| Ok(mail::mark_told(tx, id)?))?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,274 @@
+//! The folder `tau/` of a home: settings, keys, the spine's token and the database.
+
+use std::io::{ErrorKind, Write as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use messaging_core::code::Code;
+use messaging_core::input;
+use messaging_egress::Trust;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::variables::variable;
+use messaging_store::{Store, StoreError, Tx, View};
+use messaging_tau::{Address, Identity};
+
+use crate::settings::Settings;
+use crate::spine::Spine;
+use crate::store::{self, contacts, log, outbox};
+use crate::{Contact, Entry, Error};
+
+const SETTINGS: &str = "settings.json";
+const IDENTITY: &str = "identity.json";
+const TOKEN: &str = "token";
+const DATABASE: &str = "tau.db";
+
+/// The variables that win over the files.
+#[derive(Clone, Default)]
+pub struct Variables {
+    /// `TAU_SPINE_URL`.
+    pub spine: Option<String>,
+    /// `TAU_SPINE_TOKEN`.
+    pub token: Option<String>,
+    /// `TAU_NET_IDENTITY`.
+    pub identity: Option<String>,
+    /// `TAU_NET_ALLOW_INSECURE`: peers on this machine are reached over HTTP.
+    pub insecure: bool,
+}
+
+/// One tau, as this process has opened it.
+pub struct Node {
+    folder: PathBuf,
+    store: Store,
+    pub(crate) variables: Variables,
+    pub(crate) trust: Trust,
+    /// Whether text with a credential is kept from going out.
+    pub refuses_secrets: bool,
+}
+
+impl Variables {
+    /// Reads this process's environment.
+    pub fn read() -> Self {
+        let text = |name| variable(name).map(|value| value.to_string_lossy().into_owned());
+        Self {
+            spine: text("TAU_SPINE_URL"),
+            token: text("TAU_SPINE_TOKEN"),
+            identity: text("TAU_NET_IDENTITY"),
+            insecure: text("TAU_NET_ALLOW_INSECURE").and_then(|text| input::switch(&text))
+                == Some(true),
+        }
+    }
+}
+
+impl Node {
+    /// Opens the tau of a home. `None` before `init`.
+    pub fn open(home: &Path, variables: Variables) -> Result<Option<Self>, Error> {
+        home.join("tau").join(SETTINGS).exists().then(|| Self::create(home, variables)).transpose()
+    }
+
+    /// Opens the tau of a home, and creates its private folder and its database if they are missing.
+    pub fn create(home: &Path, variables: Variables) -> Result<Self, Error> {
+        let folder = home.join("tau");
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&folder)
+            .map_err(|why| Error::file(&folder, why))?;
+        let path = folder.join(DATABASE);
+        let store =
+            Store::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
+        Ok(Self { folder, store, variables, trust: Trust::default(), refuses_secrets: true })
+    }
+
+    /// Returns the error of a command that needs `init` first.
+    pub fn not_set_up() -> Error {
+        Error::new(Code::NoIdentity, "this home has no tau address")
+            .next("run `messaging tau init --name NAME --spine URL --token-file FILE`.")
+    }
+
+    /// Reads the settings.
+    pub fn settings(&self) -> Result<Settings, Error> {
+        self.read(SETTINGS)?
+            .map_or_else(|| Ok(Settings::default()), |bytes| Settings::parse(&bytes))
+    }
+
+    /// Changes the settings, and returns them. The database's lock makes concurrent changes take turns.
+    pub fn change_settings(
+        &self,
+        change: impl FnOnce(&mut Settings) -> Result<(), Error>,
+    ) -> Result<Settings, Error> {
+        self.write(|_| {
+            let mut settings = self.settings()?;
+            change(&mut settings)?;
+            self.replace(SETTINGS, format!("{:#}\n", serde_json::json!(settings)).as_bytes())?;
+            Ok(settings)
+        })
+    }
+
+    /// Reads the keys, if there are any.
+    pub fn find_identity(&self) -> Result<Option<Identity>, Error> {
+        match &self.variables.identity {
+            Some(text) => Identity::from_variable(text).map(Some).map_err(|why| {
+                Error::invalid(
+                    format!("TAU_NET_IDENTITY is invalid: {why}"),
+                    "correct or unset it.",
+                )
+            }),
+            None => self
+                .read(IDENTITY)?
+                .map(|bytes| parse_identity(&bytes, &self.path(IDENTITY)))
+                .transpose(),
+        }
+    }
+
+    /// Stores imported or new keys, unless there are some. Returns whether it did.
+    pub fn ensure_identity(&self, import: Option<&Path>) -> Result<bool, Error> {
+        let read = |path: &Path| {
+            parse_identity(&read_small(path).map_err(|why| unreadable(path, &why))?, path)
+        };
+        let imported = import.map(read).transpose()?;
+        self.write(|_| {
+            if self.find_identity()?.is_some() {
+                return Ok(false);
+            }
+            let identity = imported.unwrap_or_else(|| Identity::generate(&mut SystemRandom));
+            self.replace(IDENTITY, identity.to_file().as_bytes()).map(|()| true)
+        })
+    }
+
+    /// Returns the own spine. `url` and `token_file` win over the variables, and those over the saved values.
+    pub fn spine(
+        &self,
+        url: Option<&str>,
+        token_file: Option<&Path>,
+    ) -> Result<Option<Spine>, Error> {
+        let token = match (token_file, &self.variables.token) {
+            (Some(path), _) => Some(read_small(path).map_err(|why| unreadable(path, &why))?),
+            (None, Some(token)) => Some(token.clone().into_bytes()),
+            (None, None) => self.read(TOKEN)?,
+        };
+        let url =
+            url.map(str::to_owned).or(self.variables.spine.clone()).or(self.settings()?.spine);
+        match (url, token) {
+            (None, _) => Ok(None),
+            (Some(_), None) => Err(Error::invalid(
+                "the spine's token is missing",
+                "pass --token-file to `messaging tau init`, or set TAU_SPINE_TOKEN.",
+            )),
+            (Some(url), Some(token)) => {
+                let token = input::text(&token).unwrap_or_default();
+                Spine::new(&url, input::value(&token), self.trust.clone()).map(Some)
+            }
+        }
+    }
+
+    /// Saves the name and the spine, and creates an empty public note.
+    pub fn save(&self, name: &str, spine: Option<&Spine>) -> Result<(), Error> {
+        if let Some(spine) = spine {
+            self.replace(TOKEN, format!("{}\n", spine.token).as_bytes())?;
+        }
+        let settings = self.change_settings(|settings| {
+            settings.spine = spine.map(|spine| spine.url.clone());
+            settings.set("name", name)
+        })?;
+        if self.path(&settings.public_note).exists() {
+            Ok(())
+        } else {
+            self.replace(&settings.public_note, b"")
+        }
+    }
+
+    /// Returns the own address, as the spine last gave it.
+    pub fn find_address(&self) -> Result<Option<Address>, Error> {
+        Ok(store::address(&self.view())?)
+    }
+
+    /// Lists the contacts by address.
+    pub fn contacts(&self) -> Result<Vec<Contact>, Error> {
+        Ok(contacts::all(&self.view())?)
+    }
+
+    /// Lists the last entries of the network log, oldest first.
+    pub fn log(&self, address: Option<&Address>, count: u32) -> Result<Vec<Entry>, Error> {
+        Ok(log::last(&self.view(), address, count)?)
+    }
+
+    /// Counts the envelopes that wait to be sent.
+    pub fn waiting(&self) -> Result<u32, Error> {
+        Ok(outbox::count(&self.view())?)
+    }
+
+    /// Returns the keys and the address, without which nothing can be sent or received.
+    pub(crate) fn own(&self) -> Result<(Identity, Address), Error> {
+        self.find_identity()?.zip(self.find_address()?).ok_or_else(Self::not_set_up)
+    }
+
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.folder.join(name)
+    }
+
+    pub(crate) fn view(&self) -> View<'_> {
+        self.store.view()
+    }
+
+    /// Runs one transaction, which holds the write lock from its first read. After any error nothing is written.
+    pub(crate) fn write<T>(
+        &self,
+        act: impl FnOnce(&mut Tx<'_>) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let mut refusal = None;
+        let written = self.store.write(|tx| {
+            tx.execute("DELETE FROM meta WHERE 0", ())?;
+            act(tx).map_err(|error| {
+                refusal = Some(error);
+                StoreError::Other
+            })
+        });
+        written.map_err(|error| refusal.unwrap_or_else(|| error.into()))
+    }
+
+    /// Reads a file of the folder, if it exists.
+    pub(crate) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, Error> {
+        match read_small(&self.path(name)) {
+            Err(why) if why.kind() == ErrorKind::NotFound => Ok(None),
+            read => read.map(Some).map_err(|why| Error::file(&self.path(name), why)),
+        }
+    }
+
+    /// Replaces a file durably, with mode 0600.
+    fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), Error> {
+        let replace = || {
+            let mut file = tempfile::NamedTempFile::new_in(&self.folder)?;
+            file.write_all(bytes)?;
+            file.as_file().sync_all()?;
+            file.persist(self.path(name))?;
+            std::fs::File::open(&self.folder)?.sync_all()
+        };
+        replace().map_err(|why| Error::file(&self.path(name), why))
+    }
+}
+
+/// Reads a file of at most 1 MiB.
+fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
+    use std::io::Read as _;
+    const MOST: u64 = 1 << 20;
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path)?.take(MOST + 1).read_to_end(&mut bytes)?;
+    if read as u64 > MOST {
+        Err(std::io::Error::other("it is larger than 1 MiB"))
+    } else {
+        Ok(bytes)
+    }
+}
+
+fn unreadable(path: &Path, why: &std::io::Error) -> Error {
+    Error::invalid(format!("cannot read {}: {why}", path.display()), "check the path.")
+}
+
+fn parse_identity(bytes: &[u8], path: &Path) -> Result<Identity, Error> {
+    Identity::from_file(input::text(bytes).unwrap_or_default().as_bytes()).map_err(|why| {
+        Error::invalid(
+            format!("{} is not a tau identity: {why}", path.display()),
+            "use the identity.json that tau or `messaging tau init` wrote.",
+        )
+    })
+}

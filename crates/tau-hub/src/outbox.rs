@@ -1,0 +1,320 @@
+//! Queues and posts envelopes. The hub and a command may post the same one at once: the spine keeps it once.
+
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::secrets;
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_egress::Unanswered;
+use messaging_runtime::clock::wall;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_store::Tx;
+use messaging_tau::{
+    Address, Content, ENVELOPE_BYTES, Header, Id, Identity, SealedBox, TEXT_CHARS,
+};
+use serde_json::{Value, json};
+
+use crate::program::Hub;
+use crate::store::log::{self, Place};
+use crate::store::mail;
+use crate::store::outbox::{self, Outgoing};
+use crate::store::work::{self, About};
+use crate::{Contact, Direction, Entry, Error, Node, peers};
+
+const GIVE_UP_MS: u64 = 24 * 3_600_000;
+const LONGEST_WAIT_MS: u64 = 60_000;
+/// The most contacts that are posted to at once.
+const POSTS: usize = 32;
+/// An upper limit of the bytes that the header, the keys and the signature add to an envelope.
+const OVERHEAD_BYTES: usize = 1_600;
+
+/// Who queues an envelope.
+#[derive(Clone, Debug)]
+pub(crate) enum Author {
+    /// A command, which makes the first try itself.
+    Command,
+    /// The hub, for a session or for itself.
+    Hub(Option<SessionName>),
+}
+
+/// The result of one try.
+enum Tried {
+    Relayed,
+    Later,
+    Refused(Error),
+}
+
+/// Queues an envelope for a contact, and logs it.
+///
+/// Errors: `too_large`; `secret_refused`.
+pub(crate) fn queue(
+    node: &Node,
+    tx: &mut Tx<'_>,
+    contact: &Contact,
+    (place, content): (Place, Content),
+    author: Author,
+    now: Ms,
+) -> Result<Entry, Error> {
+    let chars = content.text().chars().count();
+    // Escapes can make a text of few characters too large. The box is encoded twice.
+    if chars > TEXT_CHARS
+        || json!(content).to_string().len() * 16 / 9 + OVERHEAD_BYTES > ENVELOPE_BYTES
+    {
+        let why = format!(
+            "the text has {chars} characters, and a tau message holds at most {TEXT_CHARS} in 64 KiB"
+        );
+        return Err(Error::new(Code::TooLarge, why).next("shorten it, or send it in parts."));
+    }
+    if let Some(kind) = secrets::find(content.text()).filter(|_| node.refuses_secrets) {
+        return Err(Error::new(
+            Code::SecretRefused,
+            format!("the text contains a credential ({})", kind.as_str()),
+        ));
+    }
+    let entry = Entry::new(Direction::Out, &contact.address, &place, &content, now);
+    let box_key = contact.box_key.ok_or(messaging_store::StoreError::Corrupt)?;
+    let (author, next_at) = match author {
+        // The hub takes over if the command does not finish.
+        Author::Command => (None, now.plus(1_000)),
+        Author::Hub(session) => (session, now),
+    };
+    outbox::push(
+        tx,
+        &Outgoing {
+            address: contact.address.clone(),
+            box_key,
+            place,
+            content,
+            author,
+            queued_at: now,
+            tries: 0,
+        },
+        next_at,
+    )?;
+    log::append(tx, &entry)?;
+    Ok(entry)
+}
+
+/// Drops everything that waits for a contact.
+pub(crate) fn clear(tx: &mut Tx<'_>, address: &Address) -> Result<(), Error> {
+    for (seq, outgoing) in outbox::oldest(tx, address, i64::MAX)? {
+        outbox::remove(tx, seq)?;
+        log::set_stage(tx, address, &outgoing.place.id, Stage::Rejected)?;
+    }
+    Ok(())
+}
+
+/// Posts a contact's envelopes in order, up to `entry`, and returns that entry with its new stage.
+///
+/// Errors: `refused` or `unknown_address` if that envelope can never be sent.
+pub async fn first_try(node: &Node, entry: Entry) -> Result<Entry, Error> {
+    flush(node, &entry.address, Some(&entry.id)).await?;
+    let entry =
+        log::find(&node.view(), Direction::Out, &entry.address, &entry.id)?.unwrap_or(entry);
+    match entry.stage {
+        // The hub was quicker, and has told the person why.
+        Some(Stage::Rejected) => {
+            Err(Error::new(Code::Refused, format!("{} refused the envelope", entry.address)))
+        }
+        _ => Ok(entry),
+    }
+}
+
+/// Posts what is due, until the future is dropped.
+pub(crate) async fn serve(hub: &Hub) {
+    let (mut busy, mut posting, mut stirs) = (Vec::new(), FuturesUnordered::new(), hub.stirs());
+    loop {
+        let (now, mut wait_ms) = (wall(), LONGEST_WAIT_MS);
+        for (address, at) in
+            hub.logged(outbox::schedule(&hub.node.view()).map_err(Error::from)).unwrap_or_default()
+        {
+            // A time too far ahead was set by a clock that has since been corrected.
+            let ahead = Some(at.since(now)).filter(|ms| (1..=LONGEST_WAIT_MS).contains(ms));
+            if let Some(ms) = ahead {
+                wait_ms = wait_ms.min(ms);
+            } else if busy.len() < POSTS && !busy.contains(&address) {
+                busy.push(address.clone());
+                posting.push(async move {
+                    hub.rest_after(flush(&hub.node, &address, None).await).await;
+                    address
+                });
+            }
+        }
+        tokio::select! {
+            Some(address) = posting.next() => {
+                busy.retain(|other| *other != address);
+                hub.stir();
+            }
+            _ = stirs.changed() => {}
+            () = tokio::time::sleep(Duration::from_millis(wait_ms)) => {}
+        }
+    }
+}
+
+/// Posts a contact's envelopes until one has to wait. The refusal of `own` is returned, and any other is told by mail.
+async fn flush(node: &Node, address: &Address, own: Option<&Id>) -> Result<(), Error> {
+    let (identity, from) = node.own()?;
+    while let Some((seq, outgoing)) = outbox::oldest(&node.view(), address, 1)?.pop() {
+        let is_own = Some(&outgoing.place.id) == own;
+        let tried = post(node, &identity, &from, &outgoing).await;
+        let goes_on = node.write(|tx| settle(tx, seq, outgoing, &tried, is_own, wall()))?;
+        match tried {
+            Tried::Refused(error) if is_own => return Err(error),
+            _ if is_own || !goes_on => break,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Records a try. Returns whether the next envelope may follow.
+fn settle(
+    tx: &mut Tx<'_>,
+    seq: i64,
+    outgoing: Outgoing,
+    tried: &Tried,
+    is_own: bool,
+    now: Ms,
+) -> Result<bool, Error> {
+    let (stage, why) = match tried {
+        Tried::Relayed => (Stage::Relayed, None),
+        Tried::Refused(error) => {
+            (Stage::Rejected, Some(error.message.as_str()).filter(|_| !is_own))
+        }
+        Tried::Later if now.since(outgoing.queued_at) >= GIVE_UP_MS => {
+            (Stage::Expired, Some("its spine did not take it for 24 hours"))
+        }
+        Tried::Later => {
+            let next_at = now.plus(backoff_ms(outgoing.tries));
+            outbox::postpone(
+                tx,
+                seq,
+                &Outgoing { tries: outgoing.tries.saturating_add(1), ..outgoing },
+                next_at,
+            )?;
+            return Ok(false);
+        }
+    };
+    let Outgoing { address, place, author, .. } = outgoing;
+    if outbox::remove(tx, seq)? {
+        log::set_stage(tx, &address, &place.id, stage)?;
+        if stage == Stage::Relayed {
+            mail::mark_relayed(tx, &place.id)?;
+        }
+        if let Some(why) = why {
+            work::tell(
+                tx,
+                author,
+                About::Notice(
+                    format!("Envelope {} was not sent to {address}: {why}.", place.id).into(),
+                ),
+            )?;
+        }
+    }
+    Ok(true)
+}
+
+/// Returns the wait after a failure: 1 s, doubling to 60 s.
+pub(crate) fn backoff_ms(earlier_failures: u32) -> u64 {
+    (1_000 << earlier_failures.min(6)).min(LONGEST_WAIT_MS)
+}
+
+/// Seals an envelope with a fresh time and box, and posts it.
+async fn post(node: &Node, identity: &Identity, from: &Address, outgoing: &Outgoing) -> Tried {
+    let Outgoing { address, place, content, .. } = outgoing;
+    let header = Header {
+        id: place.id.clone(),
+        kind: content.kind(),
+        from: from.clone(),
+        to: address.to_string(),
+        ts: wall().seconds(),
+        thread: place.thread.to_string(),
+        reply_to: place.reply_to.as_ref().map(Id::to_string),
+        hops: place.hops,
+    };
+    let unusable = |why: &str| {
+        Tried::Refused(Error::new(Code::UnknownAddress, format!("{address} cannot be used: {why}")))
+    };
+    let plaintext = json!(content).to_string();
+    let Ok(sealed) = SealedBox::seal(
+        plaintext.as_bytes(),
+        header.binding(),
+        &outgoing.box_key,
+        &mut SystemRandom,
+    ) else {
+        return unusable("its box key is invalid");
+    };
+    let reply = match peers::post(node, address, &header.sign(&sealed, identity)).await {
+        Ok(reply) => reply,
+        Err(why @ (Unanswered::Url | Unanswered::NotPublic)) => return unusable(why.explained()),
+        Err(_) => return Tried::Later,
+    };
+    let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+    match reply.status {
+        202 => Tried::Relayed,
+        200 if body["status"] == "duplicate" => Tried::Relayed,
+        429 | 500.. => Tried::Later,
+        status => {
+            // Only the protocol's own codes are repeated: the body is a stranger's text.
+            let (why, next) = match body["error"].as_str() {
+                Some("stale") => (" (stale)", "check this device's clock."),
+                Some("bad_signature") => (
+                    " (bad_signature)",
+                    "run `messaging doctor`. Their spine remembers your old card for up to an hour.",
+                ),
+                Some("wrong_recipient") => {
+                    (" (wrong_recipient)", "ask them for their exact address.")
+                }
+                _ => ("", "ask them to check their spine."),
+            };
+            Tried::Refused(
+                Error::new(
+                    Code::Refused,
+                    format!("the spine of {address} refused it with status {status}{why}"),
+                )
+                .next(next),
+            )
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_tau::Key;
+    use messaging_tau::contact::State;
+
+    use super::*;
+    use crate::store::work::Mail;
+
+    #[test]
+    fn an_envelope_is_tried_for_a_day_and_then_its_author_is_told() {
+        let home = tempfile::tempdir().unwrap();
+        let node = Node::create(home.path(), crate::Variables::default()).unwrap();
+        let address = Address::parse("bob.example").unwrap();
+        let contact = Contact {
+            box_key: Some(Key([9; 32])),
+            ..Contact::new(&address, State::Accepted, Ms(0))
+        };
+        let message = |text: String| {
+            (Place::first(Id::derived(&[&text])), Content::Message { text, sub: None })
+        };
+        let queue = |text| {
+            node.write(|tx| queue(&node, tx, &contact, message(text), Author::Hub(None), Ms(0)))
+        };
+        assert_eq!(queue("\u{1}".repeat(7_000)).unwrap_err().code, Code::TooLarge);
+        queue("🙂".repeat(TEXT_CHARS)).unwrap();
+        let mut times = vec![0];
+        while let Some((seq, outgoing)) = outbox::oldest(&node.view(), &address, 1).unwrap().pop() {
+            let now = if times.len() < 9 { Ms(times[times.len() - 1]) } else { Ms(GIVE_UP_MS) };
+            node.write(|tx| settle(tx, seq, outgoing, &Tried::Later, false, now)).unwrap();
+            times.extend(outbox::schedule(&node.view()).unwrap().iter().map(|(_, at)| at.0));
+        }
+        assert_eq!(times, [0, 1, 3, 7, 15, 31, 63, 123, 183].map(|seconds| seconds * 1_000));
+        assert_eq!(node.log(None, 9).unwrap()[0].stage, Some(Stage::Expired));
+        assert_eq!(work::heads::<Mail>(&node.view()).unwrap().len(), 1);
+    }
+}

@@ -1,0 +1,60 @@
+//! Requests to other taus' hosts. Others choose those, so only public addresses are contacted.
+
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_egress::{Reply, Request, Unanswered, WAIT};
+use messaging_tau::{Address, CARD_BYTES, CARD_PATH, Card, INBOX_PATH};
+use serde_json::Value;
+
+use crate::{Error, Node};
+
+const CARD_TIME: Duration = Duration::from_secs(5);
+
+/// Fetches a card that has both keys.
+///
+/// Errors: `unknown_address`, with the reason.
+pub async fn card(node: &Node, address: &Address) -> Result<Card, Error> {
+    let fetch = async {
+        let reply = ask(node, address, CARD_PATH, None, CARD_TIME)
+            .await
+            .map_err(|why| why.explained().to_owned())?;
+        if reply.status != 200 {
+            return Err(format!("its host answered with status {}", reply.status));
+        }
+        let card = Card::parse(&reply.body, address).map_err(|why| why.to_string())?;
+        card.box_key.and(Some(card)).ok_or_else(|| "the card has no valid box_key".to_owned())
+    };
+    fetch.await.map_err(|why| {
+        let next = match address.is_local() && !node.variables.insecure {
+            true => "for a tau on this machine, set TAU_NET_ALLOW_INSECURE=1.",
+            false => "check the address, and that its owner has published a card.",
+        };
+        Error::new(Code::UnknownAddress, format!("no tau was found at {address}: {why}")).next(next)
+    })
+}
+
+/// Posts an envelope to its recipient's spine.
+pub(crate) async fn post(
+    node: &Node,
+    address: &Address,
+    envelope: &Value,
+) -> Result<Reply, Unanswered> {
+    ask(node, address, INBOX_PATH, Some(envelope), WAIT).await
+}
+
+async fn ask(
+    node: &Node,
+    address: &Address,
+    path: &str,
+    body: Option<&Value>,
+    wait: Duration,
+) -> Result<Reply, Unanswered> {
+    let insecure = node.variables.insecure;
+    let url = address.base_url(insecure) + path;
+    let request = match body {
+        Some(body) => Request::to("POST", &url)?.json(body.to_string()),
+        None => Request::to("GET", &url)?,
+    };
+    request.limit(CARD_BYTES).ask_stranger(insecure && address.is_local(), &node.trust, wait).await
+}

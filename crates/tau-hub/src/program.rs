@@ -1,0 +1,147 @@
+//! Runs the hub: its lock, its signals, and the four loops on one thread.
+
+use std::fs::TryLockError;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use messaging_client::Place;
+use messaging_ipc::params::session::Register;
+use messaging_runtime::lock::Locked;
+use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::stop::StopSignal;
+use messaging_runtime::{fatal, files};
+use messaging_tau::Identity;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use crate::settings::Link;
+use crate::status::{self, State, Status};
+use crate::{Error, Node, link, mailroom, outbox, store, turns};
+
+/// How often the hub looks whether a command has changed the database.
+const LOOK: Duration = Duration::from_millis(250);
+
+/// What the hub needs from its program.
+pub struct Options {
+    /// The home folder.
+    pub home: PathBuf,
+    /// Where the daemon's sockets are.
+    pub place: Place,
+    /// Returns the registration of the person's mailbox, for when the daemon does not have it.
+    pub mailbox: Box<dyn Fn() -> Result<Register, Error>>,
+    /// Where log lines go.
+    pub log: Logger,
+}
+
+/// What the loops share.
+pub(crate) struct Hub {
+    pub(crate) node: Node,
+    pub(crate) identity: Identity,
+    pub(crate) home: PathBuf,
+    pub(crate) place: Place,
+    pub(crate) mailbox: Box<dyn Fn() -> Result<Register, Error>>,
+    pub(crate) log: Logger,
+    stirs: watch::Sender<()>,
+}
+
+/// Runs the hub until SIGTERM or SIGINT. Returns `false` at once if another hub is running.
+pub fn main(node: Node, options: Options) -> Result<bool, Error> {
+    fatal::exit_on_panic(options.log.clone(), "tau.fatal");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|why| Error::file(&options.home, why))?;
+    let served = runtime.block_on(async {
+        let mut stop = files::survive_size_limit()
+            .and_then(|()| StopSignal::listen())
+            .map_err(|why| Error::file(&options.home, why))?;
+        let Some(_lock) = lock(&node).await? else { return Ok(false) };
+        tokio::select! {
+            () = serve(node, options) => {}
+            () = stop.requested() => {}
+        }
+        Ok(true)
+    });
+    runtime.shutdown_background();
+    served
+}
+
+/// Takes the lock. It tries several times, because `status` holds the lock for a moment, and so does a hub that is ending.
+async fn lock(node: &Node) -> Result<Option<Locked>, Error> {
+    let path = node.path(status::LOCK);
+    for _ in 0..10 {
+        match Locked::open(&path) {
+            Ok(lock) => return Ok(Some(lock)),
+            Err(TryLockError::WouldBlock) => sleep(Duration::from_millis(50)).await,
+            Err(TryLockError::Error(why)) => return Err(Error::file(&path, why)),
+        }
+    }
+    Ok(None)
+}
+
+async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
+    let read = || {
+        let (identity, spine) =
+            node.find_identity()?.zip(node.spine(None, None)?).ok_or_else(Node::not_set_up)?;
+        Ok::<_, Error>((identity, spine, node.settings()?))
+    };
+    let (identity, spine, settings) = match read() {
+        Ok(read) => read,
+        // Starting again would not help, so the hub stays and says what is wrong.
+        Err(error) => {
+            log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
+            let _ = Status {
+                state: State::Failed,
+                last_error: Some(error.message),
+                ..Status::starting(Link::Auto)
+            }
+            .write(&node);
+            return std::future::pending().await;
+        }
+    };
+    log.write(Level::Info, "tau.started", &[("spine", spine.url.as_str().into())]);
+    let hub = Hub { node, identity, home, place, mailbox, log, stirs: watch::Sender::new(()) };
+    tokio::join!(
+        link::serve(&hub, spine, settings),
+        outbox::serve(&hub),
+        turns::serve(&hub),
+        mailroom::serve(&hub),
+        hub.follow_commands()
+    );
+}
+
+impl Hub {
+    /// Tells every loop to look for work.
+    pub(crate) fn stir(&self) {
+        self.stirs.send_replace(());
+    }
+
+    /// Returns a receiver that changes with each [`stir`](Self::stir).
+    pub(crate) fn stirs(&self) -> watch::Receiver<()> {
+        self.stirs.subscribe()
+    }
+
+    /// Logs an error that a later try may not meet.
+    pub(crate) fn logged<T>(&self, result: Result<T, Error>) -> Option<T> {
+        let fields = |error: &Error| {
+            [("code", error.code.as_str().into()), ("error", error.message.as_str().into())]
+        };
+        result.inspect_err(|error| self.log.write(Level::Warn, "tau.error", &fields(error))).ok()
+    }
+
+    /// Pauses after a local fault, so that the same work is not tried in a tight loop.
+    pub(crate) async fn rest_after(&self, result: Result<(), Error>) {
+        if self.logged(result).is_none() {
+            sleep(Duration::from_secs(5)).await;
+        }
+    }
+
+    async fn follow_commands(&self) {
+        let mut seen = None;
+        loop {
+            let version = store::version(&self.node.view()).ok().flatten();
+            if std::mem::replace(&mut seen, version) != version {
+                self.stir();
+            }
+            sleep(LOOK).await;
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! `tau/settings.json`: the spine's URL, the limits, and who answers contacts.
+
+use messaging_core::input;
+use messaging_tau::{Address, NAME_CHARS, Sub};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use crate::Error;
+
+/// The keys that `messaging tau set` changes.
+pub const KEYS: [&str; 8] = [
+    "enabled",
+    "name",
+    "auto_reply",
+    "max_hops",
+    "max_auto_replies_per_hour",
+    "public_note",
+    "link",
+    "poll_timeout_seconds",
+];
+
+/// The settings. A missing key has its default.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Settings {
+    /// Whether the daemon runs the hub.
+    pub enabled: bool,
+    /// The display name on the card.
+    pub name: String,
+    /// The URL of the own spine.
+    pub spine: Option<String>,
+    /// Whether commands answer at all.
+    pub auto_reply: bool,
+    /// The command that answers for the main tau.
+    pub auto_reply_command: Option<Vec<String>>,
+    /// The public sub-taus.
+    pub exposed: Vec<Exposed>,
+    /// The highest `hops` of an answer by a command or an agent.
+    pub max_hops: u32,
+    /// The most answers by commands and agents to one contact in an hour.
+    pub max_auto_replies_per_hour: u32,
+    /// The public note's file, below `tau/`.
+    pub public_note: String,
+    /// How the hub waits for mail.
+    pub link: Link,
+    /// The wait of a long poll.
+    pub poll_timeout_seconds: u8,
+    /// Keys of a later version, which are kept.
+    #[serde(flatten)]
+    other: Map<String, Value>,
+}
+
+/// How the hub waits for mail.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Link {
+    /// On the doorbell, and by long poll while that fails.
+    #[default]
+    Auto,
+    /// On the doorbell.
+    Websocket,
+    /// By long poll.
+    Poll,
+}
+
+/// A public sub-tau: an agent's session, or a command.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Exposed {
+    /// Its name.
+    pub sub: Sub,
+    /// The session that gets its messages.
+    pub session: Option<messaging_core::ids::SessionName>,
+    /// Whether those messages ask for a wake.
+    #[serde(default)]
+    pub wake: bool,
+    /// The command that answers them.
+    pub argv: Option<Vec<String>>,
+    /// The contacts that may reach it. Empty means all.
+    #[serde(default)]
+    pub to: Vec<Address>,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            enabled: true,
+            name: "tau".to_owned(),
+            spine: None,
+            auto_reply: true,
+            auto_reply_command: None,
+            exposed: Vec::new(),
+            max_hops: 6,
+            max_auto_replies_per_hour: 20,
+            public_note: "net.md".to_owned(),
+            link: Link::Auto,
+            poll_timeout_seconds: 25,
+            other: Map::new(),
+        }
+    }
+}
+
+impl Settings {
+    /// Reads the file's bytes.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, Error> {
+        let wrong = |why: &dyn std::fmt::Display| {
+            Error::invalid(format!("tau/settings.json is invalid: {why}"), "correct the file.")
+        };
+        let text = input::text(bytes).map_err(|_| wrong(&"it is not text"))?;
+        let settings: Self = serde_json::from_str(&text).map_err(|error| wrong(&error))?;
+        let members = json!(settings);
+        let broken = KEYS.iter().find_map(|key| Some((key, broken_rule(key, &members[key])?)));
+        broken.map_or(Ok(settings), |(key, rule)| Err(wrong(&format!("{key} must be {rule}"))))
+    }
+
+    /// Sets one of [`KEYS`] from typed text.
+    pub fn set(&mut self, key: &str, text: &str) -> Result<(), Error> {
+        let mut members = json!(self);
+        let text = input::value(text);
+        let value = match &members[key] {
+            _ if !KEYS.contains(&key) => {
+                return Err(Error::invalid(
+                    format!("unknown tau setting {key:?}"),
+                    format!("use one of {}.", KEYS.join(", ")),
+                ));
+            }
+            Value::Bool(_) => json!(input::switch(text)),
+            Value::Number(_) => json!(text.parse::<u32>().ok()),
+            _ if key == "link" => json!(text.to_lowercase()),
+            _ => json!(text),
+        };
+        if let Some(rule) = broken_rule(key, &value) {
+            return Err(Error::invalid(format!("invalid {key} {text:?}"), format!("use {rule}.")));
+        }
+        members[key] = value;
+        *self = Self::parse(members.to_string().as_bytes())?;
+        Ok(())
+    }
+
+    /// Finds the sub-tau that a contact may reach under a name.
+    pub(crate) fn exposed_to(&self, sub: &Sub, contact: &Address) -> Option<&Exposed> {
+        self.exposed
+            .iter()
+            .find(|it| it.sub == *sub && (it.to.is_empty() || it.to.contains(contact)))
+    }
+}
+
+/// Returns the rule that a key's value breaks.
+fn broken_rule(key: &str, value: &Value) -> Option<&'static str> {
+    let (text, number) = (value.as_str().unwrap_or_default(), value.as_u64());
+    let (holds, rule) = match key {
+        "name" => ((1..=NAME_CHARS).contains(&text.chars().count()), "1 to 80 characters"),
+        "link" => (Link::deserialize(value).is_ok(), "auto, websocket or poll"),
+        "poll_timeout_seconds" => (matches!(number, Some(1..=25)), "a number from 1 to 25"),
+        "max_hops" | "max_auto_replies_per_hour" => (number.is_some(), "a number of at least 0"),
+        // The folder also holds the keys and the token.
+        "public_note" => {
+            (text.ends_with(".md") && !text.contains(['/', '\\']), "the name of a .md file in tau/")
+        }
+        _ => (value.is_boolean(), "true or false"),
+    };
+    (!holds).then_some(rule)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_is_read_as_typed_and_a_wrong_one_changes_nothing() {
+        let mut settings = Settings::parse("\u{feff}{\"later\": 1}\r\n".as_bytes()).unwrap();
+        for (key, text) in
+            [("enabled", "Off"), ("max_hops", " 0"), ("link", "Poll"), ("name", "\"Ada's tau\"")]
+        {
+            settings.set(key, text).unwrap();
+        }
+        let expected = json!({"enabled": false, "max_hops": 0, "link": "poll", "name": "Ada's tau", "later": 1});
+        assert_eq!(settings, Settings::deserialize(&expected).unwrap());
+        let wrong = [
+            ("store", "spine"),
+            ("spine", "x"),
+            ("max_hops", "-1"),
+            ("poll_timeout_seconds", "26"),
+            ("public_note", "token"),
+            ("name", ""),
+        ];
+        for (key, text) in wrong {
+            assert!(settings.set(key, text).unwrap_err().message.contains(key), "{key}");
+        }
+        assert_eq!(json!(settings)["later"], 1);
+        assert!(Settings::parse(br#"{"poll_timeout_seconds": 0}"#).is_err());
+    }
+}

@@ -1,0 +1,225 @@
+//! Calls the own spine. Its URL is the person's choice, so it may be a private address.
+
+use std::time::{Duration, SystemTime};
+
+use messaging_core::code::Code;
+use messaging_core::input;
+use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};
+use messaging_tau::{Address, ENVELOPE_BYTES, Identity};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use tokio::net::TcpStream;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::{
+    Connector, MaybeTlsStream, WebSocketStream, client_async_tls_with_config, tungstenite,
+};
+
+use crate::{Error, Node, store};
+
+/// How many envelopes one fetch returns at most.
+pub(crate) const BATCH: usize = 50;
+
+pub(crate) type Doorbell = WebSocketStream<MaybeTlsStream<TcpStream>>;
+
+/// The own spine, with the token for it.
+pub struct Spine {
+    pub(crate) url: String,
+    pub(crate) token: String,
+    trust: Trust,
+}
+
+/// What the spine says about itself.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Health {
+    /// The tau's address.
+    pub address: Address,
+    /// Whether a card is published.
+    pub card: bool,
+    /// The spine's clock, from the `Date` header.
+    #[serde(skip)]
+    pub date: Option<SystemTime>,
+}
+
+/// An envelope in the mailbox. Nothing in it is trusted.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Update {
+    pub(crate) seq: i64,
+    #[serde(default)]
+    pub(crate) envelope: Value,
+}
+
+impl Spine {
+    /// Checks a URL as it was typed. Without a scheme it is HTTPS, except on this machine.
+    pub(crate) fn new(typed: &str, token: &str, trust: Trust) -> Result<Self, Error> {
+        let typed = input::value(typed);
+        let is_plain = |prefix: &str| {
+            typed.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+        };
+        // The URL is not quoted, because a wrong one may hold a password.
+        let invalid = |why: &str| {
+            Error::invalid(
+                format!("the spine's URL {why}"),
+                "use a URL such as https://tau.example.com.",
+            )
+        };
+        let address = Address::typed(typed)
+            .map_err(|_| invalid("is not a host name with an optional port"))?;
+        if is_plain("http://") && !address.is_local() {
+            return Err(invalid("may use http only for localhost or 127.0.0.1"));
+        }
+        if token.is_empty() || !token.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
+            return Err(Error::invalid(
+                "the spine's token is not one line of ASCII text",
+                "use the value of the spine's HUB_TOKEN.",
+            ));
+        }
+        Ok(Self { url: address.base_url(!is_plain("https://")), token: token.to_owned(), trust })
+    }
+
+    /// Asks for the spine's state.
+    ///
+    /// Errors, here and below: `forbidden` for a wrong token; `relay_unavailable` for anything else.
+    pub async fn health(&self) -> Result<Health, Error> {
+        let (body, date) = self.call("GET", "health", None, WAIT).await?;
+        Ok(Health { date, ..self.read(&body)? })
+    }
+
+    /// Publishes the card, and stores the own address that the spine reports.
+    pub async fn publish(
+        &self,
+        node: &Node,
+        name: &str,
+        identity: &Identity,
+    ) -> Result<Address, Error> {
+        let address = self.health().await?.address;
+        let card =
+            json!({"name": name, "sign_key": identity.sign_key(), "box_key": identity.box_key()});
+        self.call("PUT", "card", Some(card), WAIT).await?;
+        node.write(|tx| Ok(store::set_address(tx, &address)?))?;
+        Ok(address)
+    }
+
+    /// Fetches the oldest envelopes, and waits up to `seconds` for one.
+    ///
+    /// It always asks from the start: the spine deletes what is acknowledged, and a new spine counts from 1 again.
+    pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<Update>, Error> {
+        let path = format!("updates?after=0&timeout={seconds}&limit={BATCH}");
+        let (body, _) =
+            self.call("GET", &path, None, WAIT + Duration::from_secs(seconds.into())).await?;
+        self.read(&body["updates"])
+    }
+
+    pub(crate) async fn ack(&self, seqs: &[i64]) -> Result<(), Error> {
+        self.call("POST", "ack", Some(json!({"seqs": seqs})), WAIT).await.map(drop)
+    }
+
+    /// Opens the doorbell. `None` if the spine has none.
+    pub(crate) async fn doorbell(&self) -> Result<Option<Doorbell>, Error> {
+        let target =
+            Request::to("GET", &self.url).map_err(|why| self.unavailable(why.explained()))?;
+        let open = async {
+            let mut request =
+                format!("{}/hub/ws", self.url.replacen("http", "ws", 1)).into_client_request()?;
+            request
+                .headers_mut()
+                .insert("Authorization", format!("Bearer {}", self.token).parse()?);
+            request.headers_mut().insert("User-Agent", messaging_egress::USER_AGENT.parse()?);
+            let tls = match target.is_secure() {
+                true => Connector::Rustls(
+                    self.trust
+                        .config()
+                        .await
+                        .map_err(|_| std::io::Error::other("no trusted certificates"))?,
+                ),
+                false => Connector::Plain,
+            };
+            let limits = WebSocketConfig::default()
+                .read_buffer_size(4_096)
+                .max_message_size(Some(4_096))
+                .max_frame_size(Some(4_096));
+            client_async_tls_with_config(
+                request,
+                connect(target.host(), target.port()).await?,
+                Some(limits),
+                Some(tls),
+            )
+            .await
+        };
+        match tokio::time::timeout(WAIT, open).await {
+            Ok(Ok((socket, _))) => Ok(Some(socket)),
+            Ok(Err(tungstenite::Error::Http(answer))) => match answer.status().as_u16() {
+                404 | 426 => Ok(None),
+                status => Err(self.refused(status)),
+            },
+            _ => Err(self.unavailable("the doorbell could not be opened")),
+        }
+    }
+
+    async fn call(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<Value>,
+        wait: Duration,
+    ) -> Result<(Value, Option<SystemTime>), Error> {
+        let ask = async {
+            let request = Request::to(method, &format!("{}/hub/{path}", self.url))?;
+            let mut request =
+                request.bearer(&self.token)?.limit((BATCH + 1) * (ENVELOPE_BYTES + 256));
+            if let Some(body) = body {
+                request = request.json(body.to_string());
+            }
+            let way = async {
+                connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
+            };
+            request.ask(way, &self.trust, wait).await
+        };
+        match ask.await.map_err(|why| self.unavailable(why.explained()))? {
+            reply if reply.status == 200 => {
+                Ok((serde_json::from_slice(&reply.body).unwrap_or_default(), reply.date))
+            }
+            reply => Err(self.refused(reply.status)),
+        }
+    }
+
+    fn read<T: for<'de> Deserialize<'de>>(&self, value: &Value) -> Result<T, Error> {
+        T::deserialize(value).map_err(|_| self.unavailable("its answer is not a tau spine's"))
+    }
+
+    fn refused(&self, status: u16) -> Error {
+        match status {
+            401 => {
+                Error::new(Code::Forbidden, format!("the spine at {} refused the token", self.url))
+                    .next("run `messaging tau init` with the spine's HUB_TOKEN in --token-file.")
+            }
+            503 => self.unavailable("it answered with status 503; it may have no HUB_TOKEN"),
+            _ => self.unavailable(&format!("it answered with status {status}")),
+        }
+    }
+
+    fn unavailable(&self, why: &str) -> Error {
+        Error::new(Code::RelayUnavailable, format!("cannot use the spine at {}: {why}", self.url))
+            .next("check the URL, and that the spine is running.")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_is_read_as_typed_and_the_token_leaves_this_machine_only_over_tls() {
+        let url = |typed| Spine::new(typed, "token", Trust::default()).map(|spine| spine.url).ok();
+        for (typed, read) in [
+            (" HTTPS://Tau.Example/ ", Some("https://tau.example")),
+            ("tau.example:8443", Some("https://tau.example:8443")),
+            ("127.0.0.1:8787", Some("http://127.0.0.1:8787")),
+            ("https://localhost", Some("https://localhost")),
+            ("http://tau.example", None),
+            ("https://user:secret@tau.example", None),
+        ] {
+            assert_eq!(url(typed).as_deref(), read, "{typed}");
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The hub's report about itself, in `tau/status.json`. It counts only while a hub holds the lock.
+
+use std::fs::TryLockError;
+use std::io::Write as _;
+
+use messaging_core::time::Ms;
+use messaging_runtime::lock::Locked;
+use serde::{Deserialize, Serialize};
+
+use crate::settings::Link;
+use crate::{Error, Node};
+
+pub(crate) const LOCK: &str = "hub.lock";
+const FILE: &str = "status.json";
+
+/// What the hub is doing.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Status {
+    /// Its process, unless it is stopped.
+    pub pid: Option<u32>,
+    /// Whether it fetches mail.
+    pub state: State,
+    /// How it waits for mail now: never `auto`.
+    pub link: Option<Link>,
+    /// Why its last fetch failed.
+    pub last_error: Option<String>,
+    /// The counters of its doorbell.
+    pub doorbell: Doorbell,
+}
+
+/// Whether the hub fetches mail.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    /// It does, on either link.
+    Polling,
+    /// It runs, but cannot fetch until it is set up again.
+    Failed,
+    /// It does not run.
+    #[default]
+    Stopped,
+}
+
+/// The doorbell since the hub started.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Doorbell {
+    /// The setting `link`.
+    pub setting: Link,
+    /// How often it was opened.
+    pub connects: u64,
+    /// How often after the first time.
+    pub reconnects: u64,
+    /// How often it rang, with the greeting of each connection.
+    pub rings: u64,
+    /// How often the hub gave up on it and polled.
+    pub fallbacks: u64,
+    /// When it last rang.
+    pub last_ring_at: Option<Ms>,
+    /// Why it last ended.
+    pub last_error: Option<String>,
+    /// When it is tried again after a fallback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Ms>,
+}
+
+impl Status {
+    /// Reads the report of the running hub.
+    pub fn read(node: &Node) -> Result<Self, Error> {
+        if !matches!(Locked::open(&node.path(LOCK)), Err(TryLockError::WouldBlock)) {
+            return Ok(Self {
+                doorbell: Doorbell { setting: node.settings()?.link, ..Doorbell::default() },
+                ..Self::default()
+            });
+        }
+        Ok(node
+            .read(FILE)?
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+            .unwrap_or_default())
+    }
+
+    pub(crate) fn starting(setting: Link) -> Self {
+        Self {
+            pid: Some(std::process::id()),
+            state: State::Polling,
+            link: Some(if setting == Link::Poll { Link::Poll } else { Link::Websocket }),
+            last_error: None,
+            doorbell: Doorbell { setting, ..Doorbell::default() },
+        }
+    }
+
+    /// Replaces the report. It is not synced, because it means nothing after a crash.
+    pub(crate) fn write(&self, node: &Node) -> Result<(), Error> {
+        let (staged, path) = (node.path("status.json.new"), node.path(FILE));
+        let write = || {
+            messaging_runtime::files::private()
+                .write(true)
+                .truncate(true)
+                .open(&staged)?
+                .write_all(serde_json::json!(self).to_string().as_bytes())?;
+            std::fs::rename(&staged, &path)
+        };
+        write().map_err(|why| Error::file(&path, why))
+    }
+}

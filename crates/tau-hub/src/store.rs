@@ -1,0 +1,157 @@
+//! The tables of `tau.db`. Times are milliseconds, except for the log's `ts`.
+
+pub(crate) mod contacts;
+pub(crate) mod log;
+pub(crate) mod mail;
+pub(crate) mod outbox;
+pub(crate) mod work;
+
+use messaging_core::time::Ms;
+use messaging_store::{Layout, Pages, SchemaAt, StoreError, Tx, View, params};
+use messaging_tau::{Address, Id};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// A row's `data` is its JSON. Other columns repeat what queries select by.
+pub(crate) const LAYOUT: Layout = Layout {
+    records: "meta",
+    schema_at: SchemaAt::Record,
+    generation: 1,
+    schema: 1,
+    min_reader: 1,
+    marks: &[("kind", "tau-hub")],
+    baseline: "
+CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
+CREATE TABLE contacts (address TEXT PRIMARY KEY, state TEXT NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE handled (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, id TEXT NOT NULL, UNIQUE (address, id)) STRICT;
+CREATE TABLE log (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, direction TEXT NOT NULL, id TEXT NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE outbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, address TEXT NOT NULL, next_at INTEGER NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE INDEX outbox_address ON outbox(address);
+CREATE TABLE work (seq INTEGER PRIMARY KEY AUTOINCREMENT, kind TEXT NOT NULL, address TEXT NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE INDEX work_address ON work(kind, address);
+CREATE TABLE guests (address TEXT PRIMARY KEY) STRICT;
+CREATE TABLE filed (mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE taken (
+  mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, session TEXT NOT NULL, id TEXT NOT NULL,
+  role TEXT NOT NULL, relayed INTEGER NOT NULL DEFAULT 0
+) STRICT;
+CREATE INDEX taken_id ON taken(id);
+CREATE TABLE counted (address TEXT NOT NULL, what TEXT NOT NULL, at INTEGER NOT NULL) STRICT;
+",
+    growth: &[],
+    ignored: &[],
+    pages: Pages::SMALL,
+};
+
+/// How many handled ids are kept. The protocol asks for 1,000.
+const HANDLED: i64 = 10_000;
+const HOUR_MS: u64 = 3_600_000;
+
+/// What an hourly limit counts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Counted {
+    /// Answers of commands and agents.
+    Answers,
+    /// Threads that agents began.
+    Threads,
+}
+
+/// Returns the own address.
+pub(crate) fn address(view: &View<'_>) -> Result<Option<Address>, StoreError> {
+    let text: Option<String> =
+        view.row("SELECT value FROM meta WHERE key = 'address'", (), |row| row.get(0))?;
+    text.map(|text| Address::parse(&text).map_err(|_| StoreError::Corrupt)).transpose()
+}
+
+pub(crate) fn set_address(tx: &mut Tx<'_>, address: &Address) -> Result<(), StoreError> {
+    tx.execute("REPLACE INTO meta VALUES ('address', ?1)", [address.as_str()]).map(drop)
+}
+
+/// Returns a number that changes when another process commits.
+pub(crate) fn version(view: &View<'_>) -> Result<Option<i64>, StoreError> {
+    view.row("PRAGMA data_version", (), |row| row.get(0))
+}
+
+/// Whether an envelope was handled before.
+pub(crate) fn is_handled(view: &View<'_>, from: &Address, id: &Id) -> Result<bool, StoreError> {
+    Ok(view
+        .row(
+            "SELECT 1 FROM handled WHERE address = ?1 AND id = ?2",
+            [from.as_str(), id.as_str()],
+            |_| Ok(()),
+        )?
+        .is_some())
+}
+
+pub(crate) fn mark_handled(tx: &mut Tx<'_>, from: &Address, id: &Id) -> Result<(), StoreError> {
+    tx.execute("INSERT INTO handled (address, id) VALUES (?1, ?2)", [from.as_str(), id.as_str()])?;
+    tx.execute("DELETE FROM handled WHERE seq <= ?1", [tx.last_insert_rowid() - HANDLED]).map(drop)
+}
+
+/// Counts what went to a contact in the last hour.
+pub(crate) fn in_last_hour(
+    view: &View<'_>,
+    address: &Address,
+    what: Counted,
+    now: Ms,
+) -> Result<u32, StoreError> {
+    let sql = "SELECT count(*) FROM counted WHERE address = ?1 AND what = ?2 AND at > ?3";
+    Ok(view
+        .row(sql, params![address.as_str(), what.as_str(), now.minus(HOUR_MS).as_i64()], |row| {
+            row.get(0)
+        })?
+        .unwrap_or(0))
+}
+
+pub(crate) fn count(
+    tx: &mut Tx<'_>,
+    address: &Address,
+    what: Counted,
+    now: Ms,
+) -> Result<(), StoreError> {
+    // A row from the future was written by a clock that has since been corrected.
+    tx.execute(
+        "DELETE FROM counted WHERE at NOT BETWEEN ?1 AND ?2",
+        [now.minus(HOUR_MS).as_i64(), now.plus(HOUR_MS).as_i64()],
+    )?;
+    tx.execute(
+        "INSERT INTO counted VALUES (?1, ?2, ?3)",
+        params![address.as_str(), what.as_str(), now.as_i64()],
+    )
+    .map(drop)
+}
+
+impl Counted {
+    const fn as_str(self) -> &'static str {
+        match self {
+            Self::Answers => "answers",
+            Self::Threads => "threads",
+        }
+    }
+}
+
+fn encode(value: &impl Serialize) -> String {
+    serde_json::json!(value).to_string()
+}
+
+fn decode<T: DeserializeOwned>(text: &str) -> Result<T, StoreError> {
+    serde_json::from_str(text).map_err(|_| StoreError::Corrupt)
+}
+
+/// Decodes the result of `SELECT seq, data`.
+fn decode_all<T: DeserializeOwned>(rows: Vec<(i64, String)>) -> Result<Vec<(i64, T)>, StoreError> {
+    rows.into_iter().map(|(seq, data)| Ok((seq, decode(&data)?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_schema_is_as_released() {
+        insta::assert_snapshot!(
+            "hub_schema_1",
+            messaging_store::Store::memory(&LAYOUT, &[]).unwrap().shape().unwrap()
+        );
+    }
+}

@@ -1,0 +1,189 @@
+//! The network log: the last 500 envelopes that were handled or sent.
+
+use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, Tx, View, params};
+use messaging_tau::{Address, Content, Id, Kind, Sub};
+use serde::{Deserialize, Serialize};
+
+use super::{decode, decode_all, encode};
+
+const ENTRIES: i64 = 500;
+
+/// Which way an envelope went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Direction {
+    /// It was received.
+    In,
+    /// It was sent.
+    Out,
+}
+
+/// An envelope's place in its conversation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Place {
+    pub(crate) id: Id,
+    pub(crate) thread: Id,
+    pub(crate) hops: u64,
+    pub(crate) reply_to: Option<Id>,
+}
+
+/// One envelope in the log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Entry {
+    /// When it was handled or queued, in Unix seconds.
+    pub ts: i64,
+    /// Which way it went.
+    pub direction: Direction,
+    /// The other tau.
+    pub address: Address,
+    /// Its kind.
+    pub kind: Kind,
+    /// Its id.
+    pub id: Id,
+    /// The id of its conversation's first envelope.
+    pub thread: Id,
+    /// How many replies came before it.
+    pub hops: u64,
+    /// Its text.
+    pub text: PeerText,
+    /// The sub-tau of ours that received or wrote it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_sub: Option<Sub>,
+    /// The sub-tau of theirs that received or wrote it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub peer_sub: Option<Sub>,
+    /// How far a sent envelope got.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<Stage>,
+}
+
+impl Direction {
+    /// Returns `in` or `out`.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::In => "in",
+            Self::Out => "out",
+        }
+    }
+}
+
+impl Place {
+    /// The start of a conversation.
+    pub(crate) fn first(id: Id) -> Self {
+        Self { thread: id.clone(), id, hops: 0, reply_to: None }
+    }
+}
+
+impl Entry {
+    pub(crate) fn new(
+        direction: Direction,
+        address: &Address,
+        place: &Place,
+        content: &Content,
+        now: Ms,
+    ) -> Self {
+        // `sub` always names a sub-tau of the side that received the envelope with `hops` 0.
+        let is_own = place.hops.is_multiple_of(2) == (direction == Direction::In);
+        Self {
+            ts: now.seconds(),
+            direction,
+            address: address.clone(),
+            kind: content.kind(),
+            id: place.id.clone(),
+            thread: place.thread.clone(),
+            hops: place.hops,
+            text: PeerText::new(content.text()),
+            own_sub: content.sub().filter(|_| is_own).cloned(),
+            peer_sub: content.sub().filter(|_| !is_own).cloned(),
+            stage: (direction == Direction::Out).then_some(Stage::Accepted),
+        }
+    }
+
+    /// Returns the sub-tau that the thread is with, on either side.
+    pub(crate) fn sub(&self) -> Option<&Sub> {
+        self.own_sub.as_ref().or(self.peer_sub.as_ref())
+    }
+
+    /// Builds the reply to this message.
+    pub(crate) fn reply(&self, id: Id, text: &str) -> (Place, Content) {
+        let place = Place {
+            id,
+            thread: self.thread.clone(),
+            hops: self.hops.saturating_add(1),
+            reply_to: Some(self.id.clone()),
+        };
+        (place, Content::Message { text: text.to_owned(), sub: self.sub().cloned() })
+    }
+}
+
+/// Appends an entry, and returns its number.
+pub(crate) fn append(tx: &mut Tx<'_>, entry: &Entry) -> Result<i64, StoreError> {
+    let sql = "INSERT INTO log (address, direction, id, data) VALUES (?1, ?2, ?3, ?4)";
+    tx.execute(
+        sql,
+        [entry.address.as_str(), entry.direction.as_str(), entry.id.as_str(), &encode(entry)],
+    )?;
+    let seq = tx.last_insert_rowid();
+    tx.execute("DELETE FROM log WHERE seq <= ?1", [seq - ENTRIES])?;
+    Ok(seq)
+}
+
+pub(crate) fn last(
+    view: &View<'_>,
+    address: Option<&Address>,
+    count: u32,
+) -> Result<Vec<Entry>, StoreError> {
+    let sql = "SELECT data FROM log WHERE ?1 IS NULL OR address = ?1 ORDER BY seq DESC LIMIT ?2";
+    let rows: Vec<String> =
+        view.rows(sql, params![address.map(Address::as_str), count], |row| row.get(0))?;
+    rows.iter().rev().map(|data| decode(data)).collect()
+}
+
+pub(crate) fn find(
+    view: &View<'_>,
+    direction: Direction,
+    address: &Address,
+    id: &Id,
+) -> Result<Option<Entry>, StoreError> {
+    let sql = "SELECT data FROM log WHERE direction = ?1 AND address = ?2 AND id = ?3";
+    let data: Option<String> =
+        view.row(sql, [direction.as_str(), address.as_str(), id.as_str()], |row| row.get(0))?;
+    data.as_deref().map(decode).transpose()
+}
+
+/// Sets a sent envelope's stage. `replied` is final, because a reply can overtake the answer to the post.
+pub(crate) fn set_stage(
+    tx: &mut Tx<'_>,
+    address: &Address,
+    id: &Id,
+    stage: Stage,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE log SET data = json_set(data, '$.stage', ?3)
+               WHERE direction = 'out' AND address = ?1 AND id = ?2 AND data ->> 'stage' <> 'replied'";
+    tx.execute(sql, [address.as_str(), id.as_str(), stage.as_str()]).map(drop)
+}
+
+/// Lists the texts that the answerer of message number `seq` has exchanged with its sender. Later messages are left out,
+/// because each gets its own turn.
+pub(crate) fn history(
+    view: &View<'_>,
+    message: &Entry,
+    seq: i64,
+) -> Result<Vec<(String, String)>, StoreError> {
+    let sql = "SELECT seq, data FROM log WHERE address = ?1 AND (seq < ?2 OR direction = 'out') ORDER BY seq";
+    let entries =
+        decode_all::<Entry>(
+            view.rows(sql, params![message.address.as_str(), seq], |row| row.try_into())?,
+        )?;
+    let own = entries
+        .into_iter()
+        .map(|(_, entry)| entry)
+        .filter(|entry| entry.own_sub == message.own_sub && !entry.text.is_empty());
+    Ok(own
+        .map(|entry| (entry.direction.as_str().to_owned(), entry.text.into_untrusted()))
+        .collect())
+}

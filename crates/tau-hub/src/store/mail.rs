@@ -1,0 +1,119 @@
+//! Links the daemon's mail to tau's envelopes: what was *filed* for a session, and what was *taken* from a guest's inbox.
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, Tx, View, params};
+use messaging_tau::{Address, Id};
+
+use super::log::Entry;
+use super::{decode, encode};
+
+/// How long a link is kept. Older mail cannot be answered, and is not taken any more.
+pub(crate) const KEPT_MS: u64 = 30 * 86_400_000;
+
+/// What a taken mail became.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// The first envelope of a thread.
+    First,
+    Reply,
+    /// Nothing: it was refused, or was `[no reply]`.
+    Unsent,
+}
+
+/// Records that a message became the mail `mail`. Its text is not kept again.
+pub(crate) fn file(
+    tx: &mut Tx<'_>,
+    mail: Ulid,
+    message: &Entry,
+    now: Ms,
+) -> Result<(), StoreError> {
+    let data = encode(&Entry { text: PeerText::new(""), ..message.clone() });
+    tx.execute(
+        "REPLACE INTO filed VALUES (?1, ?2, ?3, ?4)",
+        params![mail.as_str(), message.address.as_str(), now.as_i64(), data],
+    )
+    .map(drop)
+}
+
+/// Finds the contact's message behind a mail.
+pub(crate) fn filed(
+    view: &View<'_>,
+    address: &Address,
+    mail: Ulid,
+) -> Result<Option<Entry>, StoreError> {
+    let sql = "SELECT data FROM filed WHERE mail = ?1 AND address = ?2";
+    let data: Option<String> =
+        view.row(sql, [mail.as_str(), address.as_str()], |row| row.get(0))?;
+    data.as_deref().map(decode).transpose()
+}
+
+/// Returns the envelope id that a guest's mail gets.
+pub(crate) fn envelope_id(mail: Ulid) -> Id {
+    Id::derived(&["mail", mail.as_str()])
+}
+
+pub(crate) fn is_taken(view: &View<'_>, mail: Ulid) -> Result<bool, StoreError> {
+    Ok(view.row("SELECT 1 FROM taken WHERE mail = ?1", [mail.as_str()], |_| Ok(()))?.is_some())
+}
+
+pub(crate) fn take(
+    tx: &mut Tx<'_>,
+    mail: Ulid,
+    address: Option<&Address>,
+    session: &SessionName,
+    role: Role,
+    now: Ms,
+) -> Result<(), StoreError> {
+    let role = match role {
+        Role::First => "first",
+        Role::Reply => "reply",
+        Role::Unsent => "unsent",
+    };
+    let (address, id) = (address.map_or("", Address::as_str), envelope_id(mail));
+    let sql =
+        "INSERT INTO taken (mail, address, at, session, id, role) VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
+    tx.execute(
+        sql,
+        params![mail.as_str(), address, now.as_i64(), session.as_str(), id.as_str(), role],
+    )
+    .map(drop)
+}
+
+/// Finds the mail that became an envelope to this contact: its id, its session, and whether it began a thread.
+pub(crate) fn origin(
+    view: &View<'_>,
+    address: &Address,
+    id: &Id,
+) -> Result<Option<(Ulid, SessionName, bool)>, StoreError> {
+    let sql =
+        "SELECT json_array(mail, session, json(iif(role = 'first', 'true', 'false'))) FROM taken
+               WHERE id = ?1 AND address = ?2 AND role <> 'unsent'";
+    let data: Option<String> = view.row(sql, [id.as_str(), address.as_str()], |row| row.get(0))?;
+    data.as_deref().map(decode).transpose()
+}
+
+/// Notes that the daemon has to be told that an envelope was relayed.
+pub(crate) fn mark_relayed(tx: &mut Tx<'_>, id: &Id) -> Result<(), StoreError> {
+    tx.execute("UPDATE taken SET relayed = 1 WHERE id = ?1", [id.as_str()]).map(drop)
+}
+
+/// Lists the relayed mail that the daemon has not been told about.
+pub(crate) fn relayed(view: &View<'_>) -> Result<Vec<(Address, Ulid)>, StoreError> {
+    let rows: Vec<String> =
+        view.rows("SELECT json_array(address, mail) FROM taken WHERE relayed", (), |row| {
+            row.get(0)
+        })?;
+    rows.iter().map(|row| decode(row)).collect()
+}
+
+pub(crate) fn mark_told(tx: &mut Tx<'_>, mail: Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE taken SET relayed = 0 WHERE mail = ?1", [mail.as_str()]).map(drop)
+}
+
+/// Deletes old links. A taken one outlives the time in which its mail would be taken again.
+pub(crate) fn sweep(tx: &mut Tx<'_>, now: Ms) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM filed WHERE at < ?1", [now.minus(KEPT_MS).as_i64()])?;
+    tx.execute("DELETE FROM taken WHERE at < ?1", [now.minus(2 * KEPT_MS).as_i64()]).map(drop)
+}

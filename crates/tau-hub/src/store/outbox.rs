@@ -1,0 +1,73 @@
+//! Envelopes that wait to be posted, in order for each contact.
+
+use messaging_core::ids::SessionName;
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, Tx, View, params};
+use messaging_tau::{Address, Content, Key};
+use serde::{Deserialize, Serialize};
+
+use super::log::Place;
+use super::{decode_all, encode};
+
+/// An envelope before it is sealed. Each try seals it again.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Outgoing {
+    pub(crate) address: Address,
+    pub(crate) box_key: Key,
+    pub(crate) place: Place,
+    pub(crate) content: Content,
+    /// The session that is told of a final failure; the person's mailbox if there is none.
+    pub(crate) author: Option<SessionName>,
+    pub(crate) queued_at: Ms,
+    pub(crate) tries: u32,
+}
+
+pub(crate) fn push(tx: &mut Tx<'_>, outgoing: &Outgoing, next_at: Ms) -> Result<(), StoreError> {
+    let sql = "INSERT INTO outbox (address, next_at, data) VALUES (?1, ?2, ?3)";
+    tx.execute(sql, params![outgoing.address.as_str(), next_at.as_i64(), encode(outgoing)])
+        .map(drop)
+}
+
+/// Lists a contact's oldest envelopes.
+pub(crate) fn oldest(
+    view: &View<'_>,
+    address: &Address,
+    limit: i64,
+) -> Result<Vec<(i64, Outgoing)>, StoreError> {
+    let sql = "SELECT seq, data FROM outbox WHERE address = ?1 ORDER BY seq LIMIT ?2";
+    decode_all(view.rows(sql, params![address.as_str(), limit], |row| row.try_into())?)
+}
+
+/// Lists each contact that has envelopes, with the time of its next try.
+pub(crate) fn schedule(view: &View<'_>) -> Result<Vec<(Address, Ms)>, StoreError> {
+    // SQLite takes `next_at` from the row of the minimum.
+    let sql = "SELECT address, next_at, min(seq) FROM outbox GROUP BY address ORDER BY next_at";
+    let rows: Vec<(String, i64, i64)> = view.rows(sql, (), |row| row.try_into())?;
+    rows.into_iter()
+        .map(|(address, at, _)| {
+            Ok((address.try_into().map_err(|_| StoreError::Corrupt)?, Ms::from_i64(at)))
+        })
+        .collect()
+}
+
+pub(crate) fn postpone(
+    tx: &mut Tx<'_>,
+    seq: i64,
+    outgoing: &Outgoing,
+    next_at: Ms,
+) -> Result<(), StoreError> {
+    tx.execute(
+        "UPDATE outbox SET next_at = ?2, data = ?3 WHERE seq = ?1",
+        params![seq, next_at.as_i64(), encode(outgoing)],
+    )
+    .map(drop)
+}
+
+/// Removes an envelope. Returns whether it was still there.
+pub(crate) fn remove(tx: &mut Tx<'_>, seq: i64) -> Result<bool, StoreError> {
+    Ok(tx.execute("DELETE FROM outbox WHERE seq = ?1", [seq])? > 0)
+}
+
+pub(crate) fn count(view: &View<'_>) -> Result<u32, StoreError> {
+    Ok(view.row("SELECT count(*) FROM outbox", (), |row| row.get(0))?.unwrap_or(0))
+}

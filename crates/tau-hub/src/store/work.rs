@@ -1,0 +1,133 @@
+//! Work that a received envelope left: mail to file, and turns to run. Each kind is done in order for each contact.
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_store::{StoreError, Tx, View, params};
+use messaging_tau::{Address, Id};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::log::Entry;
+use super::{decode_all, encode};
+
+/// A kind of work.
+pub(crate) trait Work: Serialize + DeserializeOwned {
+    const KIND: &str;
+
+    /// Returns the contact in whose order it is done. The hub's own notices have none.
+    fn contact(&self) -> Option<&Address>;
+}
+
+/// Mail that is to be filed in the daemon.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Mail {
+    /// With `attempt`, the daemon's idempotency key.
+    pub(crate) key: Id,
+    /// Goes up after a refusal, because the daemon remembers the refusal under the key.
+    pub(crate) attempt: u32,
+    pub(crate) about: About,
+    /// The recipient; the person's mailbox if there is none.
+    pub(crate) session: Option<SessionName>,
+    pub(crate) wake: bool,
+    /// The recipient's own mail that this answers.
+    pub(crate) reply_to: Option<Ulid>,
+}
+
+/// What a mail says.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum About {
+    /// A contact's message.
+    Message(Entry),
+    /// The hub announces a contact request.
+    Request(PeerText),
+    /// Any other notice of the hub.
+    Notice(PeerText),
+}
+
+/// A message that a command is to answer.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Turn {
+    pub(crate) message: Entry,
+    /// The message's number in the log.
+    pub(crate) seq: i64,
+}
+
+impl Work for Mail {
+    const KIND: &str = "mail";
+
+    fn contact(&self) -> Option<&Address> {
+        match &self.about {
+            About::Message(message) => Some(&message.address),
+            About::Request(_) | About::Notice(_) => None,
+        }
+    }
+}
+
+impl Work for Turn {
+    const KIND: &str = "turn";
+
+    fn contact(&self) -> Option<&Address> {
+        Some(&self.message.address)
+    }
+}
+
+pub(crate) fn push<W: Work>(tx: &mut Tx<'_>, work: &W) -> Result<(), StoreError> {
+    let address = work.contact().map_or("", Address::as_str);
+    tx.execute(
+        "INSERT INTO work (kind, address, data) VALUES (?1, ?2, ?3)",
+        [W::KIND, address, &encode(work)],
+    )
+    .map(drop)
+}
+
+/// Queues a mail of the hub's own, for a session or else for the person.
+pub(crate) fn tell(
+    tx: &mut Tx<'_>,
+    session: Option<SessionName>,
+    about: About,
+) -> Result<(), StoreError> {
+    push(
+        tx,
+        &Mail {
+            key: Id::random(&mut SystemRandom),
+            attempt: 0,
+            about,
+            session,
+            wake: false,
+            reply_to: None,
+        },
+    )
+}
+
+/// Lists the oldest work of each contact, oldest first.
+pub(crate) fn heads<W: Work>(view: &View<'_>) -> Result<Vec<(i64, W)>, StoreError> {
+    let sql = "SELECT seq, data FROM work WHERE seq IN (SELECT min(seq) FROM work WHERE kind = ?1 GROUP BY address) ORDER BY seq";
+    decode_all(view.rows(sql, [W::KIND], |row| row.try_into())?)
+}
+
+/// Whether a message of the contact has not been recorded as filed yet.
+pub(crate) fn has_mail(view: &View<'_>, address: &Address) -> Result<bool, StoreError> {
+    Ok(view
+        .row(
+            "SELECT 1 FROM work WHERE kind = ?1 AND address = ?2",
+            [Mail::KIND, address.as_str()],
+            |_| Ok(()),
+        )?
+        .is_some())
+}
+
+pub(crate) fn update(tx: &mut Tx<'_>, seq: i64, work: &impl Work) -> Result<(), StoreError> {
+    tx.execute("UPDATE work SET data = ?2 WHERE seq = ?1", params![seq, encode(work)]).map(drop)
+}
+
+/// Removes a piece of work. Returns whether it was still there.
+pub(crate) fn remove(tx: &mut Tx<'_>, seq: i64) -> Result<bool, StoreError> {
+    Ok(tx.execute("DELETE FROM work WHERE seq = ?1", [seq])? > 0)
+}
+
+/// Removes all work for a contact.
+pub(crate) fn clear(tx: &mut Tx<'_>, address: &Address) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM work WHERE address = ?1", [address.as_str()]).map(drop)
+}

@@ -1,0 +1,153 @@
+//! Runs a command for a contact's message, and queues its output as the reply.
+
+use std::ffi::OsString;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use messaging_core::code::Code;
+use messaging_runtime::clock::wall;
+use messaging_runtime::command::{self, Invocation};
+use messaging_runtime::log::Level;
+use messaging_tau::Id;
+use messaging_tau::turn::{self, Frame};
+
+use crate::outbox::{self, Author};
+use crate::program::Hub;
+use crate::settings::Settings;
+use crate::store::work::{self, About, Turn};
+use crate::store::{self, Counted, log};
+use crate::{Entry, Error, acts, receive};
+
+const AT_ONCE: usize = 4;
+const TIME: Duration = Duration::from_secs(120);
+/// The output that is kept: more than the longest answer.
+const OUTPUT_BYTES: u64 = 256 * 1_024;
+
+/// Returns the command that answers a message.
+pub(crate) fn command<'a>(settings: &'a Settings, message: &Entry) -> Option<&'a [String]> {
+    let argv = match &message.own_sub {
+        Some(sub) => &settings.exposed_to(sub, &message.address)?.argv,
+        None => &settings.auto_reply_command,
+    };
+    argv.as_deref().filter(|_| settings.auto_reply)
+}
+
+/// Runs the waiting turns, one at a time for each contact, until the future is dropped.
+pub(crate) async fn serve(hub: &Hub) {
+    let (mut busy, mut running, mut stirs) = (Vec::new(), FuturesUnordered::new(), hub.stirs());
+    loop {
+        for (seq, turn) in hub
+            .logged(work::heads::<Turn>(&hub.node.view()).map_err(Error::from))
+            .unwrap_or_default()
+        {
+            if busy.len() < AT_ONCE && !busy.contains(&seq) {
+                busy.push(seq);
+                running.push(async move {
+                    hub.rest_after(take(hub, seq, &turn).await).await;
+                    seq
+                });
+            }
+        }
+        tokio::select! {
+            Some(seq) = running.next() => {
+                busy.retain(|other| *other != seq);
+                hub.stir();
+            }
+            _ = stirs.changed() => {}
+        }
+    }
+}
+
+/// Runs one turn. It stays queued until its answer is, so a crash runs it again.
+async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
+    let (node, message) = (&hub.node, &turn.message);
+    let (address, settings) = (&message.address, node.settings()?);
+    // Earlier turns may have used up the hour since this one was queued.
+    let is_in_limits = || {
+        Ok::<_, Error>(
+            receive::limit(&node.view(), &settings, address, message.hops, wall())?.is_none(),
+        )
+    };
+    let output = match command(&settings, message) {
+        Some(argv) if is_in_limits()? => run(hub, &settings, argv, turn).await?,
+        _ => String::new(),
+    };
+    node.write(|tx| {
+        let answer = turn::answer(&output).map(turn::fitted);
+        let (true, Some(answer), true) = (work::remove(tx, seq)?, answer, is_in_limits()?) else {
+            return Ok(());
+        };
+        let (reply, now) = (
+            message.reply(Id::derived(&["reply", address.as_str(), message.id.as_str()]), answer),
+            wall(),
+        );
+        match outbox::queue(node, tx, &acts::accepted(tx, address)?, reply, Author::Hub(None), now)
+        {
+            Ok(_) => Ok(store::count(tx, address, Counted::Answers, now)?),
+            Err(error) if error.code == Code::Internal => Err(error),
+            Err(why) => Ok(work::tell(
+                tx,
+                None,
+                About::Notice(
+                    format!("An automatic reply to {address} was not sent: {why}.").into(),
+                ),
+            )?),
+        }
+    })
+}
+
+/// Returns the command's output, which is empty if it failed.
+async fn run(
+    hub: &Hub,
+    settings: &Settings,
+    argv: &[String],
+    Turn { message, seq }: &Turn,
+) -> Result<String, Error> {
+    let (node, address) = (&hub.node, &message.address);
+    let (own_sub, peer_sub) = (message.own_sub.as_ref(), message.peer_sub.as_ref());
+    let (name, history) =
+        (acts::find(node, address)?.name, log::history(&node.view(), message, *seq)?);
+    let frame = Frame {
+        name: name.as_untrusted(),
+        address,
+        own_sub,
+        peer_sub,
+        history: &history,
+        text: message.text.as_untrusted(),
+    };
+    let own: [(&str, OsString); 5] = [
+        ("MESSAGING_HOME", hub.home.clone().into()),
+        ("TAU_CONTACT", address.as_str().into()),
+        ("TAU_SUB", own_sub.map_or("", |sub| sub.as_str()).into()),
+        (
+            "TAU_SESSION",
+            own_sub.map_or_else(|| address.to_string(), |sub| format!("{address}/{sub}")).into(),
+        ),
+        ("TAU_PUBLIC_NOTE", node.path(&settings.public_note).into()),
+    ];
+    let mut variables = command::inherited(|name| std::env::var_os(name));
+    variables.extend(own.map(|(name, value)| (name.into(), value)));
+    let home = std::env::home_dir().filter(|home| home.is_dir());
+    let invocation = Invocation {
+        argv,
+        variables: &variables,
+        folder: home.as_deref().unwrap_or(Path::new("/")),
+        input: &frame.render(),
+        time: TIME,
+        output_bytes: OUTPUT_BYTES,
+        drains: true,
+    };
+    Ok(match invocation.run().await {
+        Ok(output) => String::from_utf8_lossy(&output).into_owned(),
+        Err(why) => {
+            hub.log.write(
+                Level::Warn,
+                "tau.turn_failed",
+                &[("contact", address.as_str().into()), ("why", format!("{why:?}").into())],
+            );
+            String::new()
+        }
+    })
+}

@@ -1,0 +1,161 @@
+//! Cloud mode: state documents, files and the brain.
+
+use std::time::Duration;
+
+use hyper::Method;
+use messaging_egress::{Unanswered, connect};
+use messaging_runtime::clock::wall;
+use messaging_store::{View, params};
+use percent_encoding::percent_decode_str;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+
+use crate::http::{self, Error, Handled, NOT_FOUND, Request};
+use crate::serve::Spine;
+use crate::store::Db;
+
+const DOCUMENT_BYTES: usize = 1 << 20;
+const FILE_BYTES: usize = 512 << 10;
+/// The fixed files, in the order in which they are listed.
+const FILES: [&str; 4] = ["tau.toml", "persona/persona.md", "persona/user.md", "persona/net.md"];
+
+/// A JSON body whose members are stored as they were written, without being interpreted.
+#[derive(Default)]
+pub(crate) struct Document(String);
+
+impl Document {
+    pub(crate) async fn read(request: &mut Request) -> Result<Self, Error> {
+        let text = String::from_utf8(http::body(request, DOCUMENT_BYTES).await?.into()).ok();
+        text.filter(|text| serde_json::from_str::<IgnoredAny>(text).is_ok())
+            .map(Self)
+            .ok_or(Error::BadRequest("the body is not JSON"))
+    }
+
+    /// Returns a member's JSON text. SQLite keeps its numbers and the order of its keys.
+    pub(crate) fn member(&self, view: &View<'_>, name: &str) -> Option<String> {
+        view.row("SELECT ?1 -> ?2", params![self.0, format!("$.{name}")], |row| row.get(0))
+            .ok()
+            .flatten()
+            .flatten()
+    }
+}
+
+/// Decodes one part of a path.
+pub(crate) fn decoded(part: &str) -> String {
+    percent_decode_str(part).decode_utf8_lossy().into_owned()
+}
+
+/// Whether a name has at most `most` characters, starts with a letter or digit, and goes on with those or `others`.
+pub(crate) fn is_name(name: &str, most: usize, others: &str) -> bool {
+    name.len() <= most
+        && name.starts_with(|c: char| c.is_ascii_alphanumeric())
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || others.contains(c))
+}
+
+/// `/hub/state/<key>`.
+pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled {
+    http::allow(request.method(), "GET, PUT, DELETE")?;
+    let key = decoded(key);
+    if !is_name(&key, 128, "._:-") || key.contains(|c: char| c.is_ascii_uppercase()) {
+        return Err(Error::BadRequest(
+            "a key has up to 128 lowercase letters, digits, dots, colons, hyphens or underscores",
+        ));
+    }
+    match *request.method() {
+        Method::GET => {
+            let read = move |tx: &mut messaging_store::Tx<'_>| {
+                tx.row("SELECT value, updated_at FROM state WHERE key = ?1", [&key], |row| {
+                    let (value, at): (String, i64) = row.try_into()?;
+                    Ok(format!(r#"{{"key":"{key}","value":{value},"updated_at":{at}}}"#))
+                })
+            };
+            Ok(http::raw(200, db.run(read).await?.ok_or(NOT_FOUND)?))
+        }
+        Method::PUT => {
+            let (body, now) = (Document::read(request).await?, wall().seconds());
+            let reply = http::reply(200, &json!({"key": key, "updated_at": now}));
+            let stored = db.run(move |tx| {
+                let value = body.member(tx, "value");
+                value
+                    .map(|value| {
+                        tx.execute(
+                            "REPLACE INTO state VALUES (?1, ?2, ?3)",
+                            params![key, now, value],
+                        )
+                    })
+                    .transpose()
+            });
+            stored.await?.map(|_| reply).ok_or(Error::BadRequest("value is missing"))
+        }
+        _ => delete(db, "DELETE FROM state WHERE key = ?1", key).await,
+    }
+}
+
+/// `/hub/files`.
+pub(crate) async fn files(db: &Db) -> Handled {
+    let sql = "SELECT name, length(body), updated_at FROM files ORDER BY name";
+    let mut files: Vec<(String, i64, i64)> =
+        db.run(move |tx| tx.rows(sql, (), |row| row.try_into())).await?;
+    files.sort_by_key(|(name, ..)| {
+        FILES.iter().position(|fixed| fixed == name).unwrap_or(FILES.len())
+    });
+    let files: Vec<Value> = files
+        .iter()
+        .map(|(name, size, at)| json!({"name": name, "size": size, "updated_at": at}))
+        .collect();
+    Ok(http::reply(200, &json!({"files": files})))
+}
+
+/// `/hub/files/<name>`.
+pub(crate) async fn file(db: &Db, name: &str, request: &mut Request) -> Handled {
+    let name = decoded(name);
+    let sub = name.strip_prefix("persona/subs/").and_then(|file| file.strip_suffix(".md"));
+    if !FILES.contains(&name.as_str()) && !sub.is_some_and(|stem| is_name(stem, 81, "._-")) {
+        return Err(NOT_FOUND);
+    }
+    http::allow(request.method(), "GET, PUT, DELETE")?;
+    match *request.method() {
+        Method::GET => {
+            let body = db.run(move |tx| {
+                tx.row("SELECT body FROM files WHERE name = ?1", [name], |row| {
+                    row.get::<_, Vec<u8>>(0)
+                })
+            });
+            Ok(http::text(body.await?.ok_or(NOT_FOUND)?))
+        }
+        Method::PUT => {
+            let (body, now) = (http::body(request, FILE_BYTES).await?, wall().seconds());
+            std::str::from_utf8(&body).map_err(|_| Error::BadRequest("the body is not UTF-8"))?;
+            let reply =
+                http::reply(200, &json!({"name": name, "size": body.len(), "updated_at": now}));
+            db.run(move |tx| {
+                tx.execute("REPLACE INTO files VALUES (?1, ?2, ?3)", params![name, now, &body[..]])
+            })
+            .await?;
+            Ok(reply)
+        }
+        _ => delete(db, "DELETE FROM files WHERE name = ?1", name).await,
+    }
+}
+
+async fn delete(db: &Db, sql: &'static str, key: String) -> Handled {
+    let deleted = db.run(move |tx| tx.execute(sql, [key])).await?;
+    Ok(http::reply(200, &json!({"deleted": deleted > 0})))
+}
+
+/// `/hub/brain`. The URL is the operator's, so it may be a private address.
+pub(crate) async fn brain(spine: &Spine) -> Handled {
+    const UNAVAILABLE: Error = Error::Code(503, "brain_unavailable");
+    let request = spine.config.brain.as_ref().ok_or(UNAVAILABLE)?;
+    let way = async {
+        connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
+    };
+    let reply = request
+        .ask(way, &spine.trust, Duration::from_secs(90))
+        .await
+        .ok()
+        .filter(|reply| reply.status == 200);
+    let health =
+        reply.and_then(|reply| serde_json::from_slice(&reply.body).ok()).filter(Value::is_object);
+    Ok(http::reply(200, &health.ok_or(UNAVAILABLE)?))
+}

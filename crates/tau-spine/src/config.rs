@@ -1,0 +1,110 @@
+//! The spine's flags and variables.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use hyper::header::HeaderName;
+use messaging_core::input;
+use messaging_egress::{Network, Request};
+use messaging_tau::Address;
+use sha2::{Digest as _, Sha256};
+
+/// The command line.
+#[derive(Clone, Debug)]
+pub struct Flags {
+    /// Where to listen.
+    pub listen: SocketAddr,
+    /// The database file.
+    pub db: PathBuf,
+    /// The proxies whose header names the client.
+    pub trusted_proxies: Vec<Network>,
+    /// That header.
+    pub client_ip_header: String,
+}
+
+/// The checked settings.
+pub(crate) struct Config {
+    /// The SHA-256 of the hub's token. Comparing hashes leaks nothing about the token through timing.
+    pub(crate) token: Option<[u8; 32]>,
+    /// Without it, each request's `Host` is the address.
+    pub(crate) address: Option<Address>,
+    pub(crate) insecure: bool,
+    pub(crate) is_cloud: bool,
+    /// Envelopes a minute; 0 is no limit.
+    pub(crate) ip_limit: usize,
+    pub(crate) sender_limit: usize,
+    pub(crate) brain: Option<Request>,
+    pub(crate) keep_awake: bool,
+    pub(crate) trusted_proxies: Vec<Network>,
+    pub(crate) client_ip_header: HeaderName,
+}
+
+impl Config {
+    /// Reads the variables. Errors: a sentence that names the wrong one.
+    pub(crate) fn read(
+        flags: &Flags,
+        variable: impl Fn(&str) -> Option<String>,
+    ) -> Result<Self, String> {
+        fn parsed<T>(
+            name: &str,
+            text: Option<String>,
+            rule: &str,
+            parse: impl Fn(&str) -> Option<T>,
+        ) -> Result<Option<T>, String> {
+            text.map(|text| {
+                parse(&text).ok_or_else(|| format!("invalid {name} {text:?}: expected {rule}"))
+            })
+            .transpose()
+        }
+        let switch =
+            |name| parsed(name, variable(name), "1 or 0", input::switch).map(|on| on == Some(true));
+        let limit = |name| parsed(name, variable(name), "a number", |text| text.parse().ok());
+        let token = match (variable("HUB_TOKEN"), variable("HUB_TOKEN_FILE")) {
+            (Some(_), Some(_)) => {
+                return Err("set HUB_TOKEN or HUB_TOKEN_FILE, not both".to_owned());
+            }
+            (None, Some(path)) => {
+                let bytes = std::fs::read(&path)
+                    .map_err(|error| format!("cannot read HUB_TOKEN_FILE {path:?}: {error}"))?;
+                let text = input::text(&bytes)
+                    .map_err(|_| format!("HUB_TOKEN_FILE {path:?} is not text"))?;
+                Some(input::value(&text).to_owned()).filter(|token| !token.is_empty())
+            }
+            (token, None) => token,
+        };
+        let mode = |text: &str| ["local", "cloud"].contains(&text).then(|| text == "cloud");
+        let address = |text: &str| {
+            Address::typed(text).ok().filter(|address| !address.as_str().contains('/'))
+        };
+        // The URL may hold a password, so it is not quoted.
+        let brain = variable("BRAIN_URL")
+            .map(|url| Request::to("GET", &format!("{}/health", url.trim_end_matches('/'))));
+        let header = &flags.client_ip_header;
+        Ok(Self {
+            token: token.map(|token| Sha256::digest(token).into()),
+            address: parsed(
+                "ADDRESS",
+                variable("ADDRESS"),
+                "a host name such as tau.example.com",
+                address,
+            )?,
+            insecure: switch("ALLOW_INSECURE_PEERS")?,
+            is_cloud: parsed("TAU_MODE", variable("TAU_MODE"), "local or cloud", mode)?
+                == Some(true),
+            ip_limit: limit("INBOX_IP_LIMIT")?.unwrap_or(60),
+            sender_limit: limit("INBOX_SENDER_LIMIT")?.unwrap_or(30),
+            brain: brain
+                .transpose()
+                .map_err(|_| "invalid BRAIN_URL: expected an http or https URL")?,
+            keep_awake: switch("KEEP_AWAKE")?,
+            trusted_proxies: flags.trusted_proxies.clone(),
+            client_ip_header: header.parse().map_err(|_| {
+                format!("invalid --client-ip-header {header:?}: expected a header name")
+            })?,
+        })
+    }
+
+    pub(crate) const fn mode(&self) -> &'static str {
+        if self.is_cloud { "cloud" } else { "local" }
+    }
+}

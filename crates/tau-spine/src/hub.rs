@@ -1,0 +1,121 @@
+//! The routes below `/hub/`, for the holder of the token.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::header::AUTHORIZATION;
+use messaging_tau::NAME_CHARS;
+use serde::Deserialize as _;
+use serde_json::json;
+use sha2::{Digest as _, Sha256};
+use tokio::time::{Instant, timeout_at};
+
+use crate::http::{self, Error, Handled, Request};
+use crate::mailbox::{self, Published};
+use crate::serve::Spine;
+use crate::{cloud, doorbell, sessions};
+
+/// The largest body of a card or an acknowledgement.
+const BODY_BYTES: usize = 65_536;
+const ACKED: usize = 1_000;
+
+/// Checks the token, and only then the path, the mode and the method.
+pub(crate) async fn route(spine: &Arc<Spine>, path: &str, request: &mut Request) -> Handled {
+    let token = spine.config.token.ok_or(Error::Code(503, "not_configured"))?;
+    let given = http::header(request, AUTHORIZATION).and_then(|value| value.split_once(' '));
+    if !given.is_some_and(|(scheme, given)| {
+        scheme.eq_ignore_ascii_case("bearer") && Sha256::digest(given.trim())[..] == token
+    }) {
+        return Err(Error::Code(401, "unauthorized"));
+    }
+    let method = request.method().clone();
+    let only = |allowed| http::allow(&method, allowed);
+    match path.split_once('/').map_or((path, None), |(first, rest)| (first, Some(rest))) {
+        ("health", None) => {
+            only("GET")?;
+            health(spine, request).await
+        }
+        ("card", None) => {
+            only("PUT")?;
+            publish(spine, request).await
+        }
+        ("updates", None) => {
+            only("GET")?;
+            updates(spine, request).await
+        }
+        ("ack", None) => {
+            only("POST")?;
+            ack(spine, request).await
+        }
+        ("ws", None) => {
+            only("GET")?;
+            doorbell::open(spine, request).await
+        }
+        ("state" | "files" | "sessions" | "brain", _) if !spine.config.is_cloud => {
+            Err(Error::Code(404, "cloud_mode_off"))
+        }
+        ("state", Some(key)) => cloud::state(&spine.db, key, request).await,
+        ("files", Some(name)) => cloud::file(&spine.db, name, request).await,
+        ("files", None) => {
+            only("GET")?;
+            cloud::files(&spine.db).await
+        }
+        ("sessions", rest) => sessions::route(&spine.db, rest, request).await,
+        ("brain", None) => {
+            only("GET")?;
+            cloud::brain(spine).await
+        }
+        _ => Err(http::NOT_FOUND),
+    }
+}
+
+async fn health(spine: &Spine, request: &mut Request) -> Handled {
+    let (card, depth) = spine.db.run(|tx| Ok((mailbox::card(tx)?, mailbox::depth(tx)?))).await?;
+    let health = json!({
+        "ok": true, "address": spine.address(request)?, "mode": spine.config.mode(), "card": card.is_some(), "mailbox": depth,
+        "version": env!("CARGO_PKG_VERSION"),
+    });
+    Ok(http::reply(200, &health))
+}
+
+async fn publish(spine: &Spine, request: &mut Request) -> Handled {
+    let body = http::json_body(request, BODY_BYTES).await?;
+    let fits = |card: &Published| {
+        body.is_object() && (1..=NAME_CHARS).contains(&card.name.chars().count())
+    };
+    let rule = "name must have 1 to 80 characters, and sign_key and box_key 32 bytes in base64url";
+    let published =
+        Published::deserialize(&body).ok().filter(fits).ok_or(Error::BadRequest(rule))?;
+    let card = spine.card(&spine.address(request)?, &published);
+    spine.db.run(move |tx| mailbox::publish(tx, &published)).await?;
+    Ok(http::reply(200, &card))
+}
+
+async fn updates(spine: &Spine, request: &mut Request) -> Handled {
+    let after =
+        http::number(request, "after", 0..=i64::MAX, "after must be an integer of at least 0")?
+            .unwrap_or(0);
+    let wait = http::number(request, "timeout", 0..=25, "timeout must be an integer from 0 to 25")?
+        .unwrap_or(0);
+    let limit = http::number(request, "limit", 1..=100, "limit must be an integer from 1 to 100")?
+        .unwrap_or(50);
+    let end = Instant::now() + Duration::from_secs(wait.unsigned_abs());
+    let mut rings = spine.doorbells.subscribe();
+    loop {
+        let updates = spine.db.run(move |tx| mailbox::updates(tx, after, limit)).await?;
+        if !updates.is_empty() || Instant::now() >= end {
+            return Ok(http::list("updates", &updates));
+        }
+        let _ = timeout_at(end, rings.changed()).await;
+    }
+}
+
+async fn ack(spine: &Spine, request: &mut Request) -> Handled {
+    let seqs = Vec::<i64>::deserialize(&http::json_body(request, BODY_BYTES).await?["seqs"]);
+    let seqs = seqs
+        .ok()
+        .filter(|seqs| seqs.len() <= ACKED)
+        .ok_or(Error::BadRequest("seqs must be a list of at most 1000 integers"))?;
+    let deleted = spine.db.run(move |tx| mailbox::ack(tx, &seqs)).await?;
+    Ok(http::reply(200, &json!({"deleted": deleted})))
+}

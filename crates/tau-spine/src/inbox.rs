@@ -1,0 +1,182 @@
+//! `POST /net/inbox`: checks an envelope in the protocol's order, the cheap checks first, and queues it.
+
+use std::collections::HashMap;
+use std::hash::{BuildHasher as _, Hash, RandomState};
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use hyper::header::CONTENT_TYPE;
+use messaging_core::time::Mono;
+use messaging_core::window::Windows;
+use messaging_egress::ClientAddress;
+use messaging_runtime::clock::SystemClock;
+use messaging_tau::{Address, CARD_BYTES, CARD_PATH, Card, ENVELOPE_BYTES, Envelope, Key};
+use serde_json::json;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+use crate::config::Config;
+use crate::http::{self, Error, Handled, Request};
+use crate::mailbox::{self, Arrival};
+use crate::serve::Spine;
+
+/// The most card fetches at once.
+pub(crate) const FETCHES: usize = 32;
+/// How long a card may take, with the wait for a free fetch.
+const FETCH_TIME: Duration = Duration::from_secs(5);
+const CARD_MS: u64 = 3_600_000;
+/// The most cached cards, and the most keys of a minute's counter. A table that is full starts again.
+const REMEMBERED: usize = 10_000;
+/// How far `ts` may be from the clock, in seconds.
+const SKEW: u64 = 300;
+const RATE_LIMITED: Error = Error::Code(429, "rate_limited");
+
+/// The memory of the checks.
+pub(crate) struct Gate {
+    clock: SystemClock,
+    by_ip: Counter,
+    by_sender: Counter,
+    /// Each sender's key, and when it has to be fetched again.
+    cards: Mutex<HashMap<Address, (Key, Mono)>>,
+    fetches: Semaphore,
+}
+
+/// Counts envelopes a minute in bounded memory.
+struct Counter {
+    limit: usize,
+    hasher: RandomState,
+    windows: Mutex<Windows<u64>>,
+}
+
+impl Gate {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self {
+            clock: SystemClock::start(),
+            by_ip: Counter::new(config.ip_limit),
+            by_sender: Counter::new(config.sender_limit),
+            cards: Mutex::default(),
+            fetches: Semaphore::new(FETCHES),
+        }
+    }
+}
+
+impl Counter {
+    fn new(limit: usize) -> Self {
+        Self { limit, hasher: RandomState::new(), windows: Mutex::new(Windows::new(limit, 60_000)) }
+    }
+
+    fn count(&self, key: impl Hash, now: Mono) -> Result<(), Error> {
+        if self.limit == 0 {
+            return Ok(());
+        }
+        let mut windows = lock(&self.windows);
+        if windows.keys() >= REMEMBERED {
+            *windows = Windows::new(self.limit, 60_000);
+        }
+        windows.take(self.hasher.hash_one(key), now).map_err(|_| RATE_LIMITED)
+    }
+}
+
+/// Locks a table. Each is whole between any two statements, so a panic cannot have broken it.
+pub(crate) fn lock<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
+    table.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request) -> Handled {
+    http::allow(request.method(), "POST")?;
+    let media_type = http::header(request, CONTENT_TYPE).and_then(|value| value.split(';').next());
+    if !media_type.is_some_and(|name| name.trim().eq_ignore_ascii_case("application/json")) {
+        return Err(Error::Code(415, "unsupported_media_type"));
+    }
+    let envelope = Envelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
+        .map_err(|wrong| Error::BadRequest(wrong.0))?;
+    let (header, own, now) = (&envelope.header, spine.address(request)?, spine.gate.clock.now());
+    if header.to != own.as_str() {
+        return Err(Error::Code(400, "wrong_recipient"));
+    }
+    if header.ts.abs_diff(now.wall.seconds()) > SKEW {
+        return Err(Error::Code(400, "stale"));
+    }
+    if let Some(client) = ClientAddress::named_by(
+        peer,
+        request.headers(),
+        &spine.config.client_ip_header,
+        &spine.config.trusted_proxies,
+    ) {
+        spine.gate.by_ip.count(client, now.mono)?;
+    }
+    spine.gate.by_sender.count(&header.from, now.mono)?;
+    let key = match header.from == own {
+        true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
+        false => sender_key(spine, &header.from, now.mono).await,
+    };
+    if !envelope.verifies(&key.ok_or(Error::Code(502, "sender_card_unavailable"))?) {
+        return Err(Error::Code(403, "bad_signature"));
+    }
+    let (spine, from, id, wire) =
+        (Arc::clone(spine), header.from.clone(), header.id.clone(), envelope.wire().to_string());
+    // A task of its own rings the doorbell even if the sender hangs up during the commit.
+    let queued = tokio::spawn(async move {
+        let arrival = spine
+            .db
+            .run(move |tx| {
+                mailbox::queue(tx, (from.as_str(), id.as_str()), &wire, now.wall.seconds())
+            })
+            .await;
+        if let Ok(Arrival::Queued(depth)) = arrival {
+            spine.doorbells.ring(depth);
+        }
+        arrival
+    });
+    match queued.await.map_err(|_| crate::store::Failed)?? {
+        Arrival::Queued(_) => Ok(http::reply(202, &json!({"status": "queued", "id": header.id}))),
+        Arrival::Duplicate => {
+            Ok(http::reply(200, &json!({"status": "duplicate", "id": header.id})))
+        }
+        Arrival::SenderLimit => Err(RATE_LIMITED),
+        Arrival::Full => Err(Error::Code(503, "mailbox_full")),
+    }
+}
+
+/// Returns a sender's signing key from the cache or from their card. A failure is not cached.
+async fn sender_key(spine: &Spine, sender: &Address, now: Mono) -> Option<Key> {
+    let cached =
+        lock(&spine.gate.cards).get(sender).filter(|(_, until)| now < *until).map(|(key, _)| *key);
+    if cached.is_some() {
+        return cached;
+    }
+    let insecure = spine.config.insecure;
+    let request = messaging_egress::Request::to("GET", &(sender.base_url(insecure) + CARD_PATH))
+        .ok()?
+        .limit(CARD_BYTES);
+    let fetch = async {
+        let _turn = spine.gate.fetches.acquire().await.ok()?;
+        request.ask_stranger(insecure && sender.is_local(), &spine.trust, FETCH_TIME).await.ok()
+    };
+    let reply = timeout(FETCH_TIME, fetch).await.ok()?.filter(|reply| reply.status == 200)?;
+    let key = Card::parse(&reply.body, sender).ok()?.sign_key;
+    let mut cards = lock(&spine.gate.cards);
+    if cards.len() >= REMEMBERED {
+        cards.clear();
+    }
+    cards.insert(sender.clone(), (key, now.plus(CARD_MS)));
+    Some(key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_counter_forgets_after_a_minute_and_stays_small() {
+        let counter = Counter::new(2);
+        let passes = |key: usize, ms| counter.count(key, Mono(ms)).is_ok();
+        assert_eq!(
+            [passes(0, 0), passes(0, 1), passes(0, 59_999), passes(1, 59_999), passes(0, 60_000)],
+            [true, true, false, true, true]
+        );
+        assert!((2..3 * REMEMBERED).all(|key| passes(key, 60_000)));
+        assert!(lock(&counter.windows).keys() <= REMEMBERED);
+    }
+}

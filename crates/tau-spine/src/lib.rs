@@ -1,0 +1,21 @@
+//! The spine of one tau address: a public mailbox that checks signatures and never decrypts. See `docs/tau.md`.
+//!
+//! [`main`] runs it with its [`Flags`] and variables. `serve` accepts connections and routes requests: `inbox` is the public side,
+//! `hub` and `doorbell` serve the owner's hub, and `cloud` and `sessions` are the store of cloud mode. `store` commits
+//! before any answer; `mailbox` has the SQL of envelopes; `http` reads bodies and words answers.
+#![forbid(unsafe_code)]
+
+mod cloud;
+mod config;
+mod doorbell;
+mod http;
+mod hub;
+mod inbox;
+mod mailbox;
+mod program;
+mod serve;
+mod sessions;
+mod store;
+
+pub use config::Flags;
+pub use program::main;

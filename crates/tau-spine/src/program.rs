@@ -1,0 +1,113 @@
+//! Starts and stops the spine. Signals, log lines and exit statuses are the relay's.
+
+use std::fs::TryLockError;
+use std::io::{IsTerminal as _, Write as _};
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Duration;
+
+use messaging_runtime::lock::Locked;
+use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::stop::StopSignal;
+use messaging_runtime::{clock, fatal, files, variables};
+use tokio::net::TcpListener;
+
+use crate::config::{Config, Flags};
+use crate::serve::{self, Spine};
+use crate::store::Db;
+use crate::{cloud, inbox, mailbox};
+
+const FATAL: &str = "spine.fatal";
+const CLOUD_WARNING: &str = "cloud mode stores the tau's sessions, files, contacts and message log unencrypted; \
+    this server's operator, its backups and anyone with the token can read them";
+
+/// Runs the spine until SIGTERM or SIGINT.
+///
+/// Exit statuses: 0 after a clean stop, 1 if the start was refused, 2 for a wrong setting, 70 after a bug.
+pub fn main(flags: &Flags) -> ExitCode {
+    let log = Logger::stderr(Level::Info);
+    fatal::exit_on_panic(log.clone(), FATAL);
+    let variable =
+        |name: &str| variables::variable(name).map(|value| value.to_string_lossy().into_owned());
+    let (status, why) = match Config::read(flags, variable) {
+        Err(why) => (2, why),
+        Ok(config) => match start(flags, config, &log) {
+            Ok(()) => return ExitCode::SUCCESS,
+            Err(why) => (1, why),
+        },
+    };
+    log.write(Level::Error, FATAL, &[("origin", "start".into()), ("error", why.as_str().into())]);
+    if std::io::stderr().is_terminal() {
+        let _ = writeln!(std::io::stderr(), "messaging tau spine: {why}");
+    }
+    ExitCode::from(status)
+}
+
+fn start(flags: &Flags, config: Config, log: &Logger) -> Result<(), String> {
+    let failed =
+        |error: &dyn std::fmt::Display| format!("cannot open {}: {error}", flags.db.display());
+    let mut lock = flags.db.canonicalize().unwrap_or_else(|_| flags.db.clone()).into_os_string();
+    lock.push("-lock");
+    let _lock = Locked::open(lock.as_ref()).map_err(|error| match error {
+        TryLockError::WouldBlock => failed(&"another spine is using it"),
+        TryLockError::Error(error) => failed(&error),
+    })?;
+    let _ = files::allow(2 * serve::CONNECTIONS as u64);
+    // Each card fetch may block a thread on its name lookup.
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(2 * inbox::FETCHES)
+        .enable_all()
+        .build();
+    let runtime = runtime.map_err(|error| format!("cannot start: {error}"))?;
+    let served = runtime.block_on(async {
+        let signals = files::survive_size_limit().and_then(|()| StopSignal::listen());
+        let mut stop = signals.map_err(|error| format!("cannot handle signals: {error}"))?;
+        let db = Db::open(&flags.db, log.clone()).map_err(|error| failed(&error))?;
+        let listener = TcpListener::bind(flags.listen)
+            .await
+            .map_err(|error| format!("cannot listen on {}: {error}", flags.listen))?;
+        if config.is_cloud {
+            log.write(Level::Warn, "spine.cloud_mode", &[("warning", CLOUD_WARNING.into())]);
+        }
+        if config.token.is_none() {
+            log.write(
+                Level::Warn,
+                "spine.no_token",
+                &[("warning", "set HUB_TOKEN, or no hub can fetch mail".into())],
+            );
+        }
+        let address = listener.local_addr().unwrap_or(flags.listen).to_string();
+        log.write(
+            Level::Info,
+            "spine.listening",
+            &[("address", address.into()), ("mode", config.mode().into())],
+        );
+        let spine = Arc::new(Spine::new(config, db));
+        tokio::select! {
+            () = serve::accept(listener, &spine) => {}
+            () = each_minute(&spine) => {}
+            () = stop.requested() => {}
+        }
+        spine.db.checkpoint().await;
+        log.write(Level::Info, "spine.stopped", &[]);
+        Ok(())
+    });
+    runtime.shutdown_background();
+    served
+}
+
+/// Deletes old rows, and keeps the brain awake.
+async fn each_minute(spine: &Arc<Spine>) {
+    let mut minutes = tokio::time::interval(Duration::from_secs(60));
+    minutes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        minutes.tick().await;
+        let now = clock::wall().seconds();
+        // The store logs a failure, and the next minute tries again.
+        let _ = spine.db.run(move |tx| mailbox::sweep(tx, now)).await;
+        if spine.config.is_cloud && spine.config.keep_awake {
+            let spine = Arc::clone(spine);
+            tokio::spawn(async move { cloud::brain(&spine).await });
+        }
+    }
+}

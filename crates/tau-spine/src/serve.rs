@@ -1,0 +1,137 @@
+//! Accepts connections, and routes requests.
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::Body as _;
+use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, HOST};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use messaging_egress::Trust;
+use messaging_tau::{Address, CARD_PATH, INBOX_PATH};
+use serde_json::{Value, json};
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
+use tokio::time::{sleep, timeout};
+
+use crate::config::Config;
+use crate::doorbell::Doorbells;
+use crate::http::{self, Error, Handled, Reply, Request};
+use crate::hub;
+use crate::inbox::{self, Gate};
+use crate::mailbox::{self, Published};
+use crate::store::Db;
+
+/// The most open connections. Further ones wait in the kernel's queue.
+pub(crate) const CONNECTIONS: usize = 2_048;
+/// How long a client may take to send a request's head, or stay idle.
+const HEAD_TIME: Duration = Duration::from_secs(15);
+const HEAD_BYTES: usize = 16 * 1_024;
+/// The most of an unwanted body that is discarded.
+const DISCARDED_BYTES: usize = 8 << 20;
+
+/// What all requests share.
+pub(crate) struct Spine {
+    pub(crate) config: Config,
+    pub(crate) db: Db,
+    pub(crate) gate: Gate,
+    pub(crate) doorbells: Doorbells,
+    pub(crate) trust: Trust,
+}
+
+impl Spine {
+    pub(crate) fn new(config: Config, db: Db) -> Self {
+        Self {
+            gate: Gate::new(&config),
+            config,
+            db,
+            doorbells: Doorbells::default(),
+            trust: Trust::default(),
+        }
+    }
+
+    /// Returns the spine's address: the configured one, or the request's host.
+    pub(crate) fn address(&self, request: &Request) -> Result<Address, Error> {
+        if let Some(address) = &self.config.address {
+            return Ok(address.clone());
+        }
+        let host = http::header(request, HOST).unwrap_or_default().to_ascii_lowercase();
+        let address = Address::parse(host.strip_suffix(":443").unwrap_or(&host))
+            .ok()
+            .filter(|_| !host.contains('/'));
+        address.ok_or(Error::BadRequest("the Host header is not a tau address"))
+    }
+
+    /// Completes the published card.
+    pub(crate) fn card(&self, address: &Address, published: &Published) -> Value {
+        json!({
+            "v": 1, "address": address, "name": published.name, "sign_key": published.sign_key, "box_key": published.box_key,
+            "inbox": address.base_url(self.config.insecure) + INBOX_PATH,
+            "software": concat!("messaging-tau-spine/", env!("CARGO_PKG_VERSION")),
+        })
+    }
+}
+
+/// Serves connections until the future is dropped.
+pub(crate) async fn accept(listener: TcpListener, spine: &Arc<Spine>) {
+    let room = Arc::new(Semaphore::new(CONNECTIONS));
+    while let Ok(permit) = Arc::clone(&room).acquire_owned().await {
+        let Ok((stream, peer)) = listener.accept().await else {
+            // Usually the process is out of file descriptors.
+            sleep(Duration::from_millis(100)).await;
+            continue;
+        };
+        let _ = stream.set_nodelay(true);
+        let spine = Arc::clone(spine);
+        tokio::spawn(async move {
+            let service = service_fn(|request| answer(&spine, peer.ip(), request));
+            let mut http = http1::Builder::new();
+            http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIME).max_buf_size(HEAD_BYTES);
+            let _ = http.serve_connection(TokioIo::new(stream), service).with_upgrades().await;
+            drop(permit);
+        });
+    }
+}
+
+async fn answer(
+    spine: &Arc<Spine>,
+    peer: IpAddr,
+    mut request: Request,
+) -> Result<Reply, Infallible> {
+    let reply = route(spine, peer, &mut request).await.unwrap_or_else(Reply::from);
+    // A connection that closes on unread data is reset, and the client may then miss the answer.
+    if !request.body().is_end_stream() {
+        let mut rest = Limited::new(request.into_body(), DISCARDED_BYTES);
+        tokio::spawn(timeout(http::BODY_TIME, async move {
+            while let Some(Ok(_)) = rest.frame().await {}
+        }));
+    }
+    Ok(reply)
+}
+
+async fn route(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request) -> Handled {
+    let path = request.uri().path().to_owned();
+    match path.as_str() {
+        "/" => {
+            http::allow(request.method(), "GET")?;
+            Ok(http::text(format!("tau spine {}", spine.address(request)?)))
+        }
+        CARD_PATH => {
+            http::allow(request.method(), "GET")?;
+            let published =
+                spine.db.run(|tx| mailbox::card(tx)).await?.ok_or(Error::Code(404, "no_card"))?;
+            let reply = http::reply(200, &spine.card(&spine.address(request)?, &published));
+            Ok(http::with(
+                http::with(reply, ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
+                CACHE_CONTROL,
+                "public, max-age=300",
+            ))
+        }
+        INBOX_PATH => inbox::post(spine, peer, request).await,
+        _ => hub::route(spine, path.strip_prefix("/hub/").ok_or(http::NOT_FOUND)?, request).await,
+    }
+}

@@ -1,0 +1,291 @@
+//! Cloud mode: `/hub/sessions`, the store of a tau's sessions, their agents, messages and events.
+
+use messaging_runtime::clock::wall;
+use messaging_store::{StoreError, Tx, params};
+use serde_json::{Map, Value, json};
+
+use crate::cloud::{Document, decoded, is_name};
+use crate::http::{self, Error, Handled, NOT_FOUND, Reply, Request};
+use crate::store::Db;
+
+/// The most messages in one answer.
+const MESSAGES: i64 = 10_000;
+const BAD_ID: Error =
+    Error::BadRequest("an id has up to 128 letters, digits, dots, hyphens or underscores");
+const BAD_NUMBER: Error = Error::BadRequest("a message id is an integer of at least 0");
+
+/// A request, with the ids of its path.
+#[derive(Default)]
+struct Call {
+    sid: String,
+    aid: String,
+    mid: i64,
+    offset: i64,
+    limit: i64,
+    body: Document,
+    /// The time in ISO 8601.
+    now: String,
+}
+
+/// Why a handler ends early. A refusal comes before any write.
+enum Stop {
+    Refused(Error),
+    Store(StoreError),
+}
+
+impl From<Error> for Stop {
+    fn from(error: Error) -> Self {
+        Self::Refused(error)
+    }
+}
+
+impl From<StoreError> for Stop {
+    fn from(error: StoreError) -> Self {
+        Self::Store(error)
+    }
+}
+
+type Done = Result<Reply, Stop>;
+type Handler = fn(&mut Tx<'_>, &Call) -> Done;
+
+pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) -> Handled {
+    let parts: Vec<&str> = path.map(|path| path.split('/').collect()).unwrap_or_default();
+    let (allowed, read, write): (_, Handler, Handler) = match parts[..] {
+        [] => ("GET, POST", list, create),
+        [_] => ("GET", session, session),
+        [_, "meta"] => ("GET, PATCH", meta, merge_meta),
+        [_, "events"] => ("GET, POST", events, add_event),
+        [_, "agents"] => ("POST", add_agent, add_agent),
+        [_, "agents", _] => ("GET, PUT", agent, put_agent),
+        [_, "agents", _, "messages"] => ("GET, POST", messages, add_message),
+        [_, "agents", _, "messages", _] => ("GET, PUT", message, put_message),
+        _ => return Err(NOT_FOUND),
+    };
+    http::allow(request.method(), allowed)?;
+    let id = |at: usize| parts.get(at).map_or(Ok(String::new()), |part| checked(decoded(part)));
+    let mid = parts.get(4).map_or(Some(0), |part| http::digits(part)).ok_or(BAD_NUMBER)?;
+    let mut call = Call { sid: id(0)?, aid: id(2)?, mid, ..Call::default() };
+    let is_read = request.method() == "GET";
+    match (is_read, parts.len()) {
+        (false, _) => {
+            call.body = Document::read(request).await?;
+            let now = jiff::Timestamp::from_millisecond(wall().as_i64()).unwrap_or_default();
+            call.now = format!("{now:.3}");
+        }
+        (true, 0) => {
+            call.limit =
+                http::number(request, "limit", 1..=200, "limit must be an integer from 1 to 200")?
+                    .unwrap_or(20)
+        }
+        (true, 4) => {
+            let number = |name| {
+                http::number(
+                    request,
+                    name,
+                    0..=i64::MAX,
+                    "offset and limit must be integers of at least 0",
+                )
+            };
+            (call.offset, call.limit) = (
+                number("offset")?.unwrap_or(0),
+                number("limit")?.unwrap_or(MESSAGES).min(MESSAGES),
+            );
+        }
+        (true, _) => {}
+    }
+    let handler = if is_read { read } else { write };
+    let done = db.run(move |tx| match handler(tx, &call) {
+        Ok(reply) => Ok(Ok(reply)),
+        Err(Stop::Refused(error)) => Ok(Err(error)),
+        Err(Stop::Store(error)) => Err(error),
+    });
+    done.await?
+}
+
+fn checked(id: String) -> Result<String, Error> {
+    if is_name(&id, 128, "._-") { Ok(id) } else { Err(BAD_ID) }
+}
+
+impl Call {
+    fn data(&self, tx: &Tx<'_>) -> Result<String, Error> {
+        self.body.member(tx, "data").ok_or(Error::BadRequest("data is missing"))
+    }
+
+    fn parsed<T: serde::de::DeserializeOwned>(&self, tx: &Tx<'_>, name: &str) -> Option<T> {
+        serde_json::from_str(&self.body.member(tx, name)?).ok()
+    }
+
+    fn id(&self, tx: &Tx<'_>, name: &str) -> Result<String, Error> {
+        checked(self.parsed(tx, name).ok_or(BAD_ID)?)
+    }
+
+    /// Creates a session unless it exists. Returns whether it did.
+    fn insert(&self, tx: &mut Tx<'_>, sid: &str, data: &str) -> Result<usize, StoreError> {
+        tx.execute(
+            "INSERT OR IGNORE INTO sessions VALUES (?1, 0, ?2, ?2, '{}', ?3)",
+            params![sid, self.now, data],
+        )
+    }
+
+    /// Creates the path's session with default data, unless it exists.
+    fn ensure(&self, tx: &mut Tx<'_>) -> Result<usize, StoreError> {
+        let data = json!({"session_id": self.sid, "session_type": "AGENT", "created_at": self.now, "updated_at": self.now});
+        self.insert(tx, &self.sid, &data.to_string())
+    }
+
+    /// Makes a session the most recently updated. `turn` orders writes within one millisecond.
+    fn touch(&self, tx: &mut Tx<'_>, sid: &str) -> Result<usize, StoreError> {
+        let sql = "UPDATE sessions SET updated_at = ?2, turn = (SELECT max(turn) + 1 FROM sessions) WHERE sid = ?1";
+        tx.execute(sql, params![sid, self.now])
+    }
+
+    /// Answers an insert that changed `rows` rows.
+    fn created(&self, tx: &mut Tx<'_>, sid: &str, rows: usize) -> Done {
+        if rows == 0 {
+            return Err(Error::Code(409, "exists").into());
+        }
+        self.touch(tx, sid)?;
+        Ok(http::reply(201, &json!({"ok": true})))
+    }
+
+    /// Answers an update that changed `rows` rows.
+    fn replaced(&self, tx: &mut Tx<'_>, rows: usize) -> Done {
+        if rows == 0 {
+            return Err(NOT_FOUND.into());
+        }
+        self.touch(tx, &self.sid)?;
+        Ok(http::reply(200, &json!({"ok": true})))
+    }
+}
+
+fn found(data: Option<String>) -> Done {
+    Ok(http::raw(200, format!(r#"{{"data":{}}}"#, data.ok_or(NOT_FOUND)?)))
+}
+
+fn list(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let sql = "SELECT json_object('session_id', sid, 'created_at', created_at, 'updated_at', updated_at, 'meta', json(meta),
+                 'message_count', (SELECT count(*) FROM messages WHERE messages.sid = sessions.sid))
+               FROM sessions ORDER BY turn DESC LIMIT ?1";
+    Ok(http::list("sessions", &tx.rows(sql, [call.limit], |row| row.get(0))?))
+}
+
+fn create(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let (sid, data) = (call.id(tx, "session_id")?, call.data(tx)?);
+    let rows = call.insert(tx, &sid, &data)?;
+    call.created(tx, &sid, rows)
+}
+
+fn session(tx: &mut Tx<'_>, call: &Call) -> Done {
+    found(tx.row("SELECT data FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?)
+}
+
+fn stored_meta(tx: &Tx<'_>, call: &Call) -> Result<Map<String, Value>, StoreError> {
+    let text: Option<String> =
+        tx.row("SELECT meta FROM sessions WHERE sid = ?1", [&call.sid], |row| row.get(0))?;
+    serde_json::from_str(text.as_deref().unwrap_or("{}")).map_err(|_| StoreError::Corrupt)
+}
+
+fn meta(tx: &mut Tx<'_>, call: &Call) -> Done {
+    Ok(http::reply(200, &json!({"meta": stored_meta(tx, call)?})))
+}
+
+fn merge_meta(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let patch: Map<String, Value> =
+        call.parsed(tx, "meta").ok_or(Error::BadRequest("meta must be an object"))?;
+    let mut merged = stored_meta(tx, call)?;
+    merged.extend(patch);
+    call.ensure(tx)?;
+    tx.execute(
+        "UPDATE sessions SET meta = ?2 WHERE sid = ?1",
+        params![call.sid, json!(merged).to_string()],
+    )?;
+    call.touch(tx, &call.sid)?;
+    Ok(http::reply(200, &json!({"meta": merged})))
+}
+
+fn events(tx: &mut Tx<'_>, call: &Call) -> Done {
+    Ok(http::list(
+        "events",
+        &tx.rows("SELECT data FROM events WHERE sid = ?1 ORDER BY seq", [&call.sid], |row| {
+            row.get(0)
+        })?,
+    ))
+}
+
+fn add_event(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let data = call.data(tx)?;
+    call.ensure(tx)?;
+    let rows =
+        tx.execute("INSERT INTO events (sid, data) VALUES (?1, ?2)", params![call.sid, data])?;
+    call.created(tx, &call.sid, rows)
+}
+
+fn add_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let (aid, data) = (call.id(tx, "agent_id")?, call.data(tx)?);
+    tx.row("SELECT 1 FROM sessions WHERE sid = ?1", [&call.sid], |_| Ok(()))?.ok_or(NOT_FOUND)?;
+    let rows = tx.execute(
+        "INSERT OR IGNORE INTO agents VALUES (?1, ?2, ?3)",
+        params![call.sid, aid, data],
+    )?;
+    call.created(tx, &call.sid, rows)
+}
+
+fn agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+    found(tx.row(
+        "SELECT data FROM agents WHERE sid = ?1 AND aid = ?2",
+        [&call.sid, &call.aid],
+        |row| row.get(0),
+    )?)
+}
+
+fn put_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let data = call.data(tx)?;
+    let rows = tx.execute(
+        "UPDATE agents SET data = ?3 WHERE sid = ?1 AND aid = ?2",
+        [&call.sid, &call.aid, &data],
+    )?;
+    call.replaced(tx, rows)
+}
+
+fn require_agent(tx: &Tx<'_>, call: &Call) -> Result<(), Stop> {
+    Ok(tx
+        .row(
+            "SELECT 1 FROM agents WHERE sid = ?1 AND aid = ?2",
+            [&call.sid, &call.aid],
+            |_| Ok(()),
+        )?
+        .ok_or(NOT_FOUND)?)
+}
+
+fn messages(tx: &mut Tx<'_>, call: &Call) -> Done {
+    require_agent(tx, call)?;
+    let sql =
+        "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 ORDER BY mid LIMIT ?3 OFFSET ?4";
+    Ok(http::list(
+        "messages",
+        &tx.rows(sql, params![call.sid, call.aid, call.limit, call.offset], |row| row.get(0))?,
+    ))
+}
+
+fn add_message(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let mid = call.parsed(tx, "message_id").filter(|mid: &i64| *mid >= 0).ok_or(BAD_NUMBER)?;
+    let data = call.data(tx)?;
+    require_agent(tx, call)?;
+    let rows = tx.execute(
+        "INSERT OR IGNORE INTO messages VALUES (?1, ?2, ?3, ?4)",
+        params![call.sid, call.aid, mid, data],
+    )?;
+    call.created(tx, &call.sid, rows)
+}
+
+fn message(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let sql = "SELECT data FROM messages WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
+    found(tx.row(sql, params![call.sid, call.aid, call.mid], |row| row.get(0))?)
+}
+
+fn put_message(tx: &mut Tx<'_>, call: &Call) -> Done {
+    let data = call.data(tx)?;
+    let sql = "UPDATE messages SET data = ?4 WHERE sid = ?1 AND aid = ?2 AND mid = ?3";
+    let rows = tx.execute(sql, params![call.sid, call.aid, call.mid, data])?;
+    call.replaced(tx, rows)
+}

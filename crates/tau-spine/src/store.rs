@@ -1,0 +1,114 @@
+//! Owns the database on one thread. Waiting jobs share one commit, and none is answered before it.
+
+use std::path::Path;
+
+use messaging_runtime::log::{Level, Logger};
+use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx};
+use tokio::sync::{mpsc, oneshot};
+
+/// The spine's database. The tables of cloud mode stay empty in local mode.
+pub(crate) const LAYOUT: Layout = Layout {
+    records: "meta",
+    schema_at: SchemaAt::Record,
+    generation: 1,
+    schema: 1,
+    min_reader: 1,
+    marks: &[("kind", "tau-spine")],
+    baseline: "
+CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
+CREATE TABLE mailbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, received_at INTEGER NOT NULL, envelope TEXT NOT NULL) STRICT;
+CREATE INDEX mailbox_age ON mailbox(received_at);
+CREATE TABLE seen (sender TEXT NOT NULL, id TEXT NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (sender, id)) STRICT, WITHOUT ROWID;
+CREATE TABLE state (key TEXT PRIMARY KEY, updated_at INTEGER NOT NULL, value TEXT NOT NULL) STRICT;
+CREATE TABLE files (name TEXT PRIMARY KEY, updated_at INTEGER NOT NULL, body BLOB NOT NULL) STRICT;
+CREATE TABLE sessions (
+  sid TEXT PRIMARY KEY, turn INTEGER NOT NULL, created_at TEXT NOT NULL, updated_at TEXT NOT NULL, meta TEXT NOT NULL, data TEXT NOT NULL
+) STRICT;
+CREATE INDEX sessions_turn ON sessions(turn);
+CREATE TABLE agents (sid TEXT NOT NULL, aid TEXT NOT NULL, data TEXT NOT NULL, PRIMARY KEY (sid, aid)) STRICT;
+CREATE TABLE messages (sid TEXT NOT NULL, aid TEXT NOT NULL, mid INTEGER NOT NULL, data TEXT NOT NULL, PRIMARY KEY (sid, aid, mid)) STRICT;
+CREATE TABLE events (seq INTEGER PRIMARY KEY, sid TEXT NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE INDEX events_session ON events(sid);
+",
+    growth: &[],
+    ignored: &["_litestream_"],
+    pages: Pages::SMALL,
+};
+
+/// The most jobs in one commit, and the most that wait.
+const BATCH: usize = 256;
+
+/// Hands a job's result to its caller.
+type Answer = Box<dyn FnOnce()>;
+type Job = Box<dyn FnOnce(&mut Tx<'_>) -> Result<Answer, StoreError> + Send>;
+
+enum Order {
+    Job(Job),
+    Checkpoint(oneshot::Sender<()>),
+}
+
+/// The way to the database's thread.
+pub(crate) struct Db(mpsc::Sender<Order>);
+
+/// The job's batch was not committed. The cause is in the log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Failed;
+
+impl Db {
+    pub(crate) fn open(path: &Path, log: Logger) -> Result<Self, OpenError> {
+        let store = Store::open(path, &LAYOUT, &[])?;
+        let (send, mut orders) = mpsc::channel(BATCH);
+        std::thread::spawn(move || {
+            let mut batch = Vec::new();
+            while orders.blocking_recv_many(&mut batch, BATCH) > 0 {
+                if let Err(error) = commit(&store, std::mem::take(&mut batch)) {
+                    log.write(
+                        Level::Error,
+                        "spine.store_failing",
+                        &[("error", error.name().into())],
+                    );
+                }
+            }
+        });
+        Ok(Self(send))
+    }
+
+    /// Runs a job, and returns its result once its writes are durable.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Tx<'_>) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, Failed> {
+        let (answer, answered) = oneshot::channel();
+        let job: Job = Box::new(move |tx| {
+            let result = job(tx)?;
+            Ok(Box::new(move || drop(answer.send(result))))
+        });
+        self.0.send(Order::Job(job)).await.map_err(|_| Failed)?;
+        answered.await.map_err(|_| Failed)
+    }
+
+    /// Finishes the waiting jobs, and moves the write-ahead log into the file.
+    pub(crate) async fn checkpoint(&self) {
+        let (done, is_done) = oneshot::channel();
+        if self.0.send(Order::Checkpoint(done)).await.is_ok() {
+            let _ = is_done.await;
+        }
+    }
+}
+
+fn commit(store: &Store, batch: Vec<Order>) -> Result<(), StoreError> {
+    let mut checkpoints = Vec::new();
+    let answers = store.write(|tx| {
+        let mut answers = Vec::new();
+        for order in batch {
+            match order {
+                Order::Job(job) => answers.push(job(tx)?),
+                Order::Checkpoint(done) => checkpoints.push(done),
+            }
+        }
+        Ok(answers)
+    })?;
+    answers.into_iter().for_each(|answer| answer());
+    // Dropping the senders releases those who wait.
+    if checkpoints.is_empty() { Ok(()) } else { store.checkpoint() }
+}

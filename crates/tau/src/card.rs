@@ -1,0 +1,44 @@
+//! The public card that a spine serves for its tau.
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::{Address, Key, Malformed};
+
+/// Where a card lies below an address.
+pub const CARD_PATH: &str = "/.well-known/tau.json";
+/// The largest card.
+pub const CARD_BYTES: usize = 8 * 1_024;
+/// The longest display name, in code points.
+pub const NAME_CHARS: usize = 80;
+
+/// The parts of a card that are used. Its `inbox` is never followed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Card {
+    /// The display name, which the card's owner chose.
+    pub name: String,
+    /// The key that verifies the tau's envelopes.
+    pub sign_key: Key,
+    /// The key to seal to. A spine does not need it.
+    pub box_key: Option<Key>,
+}
+
+impl Card {
+    /// Reads the card that was fetched from `address`.
+    pub fn parse(body: &[u8], address: &Address) -> Result<Self, Malformed> {
+        let card: Value =
+            serde_json::from_slice(body).map_err(|_| Malformed("the card is not JSON"))?;
+        if card["v"] != 1 {
+            return Err(Malformed("the card's version is not 1"));
+        }
+        if card["address"] != address.as_str() {
+            return Err(Malformed("the card names another address"));
+        }
+        Ok(Self {
+            name: card["name"].as_str().unwrap_or_default().to_owned(),
+            sign_key: Key::deserialize(&card["sign_key"])
+                .map_err(|_| Malformed("the card has no valid sign_key"))?,
+            box_key: Key::deserialize(&card["box_key"]).ok(),
+        })
+    }
+}

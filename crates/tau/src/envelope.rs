@@ -1,0 +1,193 @@
+//! The signed envelope. The signature covers the payload's exact bytes, so they are kept as they came.
+
+use ed25519_dalek::{Signature, VerifyingKey};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::identity::SIGNED_PREFIX;
+use crate::{Address, Binding, Id, Identity, Key, Malformed, SealedBox, b64u};
+
+/// Where envelopes are posted, below an address.
+pub const INBOX_PATH: &str = "/net/inbox";
+/// The largest envelope.
+pub const ENVELOPE_BYTES: usize = 65_536;
+
+/// What an envelope is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// Asks to become a contact.
+    ContactRequest,
+    /// Accepts a request.
+    ContactAccept,
+    /// Carries text between contacts.
+    Message,
+    /// A visit of tau's own software. A spine queues it, and our hub drops it.
+    Visit,
+}
+
+/// The part of a payload that spines can read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Header {
+    /// The id, unique for its sender.
+    pub id: Id,
+    /// What the box holds.
+    pub kind: Kind,
+    /// The sender.
+    pub from: Address,
+    /// The recipient, as the sender wrote it.
+    pub to: String,
+    /// When it was sent, in Unix seconds.
+    pub ts: i64,
+    /// The id of the conversation's first envelope. A spine takes any string.
+    pub thread: String,
+    /// The id of the envelope that this one answers.
+    pub reply_to: Option<String>,
+    /// 0 for the start of a conversation, and one more with each reply.
+    pub hops: u64,
+}
+
+/// An envelope of the right shape. Nothing in it is to be believed until [`verifies`](Self::verifies) says so.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Envelope {
+    /// The payload's open fields.
+    pub header: Header,
+    /// The payload's sealed content.
+    pub sealed: SealedBox,
+    payload: Vec<u8>,
+    signature: Vec<u8>,
+    wire: Value,
+}
+
+impl Kind {
+    /// Returns the name on the wire.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::ContactRequest => "contact_request",
+            Self::ContactAccept => "contact_accept",
+            Self::Message => "message",
+            Self::Visit => "visit",
+        }
+    }
+}
+
+impl Header {
+    /// Returns the fields to which the box is bound.
+    pub fn binding(&self) -> Binding<'_> {
+        Binding { id: self.id.as_str(), kind: self.kind, from: self.from.as_str(), to: &self.to }
+    }
+
+    /// Signs the header with its box, and returns the body to post.
+    pub fn sign(&self, sealed: &SealedBox, identity: &Identity) -> Value {
+        let mut payload = json!(self);
+        (payload["v"], payload["box"]) = (json!(1), json!(sealed));
+        let payload = payload.to_string();
+        json!({"payload": b64u::encode(payload.as_bytes()), "sig": b64u::encode(&identity.sign(payload.as_bytes()))})
+    }
+}
+
+impl Envelope {
+    /// Checks the shape of `{"payload", "sig"}`, and of the payload in it.
+    pub fn parse(wire: &Value) -> Result<Self, Malformed> {
+        let bytes = |name: &str| wire[name].as_str().and_then(b64u::decode);
+        let (payload, signature) = bytes("payload")
+            .zip(bytes("sig"))
+            .ok_or(Malformed("payload and sig must be base64url strings"))?;
+        let fields: Value =
+            serde_json::from_slice(&payload).map_err(|_| Malformed("the payload is not JSON"))?;
+        if fields["v"] != 1 {
+            return Err(Malformed("v must be 1"));
+        }
+        let header = Header {
+            id: field(
+                &fields,
+                "id",
+                "id must have 16 to 64 letters, digits, hyphens or underscores",
+            )?,
+            kind: field(&fields, "kind", "kind is unknown")?,
+            from: field(&fields, "from", "from must be an address")?,
+            to: field(&fields, "to", "to must be a string")?,
+            ts: field(&fields, "ts", "ts must be an integer")?,
+            thread: field(&fields, "thread", "thread must be a string")?,
+            reply_to: field(&fields, "reply_to", "reply_to must be a string or null")?,
+            hops: field(&fields, "hops", "hops must be an integer of at least 0")?,
+        };
+        let part =
+            |name: &str| fields["box"][name].as_str().filter(|text| b64u::decode(text).is_some());
+        let [Some(epk), Some(nonce), Some(ct)] =
+            ["epk", "nonce", "ct"].map(|name| part(name).map(str::to_owned))
+        else {
+            return Err(Malformed("box must have the base64url strings epk, nonce and ct"));
+        };
+        let wire = json!({"payload": wire["payload"], "sig": wire["sig"]});
+        Ok(Self { header, sealed: SealedBox { epk, nonce, ct }, payload, signature, wire })
+    }
+
+    /// Whether the signature is by `key`.
+    pub fn verifies(&self, key: &Key) -> bool {
+        let pair =
+            VerifyingKey::from_bytes(&key.0).ok().zip(Signature::from_slice(&self.signature).ok());
+        pair.is_some_and(|(key, signature)| {
+            key.verify_strict(&[SIGNED_PREFIX, &self.payload].concat(), &signature).is_ok()
+        })
+    }
+
+    /// Returns `{"payload", "sig"}` as it came, without other members.
+    pub fn wire(&self) -> &Value {
+        &self.wire
+    }
+}
+
+/// Reads a required member. No member of the header is an object, which serde would take for an enum.
+fn field<T: for<'de> Deserialize<'de>>(
+    fields: &Value,
+    name: &str,
+    rule: &'static str,
+) -> Result<T, Malformed> {
+    let value = fields.get(name).filter(|value| !value.is_object());
+    value.and_then(|value| T::deserialize(value).ok()).ok_or(Malformed(rule))
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::testing::SeededRandom;
+
+    use super::*;
+    use crate::Content;
+
+    #[test]
+    fn a_box_opens_only_for_its_recipient_in_its_own_signed_envelope() {
+        let mut rng = SeededRandom::new(7);
+        let [alice, bob] = [(); 2].map(|()| Identity::generate(&mut rng));
+        let (id, from) = (Id::random(&mut rng), Address::parse("alice.example").unwrap());
+        let header = Header {
+            thread: id.to_string(),
+            id,
+            kind: Kind::Message,
+            from,
+            to: "bob.example".into(),
+            ts: 1,
+            reply_to: None,
+            hops: 0,
+        };
+        let sealed =
+            SealedBox::seal(br#"{"text":"hi"}"#, header.binding(), &bob.box_key(), &mut rng)
+                .unwrap();
+        let envelope = Envelope::parse(&header.sign(&sealed, &alice)).unwrap();
+        assert_eq!(envelope.header, header);
+        assert!(envelope.verifies(&alice.sign_key()) && !envelope.verifies(&bob.sign_key()));
+        let bound = header.binding();
+        assert_eq!(
+            envelope.sealed.open(bound, &bob),
+            Some(Content::Message { text: "hi".into(), sub: None })
+        );
+        assert_eq!(sealed.open(bound, &alice), None);
+        for moved in [
+            Binding { id: "x", ..bound },
+            Binding { from: "x", ..bound },
+            Binding { to: "x", ..bound },
+        ] {
+            assert_eq!(sealed.open(moved, &bob), None);
+        }
+    }
+}

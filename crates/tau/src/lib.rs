@@ -1,0 +1,36 @@
+//! The tau network protocol, version 1, without I/O. Time and randomness are passed in.
+//!
+//! In tau, an agent's address is a host name. A *spine* is the public mailbox at that host, and a *hub* holds the keys.
+//! `docs/tau.md` describes both.
+//!
+//! [`Address`], [`Id`] and [`Sub`] are the names. [`Identity`] and [`Card`] are a tau's private and public keys. An
+//! [`Envelope`] is a signed [`Header`] with a [`SealedBox`] of [`Content`]. [`contact`] says how contacts change, and
+//! [`turn`] words the prompt of an automatic reply.
+#![forbid(unsafe_code)]
+
+pub mod b64u;
+mod card;
+pub mod contact;
+mod envelope;
+mod identity;
+mod names;
+mod sealed;
+pub mod turn;
+
+pub use card::{CARD_BYTES, CARD_PATH, Card, NAME_CHARS};
+pub use envelope::{ENVELOPE_BYTES, Envelope, Header, INBOX_PATH, Kind};
+pub use identity::{Identity, Key};
+pub use names::{Address, Id, Sub};
+pub use sealed::{Binding, Content, SealedBox, TEXT_CHARS, UnusableKey};
+
+/// Input that does not have the protocol's shape. The text names the rule, and never quotes the input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Malformed(pub &'static str);
+
+impl std::fmt::Display for Malformed {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.0)
+    }
+}
+
+impl std::error::Error for Malformed {}

@@ -1,0 +1,221 @@
+//! A tau spine as a process, a client for it, and a tau that exists only as a card on a local port.
+
+use std::ffi::OsStr;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::clock::wall;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_tau::{Address, Content, Header, Id, Identity, Key, SealedBox};
+use serde_json::{Value, json};
+
+use super::{PATIENCE, Problem, Process, until};
+
+/// A spine on a free port, and after a kill on the same one again.
+#[derive(Debug)]
+pub struct Spine {
+    executable: PathBuf,
+    db: PathBuf,
+    variables: Vec<(&'static str, String)>,
+    port: u16,
+    process: Option<Process>,
+}
+
+/// A blocking HTTP/1.1 connection.
+#[derive(Debug)]
+pub struct Http(BufReader<TcpStream>, String);
+
+/// A response.
+#[derive(Debug)]
+pub struct Response {
+    /// Its status.
+    pub status: u16,
+    /// Its header lines, in lower case.
+    pub headers: Vec<String>,
+    /// Its body: JSON, or else a string.
+    pub body: Value,
+}
+
+/// Keys, and a thread that serves their card for the address and for every handle below it.
+#[derive(Debug)]
+pub struct TauPeer {
+    /// The address at which the card is served.
+    pub address: Address,
+    /// The keys that sign. Replacing them leaves the card as it was.
+    pub identity: Identity,
+}
+
+impl Spine {
+    /// The hub's token.
+    pub const TOKEN: &str = "the-token-of-the-tests-hub";
+
+    /// Starts a spine that allows local peers, and waits until it listens. Errors: what it said if it does not start.
+    pub fn start(
+        executable: &Path,
+        db: &Path,
+        variables: &[(&'static str, &str)],
+    ) -> Result<Self, Problem> {
+        let usual = [("HUB_TOKEN", Self::TOKEN), ("ALLOW_INSECURE_PEERS", "1")];
+        let variables = usual
+            .iter()
+            .chain(variables)
+            .map(|(name, value)| (*name, (*value).to_owned()))
+            .collect();
+        let mut spine = Self {
+            executable: executable.to_owned(),
+            db: db.to_owned(),
+            variables,
+            port: 0,
+            process: None,
+        };
+        spine.start_again()?;
+        Ok(spine)
+    }
+
+    /// Kills it if it runs, and starts it on the same database and port. Errors: as [`start`](Self::start).
+    pub fn start_again(&mut self) -> Result<(), Problem> {
+        self.kill();
+        let listen = self.address();
+        let mut arguments = ["tau", "spine", "--listen", &listen, "--db"].map(OsStr::new).to_vec();
+        arguments.push(self.db.as_os_str());
+        let (process, port) = until("a spine that listens", PATIENCE, || {
+            Process::start_in(&self.executable, "messaging", &arguments, 0, &self.variables)?
+                .listening("spine.listening", self.port)
+        })?;
+        (self.process, self.port) = (Some(process), port);
+        Ok(())
+    }
+
+    /// Kills it without warning.
+    pub fn kill(&mut self) {
+        self.process = None;
+    }
+
+    /// Returns its process. Errors: it was killed.
+    pub fn process(&mut self) -> Result<&mut Process, Problem> {
+        self.process.as_mut().ok_or_else(|| "the spine does not run".into())
+    }
+
+    /// Returns its tau address.
+    #[must_use]
+    pub fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
+    }
+
+    /// Connects to it. Errors: what the system says.
+    pub fn connect(&self) -> Result<Http, Problem> {
+        let stream = TcpStream::connect(self.address())?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_nodelay(true)?;
+        Ok(Http(BufReader::new(stream), self.address()))
+    }
+}
+
+impl Http {
+    /// Sends a request such as `GET /hub/health` with the hub's token. Errors: the connection's.
+    pub fn hub(&mut self, line: &str, body: &str) -> Result<Response, Problem> {
+        self.ask(line, &format!("Authorization: Bearer {}\r\n", Spine::TOKEN), body)
+    }
+
+    /// Posts an envelope. Errors: the connection's.
+    pub fn post(&mut self, envelope: &Value) -> Result<Response, Problem> {
+        self.ask("POST /net/inbox", "Content-Type: application/json\r\n", &envelope.to_string())
+    }
+
+    /// Sends a request with further header lines. Errors: the connection's.
+    pub fn ask(&mut self, line: &str, headers: &str, body: &str) -> Result<Response, Problem> {
+        let request = format!(
+            "{line} HTTP/1.1\r\nHost: {}\r\n{headers}Content-Length: {}\r\n\r\n{body}",
+            self.1,
+            body.len()
+        );
+        self.0.get_mut().write_all(request.as_bytes())?;
+        let headers = head(&mut self.0);
+        let status = headers
+            .first()
+            .and_then(|line| line.split(' ').nth(1))
+            .ok_or("no response")?
+            .parse()?;
+        let length =
+            headers.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        let mut text = String::new();
+        self.0.by_ref().take(length.unwrap_or(0)).read_to_string(&mut text)?;
+        Ok(Response {
+            status,
+            headers,
+            body: serde_json::from_str(&text).unwrap_or(Value::String(text)),
+        })
+    }
+}
+
+/// Reads the lines of a request's or a response's head, in lower case.
+fn head(stream: &mut BufReader<TcpStream>) -> Vec<String> {
+    stream
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .map(|line| line.to_lowercase())
+        .collect()
+}
+
+impl TauPeer {
+    /// Starts one that serves its card properly. Errors: what the system says.
+    pub fn start() -> Result<Self, Problem> {
+        Self::serving(|card, stream| {
+            write!(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{card}")
+        })
+    }
+
+    /// Starts one whose responses `respond` writes, given the right card. Errors: what the system says.
+    pub fn serving(
+        respond: fn(Value, &mut TcpStream) -> std::io::Result<()>,
+    ) -> Result<Self, Problem> {
+        let (listener, identity) =
+            (TcpListener::bind("127.0.0.1:0")?, Identity::generate(&mut SystemRandom));
+        let (host, sign_key, box_key) =
+            (listener.local_addr()?.to_string(), identity.sign_key(), identity.box_key());
+        let address = Address::parse(&host)?;
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().flatten().map(BufReader::new) {
+                let lines = head(&mut stream);
+                let handle = lines
+                    .first()
+                    .and_then(|line| line.strip_prefix("get ")?.split_once("/.well-known"));
+                let address = format!("{host}{}", handle.unwrap_or_default().0);
+                let card = json!({"v": 1, "address": address, "name": "Peer", "sign_key": sign_key, "box_key": box_key});
+                let _ = respond(card, stream.get_mut());
+            }
+        });
+        Ok(Self { address, identity })
+    }
+
+    /// Returns an envelope that begins a thread, after `change` has had its header. Errors: the key is unusable.
+    pub fn envelope(
+        &self,
+        (to, box_key): (&str, &Key),
+        content: &Content,
+        change: impl FnOnce(&mut Header),
+    ) -> Result<Value, Problem> {
+        let id = Id::random(&mut SystemRandom);
+        let (kind, from, ts) = (content.kind(), self.address.clone(), wall().seconds());
+        let mut header = Header {
+            thread: id.to_string(),
+            id,
+            kind,
+            from,
+            to: to.to_owned(),
+            ts,
+            reply_to: None,
+            hops: 0,
+        };
+        change(&mut header);
+        let sealed = SealedBox::seal(
+            json!(content).to_string().as_bytes(),
+            header.binding(),
+            box_key,
+            &mut SystemRandom,
+        );
+        Ok(header.sign(&sealed.map_err(|_| "the box key is unusable")?, &self.identity))
+    }
+}

@@ -1,0 +1,97 @@
+//! The tau network: identities, addresses, signatures, boxes and the frame of a network turn.
+
+use messaging_core::random::Random;
+use messaging_tau::turn::{self, Frame};
+use messaging_tau::{Address, Binding, Envelope, Identity, Key, Malformed, SealedBox, Sub, b64u};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::Op;
+use crate::args::{Args, Outcome, Refusal};
+
+pub(super) fn lookup(kind: &str) -> Option<Op> {
+    Some(match kind {
+        "identity" => identity,
+        "base_url" => |args| {
+            Ok(json!(Address::parse(args.text("address")?)?.base_url(args.flag("insecure")?)))
+        },
+        "sign" => sign,
+        "verify" => verify,
+        "seal" => seal,
+        "open" => open,
+        "frame" => frame,
+        "no_reply" => |args| Ok(json!(turn::answer(args.text("answer")?).is_none())),
+        _ => return None,
+    })
+}
+
+impl From<Malformed> for Refusal {
+    fn from(_: Malformed) -> Self {
+        Self::Named("bad_request")
+    }
+}
+
+/// Reads an argument that is not under test.
+fn given<'a, T: Deserialize<'a>>(args: &Args<'a>, name: &'static str) -> Result<T, Refusal> {
+    T::deserialize(args.opt(name).unwrap_or(&serde_json::Value::Null))
+        .map_err(|_| Refusal::Case(name))
+}
+
+fn identity(args: &Args<'_>) -> Outcome {
+    let identity = match args.opt("file") {
+        Some(_) => Identity::from_file(args.text("file")?.as_bytes())?,
+        None => Identity::from_variable(args.text("variable")?)?,
+    };
+    Ok(json!({"sign_key": identity.sign_key(), "box_key": identity.box_key()}))
+}
+
+fn sign(args: &Args<'_>) -> Outcome {
+    let payload = b64u::decode(args.text("payload")?).ok_or(Refusal::Case("payload"))?;
+    Ok(json!(b64u::encode(
+        &Identity::from_seeds(&args.bytes("sign_seed")?, &[0; 32]).sign(&payload)
+    )))
+}
+
+fn verify(args: &Args<'_>) -> Outcome {
+    let envelope = Envelope::parse(args.value("envelope")?)?;
+    if !envelope.verifies(&Key(args.bytes("sign_key")?)) {
+        return Err(Refusal::Named("bad_signature"));
+    }
+    let mut fields = json!(envelope.header);
+    fields["v"] = json!(1);
+    Ok(fields)
+}
+
+fn seal(args: &Args<'_>) -> Outcome {
+    struct Scripted(std::vec::IntoIter<u8>);
+    impl Random for Scripted {
+        fn fill(&mut self, bytes: &mut [u8]) {
+            bytes.fill_with(|| self.0.next().unwrap_or(0));
+        }
+    }
+    let mut rng =
+        Scripted([&args.bytes::<32>("esk")?[..], &args.bytes::<12>("nonce")?].concat().into_iter());
+    let (plaintext, to) = (args.text("plaintext")?.as_bytes(), Key(args.bytes("box_key")?));
+    let sealed = SealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
+    Ok(json!(sealed.map_err(|_| Refusal::Named("unusable_key"))?))
+}
+
+fn open(args: &Args<'_>) -> Outcome {
+    let (sealed, binding): (SealedBox, Binding<'_>) = (given(args, "box")?, given(args, "header")?);
+    let content = sealed.open(binding, &Identity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
+    Ok(json!(content.ok_or(Refusal::Named("unopenable"))?))
+}
+
+fn frame(args: &Args<'_>) -> Outcome {
+    let (own_sub, peer_sub): (Option<Sub>, Option<Sub>) =
+        (given(args, "own_sub")?, given(args, "peer_sub")?);
+    let frame = Frame {
+        name: args.text("name")?,
+        address: &given(args, "address")?,
+        own_sub: own_sub.as_ref(),
+        peer_sub: peer_sub.as_ref(),
+        history: &given::<Vec<_>>(args, "history")?,
+        text: args.text("text")?,
+    };
+    Ok(json!(frame.render()))
+}

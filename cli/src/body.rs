@@ -5,13 +5,17 @@ use std::fs::File;
 use std::io::{IsTerminal as _, Read};
 use std::path::{Path, PathBuf};
 
+use messaging_client::files::{Outgoing, Source};
 use messaging_core::code::Code;
+use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::input;
-use messaging_core::limits::PLAINTEXT_BYTES;
+use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
 use messaging_harness::attach::{Attachable, FILE_BYTES, Refusal};
+use messaging_ipc::params::msg::FileRoute;
+use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
 
-use crate::context::Context;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::speaker::Speaker;
 
@@ -20,31 +24,85 @@ const CODEX_RULE: &str = "rules/messaging.rules";
 
 /// The next step after `too_large`.
 pub(crate) const SMALLER: &str =
-    "compress or split the message: the limit is 511 KiB of text, or 383 KiB of files.";
+    "attach the text with --file: a message can contain 511 KiB of text.";
 
-/// The parts of a message. Text comes from the argument, or from standard input for `-` and for no argument and no file.
-pub(crate) async fn parts(
-    context: &Context,
-    text: Option<String>,
-    files: &[PathBuf],
-) -> Result<Vec<Part>, Fault> {
-    let limits = if files.is_empty() { None } else { limits(context)? };
-    let files =
-        files.iter().map(|path| file(path, limits.as_ref())).collect::<Result<Vec<_>, _>>()?;
-    let text = match text {
-        Some(text) if text != "-" => Some(text),
-        None if !files.is_empty() => None,
-        _ => Some(from_stdin(context).await?),
-    };
-    let parts: Vec<Part> = text.map(Part::text).into_iter().chain(files).collect();
-    let encoded = serde_json::to_vec(&parts).map_or(0, |bytes| bytes.len());
-    if encoded > PLAINTEXT_BYTES {
-        let message = format!(
-            "the message is {encoded} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
-        );
-        return Err(Fault::new(Code::TooLarge, message).next(SMALLER));
+/// A message to an agent.
+#[derive(Debug)]
+pub(crate) struct Body {
+    /// The parts that travel inside it.
+    inline: Vec<Part>,
+    /// Its files, if they do not all fit there.
+    apart: Vec<Outgoing>,
+}
+
+impl Body {
+    /// Reads the text from the argument, or from standard input for `-` and for no argument and no file.
+    pub(crate) async fn read(
+        context: &Context,
+        text: Option<String>,
+        paths: &[PathBuf],
+    ) -> Result<Self, Fault> {
+        let files = files(context, paths)?;
+        let text = match text {
+            Some(text) if text != "-" => Some(text),
+            None if !files.is_empty() => None,
+            _ => Some(from_stdin(context).await?),
+        };
+        let text = Vec::from_iter(text.map(Part::text));
+        let encoded = serde_json::to_vec(&text).map_or(0, |bytes| bytes.len());
+        if encoded > PLAINTEXT_BYTES {
+            let message = format!(
+                "the message is {encoded} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
+            );
+            return Err(Fault::new(Code::TooLarge, message).next(SMALLER));
+        }
+        let inline = files.iter().map(|file| match &file.source {
+            Source::Bytes(bytes) => Some(Part::file(bytes, &file.name, None)),
+            Source::File(_) => None,
+        });
+        Ok(
+            match text
+                .iter()
+                .cloned()
+                .map(Some)
+                .chain(inline)
+                .collect::<Option<Vec<_>>>()
+                .filter(|parts| Part::fit_inline(parts))
+            {
+                Some(inline) => Self { inline, apart: Vec::new() },
+                None => Self { inline: text, apart: files },
+            },
+        )
     }
-    Ok(parts)
+
+    /// Stores the files that travel apart. Returns all parts, and those files.
+    pub(crate) async fn store(
+        self,
+        context: &Context,
+        link: &Link<'_>,
+        route: &FileRoute,
+    ) -> Result<(Parts, Vec<StoredFile>), Fault> {
+        let stored = crate::files::store(context, link, self.apart, route).await?;
+        Ok((
+            List::new(self.inline.into_iter().chain(stored.iter().map(Part::stored)).collect())?,
+            stored,
+        ))
+    }
+}
+
+/// The parts of a message.
+pub(crate) type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
+
+/// Opens the files of `--file`, and reads the small ones.
+pub(crate) fn files(context: &Context, paths: &[PathBuf]) -> Result<Vec<Outgoing>, Fault> {
+    if paths.len() > FILES_PER_LINE {
+        return Err(Fault::usage(
+            "too many files: the maximum is 8",
+            "send them in several messages.",
+        ));
+    }
+    let limits = if paths.is_empty() { None } else { limits(context)? };
+    paths.iter().map(|path| file(path, limits.as_ref())).collect()
 }
 
 /// The text of a line, from the argument or standard input.
@@ -107,7 +165,7 @@ fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
     Ok(Some(Attachable::new(folder, user, &context.place()?).without(context.home().ok())))
 }
 
-fn file(path: &Path, limits: Option<&Attachable>) -> Result<Part, Fault> {
+fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, Fault> {
     let name =
         path.file_name().and_then(|name| name.to_str()).filter(|name| Part::is_file_name(name));
     let name = name.ok_or_else(|| {
@@ -116,24 +174,24 @@ fn file(path: &Path, limits: Option<&Attachable>) -> Result<Part, Fault> {
             "rename the file to a plain UTF-8 name.",
         )
     })?;
-    let bytes = match limits {
+    let opened = match limits {
         Some(limits) => std::path::absolute(path)
             .map_err(|_| Refusal::Unreadable)
-            .and_then(|path| limits.read(&path))
+            .and_then(|path| limits.open(&path))
             .map_err(Problem::Refused),
-        None => File::open(path)
-            .map_err(|_| Problem::Unreadable)
-            .and_then(|mut file| bounded(&mut file, FILE_BYTES)),
+        None => File::open(path).map_err(|_| Problem::Unreadable),
     };
-    let bytes = bytes.map_err(|problem| match (problem, path.metadata()) {
-        (Problem::TooLong | Problem::Refused(Refusal::TooLarge), Ok(found)) if found.is_file() => {
-            let (name, size) = (messaging_core::peer_text::one_line(name, 80), found.len());
-            let message = format!("{name} is {size} bytes, and the limit for a file is 383 KiB");
-            Fault::new(Code::TooLarge, message).next(SMALLER)
+    let source = opened.and_then(|mut file| match file.metadata() {
+        Ok(found) if found.is_file() && found.len() > FILE_BYTES as u64 => Ok(Source::File(file)),
+        _ => bounded(&mut file, FILE_BYTES).map(Source::Bytes),
+    });
+    let source = source.map_err(|problem| match problem {
+        Problem::TooLong => {
+            problem.fault(name).next("write it to a file first: a pipe can carry 383 KiB.")
         }
-        (problem, _) => problem.fault(name),
+        _ => problem.fault(name),
     })?;
-    Ok(Part::file(&bytes, name, None))
+    Ok(Outgoing { name: name.to_owned(), media_type: None, source })
 }
 
 enum Problem {
@@ -169,32 +227,21 @@ fn bounded(from: &mut impl Read, most: usize) -> Result<Vec<u8>, Problem> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use messaging_core::b64;
-    use messaging_ipc::shapes::Content;
 
     #[test]
-    fn a_file_is_sent_byte_for_byte_under_its_name() {
+    fn a_small_file_is_read_a_large_one_is_opened_and_others_say_why_not() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a b.bin");
-        let bytes: Vec<u8> = (0..=255).collect();
-        std::fs::write(&path, &bytes).unwrap();
-        let part = file(&path, None).unwrap();
-        let Some(Content::Raw(raw)) = part.content() else { panic!() };
-        assert_eq!(b64::decode_standard(raw).unwrap(), bytes);
-        assert_eq!(part.members()["filename"], "a b.bin");
-    }
-
-    #[test]
-    fn what_cannot_be_sent_says_so() {
-        let folder = tempfile::tempdir().unwrap();
-        assert_eq!(file(&folder.path().join("none"), None).unwrap_err().code, Code::InvalidRequest);
+        assert_eq!(file(&path, None).unwrap_err().code, Code::InvalidRequest);
         assert_eq!(file(folder.path(), None).unwrap_err().code, Code::InvalidRequest);
-        let large = folder.path().join("large");
-        std::fs::write(&large, vec![0; 400_000]).unwrap();
-        let fault = file(&large, None).unwrap_err();
-        assert_eq!(fault.code, Code::TooLarge);
-        assert_eq!(fault.message, "large is 400000 bytes, and the limit for a file is 383 KiB");
-        std::fs::write(&large, vec![0; FILE_BYTES]).unwrap();
-        assert!(file(&large, None).is_ok());
+        assert_eq!(file("/dev/zero".as_ref(), None).unwrap_err().code, Code::TooLarge);
+        std::fs::write(&path, vec![255; FILE_BYTES]).unwrap();
+        let small = file(&path, None).unwrap();
+        assert!(
+            small.name == "a b.bin"
+                && matches!(small.source, Source::Bytes(bytes) if bytes == vec![255; FILE_BYTES])
+        );
+        std::fs::write(&path, vec![0; FILE_BYTES + 1]).unwrap();
+        assert!(matches!(file(&path, None).unwrap().source, Source::File(_)));
     }
 }

@@ -170,6 +170,15 @@ impl Context {
 
     /// Waits for a step, and says so when it takes long.
     pub(crate) async fn step<T>(&self, name: &str, step: impl Future<Output = T>) -> T {
+        self.changing_step(|| name.to_owned(), step).await
+    }
+
+    /// The same, with a name that changes.
+    pub(crate) async fn changing_step<T>(
+        &self,
+        name: impl Fn() -> String,
+        step: impl Future<Output = T>,
+    ) -> T {
         use std::io::IsTerminal as _;
         let shown = !self.globals.quiet && !self.globals.json && std::io::stderr().is_terminal();
         progress::during(name, shown, step).await

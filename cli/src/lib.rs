@@ -26,6 +26,7 @@ mod disk;
 mod environment;
 mod exit;
 mod fault;
+mod files;
 mod globals;
 mod groups;
 mod input;

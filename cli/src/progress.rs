@@ -11,7 +11,11 @@ const FRAME: Duration = Duration::from_millis(100);
 const FRAMES: [&str; 4] = ["|", "/", "-", "\\"];
 
 /// Waits for `step`; on a terminal, with a moving line that names it.
-pub(crate) async fn during<T>(name: &str, shown: bool, step: impl Future<Output = T>) -> T {
+pub(crate) async fn during<T>(
+    name: impl Fn() -> String,
+    shown: bool,
+    step: impl Future<Output = T>,
+) -> T {
     if !shown {
         return step.await;
     }
@@ -21,7 +25,7 @@ pub(crate) async fn during<T>(name: &str, shown: bool, step: impl Future<Output 
     }
     let _line = Line;
     for frame in FRAMES.iter().cycle() {
-        write(&format!("\r{frame} {name}"));
+        write(&format!("\r{frame} {}\u{1b}[K", name()));
         if let Ok(done) = tokio::time::timeout(FRAME, step.as_mut()).await {
             return done;
         }

@@ -26,6 +26,7 @@ use tokio::time::timeout;
 use crate::connector::Connector;
 use crate::environment::Environment;
 use crate::exit::StartError;
+use crate::files::{self, Files, Spool};
 use crate::home::Home;
 use crate::host::{self, Supervision};
 use crate::ipc::{self, Door, Shared};
@@ -59,6 +60,7 @@ pub struct Daemon {
     reactor: Reactor,
     inbox: Inbox,
     doors: [Door; 2],
+    files: (Arc<Files>, ipc::Listener),
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
     ways: Connector,
     clock: SystemClock,
@@ -109,6 +111,8 @@ impl Daemon {
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
         let (deployment, notify) = (config.deployment, config.notify.clone());
+        let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
+        let (max_bytes, refuses_secrets) = (config.max_file_bytes, config.refuse_secrets);
         let boot = Boot {
             host,
             config,
@@ -123,14 +127,26 @@ impl Daemon {
             DaemonEngine::start(store, boot, clock.now(), SystemRandom).map_err(engine_error)?;
         let reactor =
             Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
+        // First, so that whoever finds the other sockets also finds this one.
+        let files_socket = bind(&home.run().join(messaging_ipc::files::SOCKET), agents)?;
         let doors = [
-            bind(&home.agent_socket(), Tier::Agent, agents)?,
-            bind(&home.admin_socket(), Tier::Admin, admins)?,
+            Door { listener: bind(&home.agent_socket(), agents)?, tier: Tier::Agent },
+            Door { listener: bind(&home.admin_socket(), admins)?, tier: Tier::Admin },
         ];
         let (inbox, arrivals) = Inbox::new();
         let (link, link_commands) = mpsc::unbounded_channel();
         let (stop_seen, stopping) = watch::channel(false);
         let (health, health_seen) = watch::channel(engine.machine().health());
+        let file_access = watch::Sender::new(None);
+        let relay = files::Relay::new(ways.clone(), file_access.subscribe());
+        let files = Files {
+            spool,
+            relay,
+            inbox: inbox.downgrade(),
+            max_bytes,
+            refuses_secrets,
+            uploads: Default::default(),
+        };
         let at = home.root().to_path_buf();
         let waker = Waker::new(Handle::current(), inbox.clone(), environment, at);
         let owner = Owner {
@@ -154,7 +170,9 @@ impl Daemon {
             log: log.clone(),
             health,
             tau_reloads: watch::Sender::new(()),
+            file_access,
         };
+        owner.lend_file_access();
         Ok(Daemon {
             lock,
             log,
@@ -162,6 +180,7 @@ impl Daemon {
             reactor,
             inbox,
             doors,
+            files: (Arc::new(files), files_socket),
             link_commands,
             ways,
             clock,
@@ -190,6 +209,7 @@ impl Daemon {
             reactor,
             inbox,
             doors,
+            files: (files, files_socket),
             link_commands,
             ways,
             clock,
@@ -211,6 +231,7 @@ impl Daemon {
             health,
         };
         let doors = doors.map(|door| tokio::spawn(door.serve(shared.clone())));
+        let files = tokio::spawn(files.serve(files_socket, stopping.clone()));
         let link = link::serve(link_commands, inbox.clone(), ways);
         let watch = tokio::spawn(awake::watch(clock, inbox.clone()));
         let (ended, mut engine_ended) = watch::channel(false);
@@ -229,7 +250,7 @@ impl Daemon {
         if finished {
             join(thread);
         }
-        for door in doors {
+        for door in doors.into_iter().chain([files]) {
             // They saw the stop too; what is left to do is to remove their sockets.
             let _ = timeout(DOOR_GRACE, door).await;
         }
@@ -259,9 +280,9 @@ fn join(thread: std::io::Result<JoinHandle<()>>) {
     }
 }
 
-fn bind(path: &std::path::Path, tier: Tier, group: Option<u32>) -> Result<Door, StartError> {
+fn bind(path: &std::path::Path, group: Option<u32>) -> Result<ipc::Listener, StartError> {
     let mode = if group.is_some() { GROUP_SOCKET } else { OWN_SOCKET };
-    ipc::bind(path, tier, mode, group).map_err(|error| StartError::System { what: "run", error })
+    ipc::bind(path, mode, group).map_err(|error| StartError::System { what: "run", error })
 }
 
 fn store_error(error: OpenError) -> StartError {

@@ -19,6 +19,7 @@ mod connector;
 mod daemon;
 mod environment;
 pub mod exit;
+mod files;
 pub mod home;
 mod host;
 mod ipc;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use messaging_core::json;
 use messaging_daemon_engine::{ConnId, DaemonEngine, In, Out};
-use messaging_ipc::shapes::DaemonHealth;
+use messaging_ipc::shapes::{DaemonHealth, RelayState};
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::log::Logger;
 use messaging_store::{Loop, MAX_BATCH, Released};
@@ -21,6 +21,7 @@ use tokio::task::{JoinHandle, yield_now};
 use tokio::time::timeout;
 
 use crate::config;
+use crate::files::Access;
 use crate::home::Home;
 use crate::ipc::LineQueue;
 use crate::keepers;
@@ -125,6 +126,8 @@ pub(crate) struct Owner {
     pub(crate) health: watch::Sender<DaemonHealth>,
     /// Changes with each `tau.reload`.
     pub(crate) tau_reloads: watch::Sender<()>,
+    /// What transfers of files need of the engine.
+    pub(crate) file_access: watch::Sender<Option<Access>>,
 }
 
 impl Owner {
@@ -169,6 +172,7 @@ impl Owner {
             }
             let released = self.engine.turn(self.clock.now(), inputs);
             self.tell_health();
+            self.lend_file_access();
             for out in released {
                 if let Out::Exit = out {
                     self.finish(connections, link).await;
@@ -190,6 +194,29 @@ impl Owner {
             let changed = *told != health;
             *told = health;
             changed
+        });
+    }
+
+    /// Updates the transfers' copy if the relay, the realm, the key or the link has changed.
+    pub(crate) fn lend_file_access(&self) {
+        let (now, is_connected) = (
+            self.engine.machine().file_access(),
+            self.health.borrow().relay == RelayState::Connected,
+        );
+        self.file_access.send_if_modified(|lent| {
+            let before =
+                lent.as_ref().map(|it| (&it.url, &it.realm, it.key.machine(), it.is_connected));
+            let is_changed =
+                before != now.map(|(url, realm, key)| (url, realm, key.machine(), is_connected));
+            if is_changed {
+                *lent = now.map(|(url, realm, key)| Access {
+                    url: url.clone(),
+                    realm: *realm,
+                    key: key.clone(),
+                    is_connected,
+                });
+            }
+            is_changed
         });
     }
 

@@ -44,6 +44,14 @@ groups:
           summary: The relay at {{ $labels.instance }} refuses envelopes for a full queue
           runbook: docs/runbook.md#relayqueuefull
 
+      - alert: RelayFilesFailing
+        expr: increase(relay_file_errors_total{reason="storage"}[10m]) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: The relay at {{ $labels.instance }} cannot use its store for files
+          runbook: docs/runbook.md#relayfilesfailing
+
       - alert: RelaySeenFull
         expr: increase(relay_seen_full_total[10m]) > 0
         for: 5m

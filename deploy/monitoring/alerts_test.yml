@@ -64,6 +64,18 @@ tests:
               runbook: docs/runbook.md#relayqueuefull
   - interval: 1m
     input_series:
+      - series: 'relay_file_errors_total{instance="r", reason="storage"}'
+        values: 0+3x20
+    alert_rule_test:
+      - alertname: RelayFilesFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {instance: r, reason: storage, severity: ticket}
+            exp_annotations:
+              summary: The relay at r cannot use its store for files
+              runbook: docs/runbook.md#relayfilesfailing
+  - interval: 1m
+    input_series:
       - series: 'relay_seen_full_total{instance="r"}'
         values: 0+3x20
     alert_rule_test:

@@ -9,7 +9,7 @@ http:
     relay:
       # The last two paths are a key directory's.
       rule: >-
-        Host(`relay.example`) && (Path(`/v1/connect`) || Path(`/healthz`) || Path(`/readyz`)
+        Host(`relay.example`) && (Path(`/v1/connect`) || PathPrefix(`/v1/files/`) || Path(`/healthz`) || Path(`/readyz`)
         || Path(`/.well-known/messaging.json`) || Path(`/.well-known/jwks.json`))
       service: relay
       tls: {}

@@ -18,6 +18,8 @@ services:
       MESSAGING_RELAY_GENESIS_ALLOW: ${GENESIS_ALLOW:-none}
       # Caddy's side of the network below. Without it, all clients count as one address.
       MESSAGING_RELAY_TRUSTED_PROXY: 172.31.250.0/28
+      # Encrypted files are kept in the volume for a week, and are not backed up.
+      MESSAGING_RELAY_FILE_BYTES: ${FILE_BYTES:-214748364800}
       MESSAGING_RELAY_METRICS: 0.0.0.0:9464
     read_only: true
     cap_drop: [ALL]

@@ -9,6 +9,7 @@
 mod args;
 mod autostart;
 mod conversations;
+mod files;
 mod journal;
 mod link;
 mod notify;

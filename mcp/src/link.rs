@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
+use messaging_core::ids::Ulid;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_harness::attach::Attachable;
 use messaging_harness::seat::{self, Record, Seat};
@@ -18,14 +20,16 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
+use messaging_ipc::shapes::A2aObject;
 use messaging_ipc::shapes::Worker;
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::log::{Level, Logger};
-use messaging_tools::link::{AgentLink, LinkError, Session, SpawnRequest};
+use messaging_tools::link::{AgentLink, Attachment, LinkError, Session, SpawnRequest};
 use serde_json::Value;
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::time::Instant;
 
+use crate::files;
 use crate::replace::Waiting;
 
 /// What the tools should know of what happens meanwhile.
@@ -317,6 +321,26 @@ impl AgentLink for DaemonLink {
     fn file(&self, path: &str) -> Result<Vec<u8>, LinkError> {
         let read = self.wish.files.read(Path::new(path));
         read.map_err(|refusal| LinkError::new(refusal.code(), refusal.message()))
+    }
+
+    async fn store(
+        &self,
+        files: Vec<Attachment>,
+        upload: bool,
+    ) -> Result<Vec<StoredFile>, LinkError> {
+        files::store(self.place.clone(), &self.wish.files, files, upload).await
+    }
+
+    async fn discard(&self, files: Vec<StoredFile>) {
+        files::discard(self.place.clone(), files).await;
+    }
+
+    async fn await_uploads(&self, files: Vec<StoredFile>) -> Result<Option<String>, LinkError> {
+        files::await_uploads(self.place.clone(), files).await
+    }
+
+    async fn save(&self, id: Ulid, parts: A2aObject) -> Result<Vec<String>, LinkError> {
+        files::save(self.place.clone(), &self.wish.files, id, parts).await
     }
 
     fn has_workers(&self) -> bool {

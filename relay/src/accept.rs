@@ -21,6 +21,7 @@ use tokio_rustls::server::TlsStream;
 
 use crate::config::{Config, RelayId, Timings};
 use crate::connection::Connection;
+use crate::files::{Files, Objects};
 use crate::health::Health;
 use crate::http::{self, Reply, Route};
 use crate::inbox::Inbox;
@@ -50,6 +51,7 @@ pub(crate) struct Door {
     surveyor: Arc<Surveyor>,
     tally: Arc<Tally>,
     documents: Option<Documents>,
+    pub(crate) files: Arc<Files>,
     log: Logger,
     timings: Timings,
     next_conn: AtomicU64,
@@ -65,13 +67,20 @@ impl Door {
     pub(crate) fn new(
         config: &Config,
         relay_id: &RelayId,
-        (inbox, documents): (Inbox, Option<Documents>),
+        (inbox, documents, objects): (Inbox, Option<Documents>, Option<Objects>),
         health: Arc<Health>,
         log: Logger,
         most_connections: usize,
     ) -> Self {
         Self {
             surveyor: Arc::new(Surveyor::new(inbox.clone())),
+            files: Arc::new(Files::new(
+                objects,
+                &config.files,
+                relay_id.as_str(),
+                inbox.clone(),
+                log.clone(),
+            )),
             tally: Arc::default(),
             inbox,
             gate: Gate::new(config.preauth_connections, config.preauth_per_address),
@@ -95,8 +104,8 @@ impl Door {
 
     /// What the metrics are made of.
     pub(crate) fn watch(&self) -> Watch {
-        let Self { surveyor, health, tally, .. } = self;
-        Watch::new(Arc::clone(surveyor), Arc::clone(health), Arc::clone(tally))
+        let Self { surveyor, health, tally, files, .. } = self;
+        Watch::new(Arc::clone(surveyor), Arc::clone(health), Arc::clone(tally), Arc::clone(files))
     }
 
     /// A socket could not be accepted.
@@ -124,6 +133,7 @@ impl Door {
             _ if access == Access::HealthOnly => http::tls_required(),
             Route::Realm => http::document(self.documents.as_ref().map(|two| &*two.realm)),
             Route::Keys => http::document(self.documents.as_ref().map(|two| &*two.keys)),
+            Route::Files => Box::pin(self.files.answer(request)).await,
             Route::NoWebSocket(status) => http::no_web_socket(status),
             Route::Unknown => http::empty(StatusCode::NOT_FOUND),
             Route::Connect(_) if self.health.is_stopping() => {

@@ -20,6 +20,7 @@ use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
 
 use crate::directory::{DirectoryFlags, DirectorySettings};
+use crate::files::{FileFlags, FileSettings};
 use crate::tls::TlsFiles;
 use messaging_egress::Network;
 use readers::{Listed, at_least_1, bytes, count, level};
@@ -47,6 +48,8 @@ pub struct Config {
     pub directory: Option<DirectorySettings>,
     /// The other bounds on what the process holds. Those without a flag are the protocol's numbers.
     pub limits: RelayLimits,
+    /// Where encrypted files are stored, and their limits.
+    pub files: FileSettings,
     /// Where metrics are served, if anywhere. Port 0 takes a free one.
     pub metrics: Option<Listen>,
     /// Events of this level and above are logged.
@@ -193,6 +196,7 @@ impl Config {
     pub fn loopback(db: PathBuf) -> Self {
         Self {
             listen: Listen { host: "127.0.0.1".to_owned(), port: 0 },
+            files: FileSettings::beside(&db),
             db,
             relay_id: None,
             tls: None,
@@ -239,6 +243,7 @@ impl Config {
                 max_teams: flags.max_teams,
                 ..RelayLimits::default()
             },
+            files: flags.file.settings(&flags.db),
             metrics: flags.metrics,
             log_level: flags.log_level,
             ..Self::loopback(flags.db)
@@ -356,6 +361,9 @@ pub(crate) struct Flags {
     /// Limit the number of teams
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_MAX_TEAMS", default_value_t = RelayLimits::default().max_teams, value_parser = at_least_1)]
     max_teams: u64,
+
+    #[command(flatten)]
+    file: FileFlags,
 
     /// Serve Prometheus metrics on this address, without authentication [default: off]
     #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_RELAY_METRICS")]

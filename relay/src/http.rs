@@ -1,4 +1,4 @@
-//! The relay's HTTP: two questions about its health, a directory's two documents, one upgrade, and 404 for the rest.
+//! The relay's HTTP: two questions about its health, a directory's two documents, one upgrade, files, and 404 for the rest.
 //! Spec: §7 "HTTP"
 //!
 //! This module reads requests and writes responses; what an upgrade leads to is its caller's business.
@@ -31,6 +31,8 @@ pub(crate) enum Route {
     Connect(Handshake),
     /// A WebSocket, asked for in a way that gets this status.
     NoWebSocket(StatusCode),
+    /// Something about a stored file.
+    Files,
     /// Anything else.
     Unknown,
 }
@@ -55,6 +57,7 @@ pub(crate) fn route<B>(request: &Request<B>) -> Route {
             Err(status) => Route::NoWebSocket(status),
         },
         (&Method::HEAD, CONNECT_PATH) => Route::NoWebSocket(StatusCode::UPGRADE_REQUIRED),
+        (_, path) if path.starts_with(messaging_core::file::PATH) => Route::Files,
         _ => Route::Unknown,
     }
 }
@@ -125,7 +128,8 @@ pub(crate) fn empty(status: StatusCode) -> Reply {
     reply
 }
 
-fn json(status: StatusCode, text: String) -> Reply {
+/// An answer whose body is JSON already.
+pub(crate) fn json(status: StatusCode, text: String) -> Reply {
     let mut reply = Response::new(Full::new(Bytes::from(text)));
     *reply.status_mut() = status;
     reply.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));

@@ -6,10 +6,11 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Weak};
 
 use messaging_core::ids::Nonce32;
-use messaging_relay_engine::{Answer, ConnId, Prepared};
+use messaging_relay_engine::{Answer, ConnId, Prepared, Standing};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::commit_delay::{Coming, Made};
+use crate::files::Owner;
 use crate::mailbox::{Mailbox, Verdict};
 use crate::progress::Progress;
 use crate::survey::Survey;
@@ -45,6 +46,8 @@ pub(crate) enum Job {
     Look,
     /// Somebody wants to know how things stand.
     Survey(oneshot::Sender<Survey>),
+    /// Somebody wants to know how devices stand. A store that fails gives no answer.
+    Standing(Vec<Owner>, oneshot::Sender<Vec<Standing>>),
     /// The relay stops.
     Stop,
 }
@@ -81,6 +84,13 @@ impl Inbox {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Survey(answer))?;
         Ok(answered)
+    }
+
+    /// Asks how devices stand.
+    pub(crate) async fn standing(&self, devices: Vec<Owner>) -> Option<Vec<Standing>> {
+        let (answer, answered) = oneshot::channel();
+        self.put(Job::Standing(devices, answer)).ok()?;
+        answered.await.ok()
     }
 
     /// The way back of an errand. It does not keep the owner waiting for more.

@@ -20,6 +20,7 @@ mod commit_delay;
 mod config;
 mod connection;
 mod directory;
+mod files;
 #[cfg(test)]
 mod fuzz_corpus;
 mod health;
@@ -42,6 +43,7 @@ mod websocket;
 pub use commands::command;
 pub use config::{Config, Listen, RelayId, Timings, Wrong};
 pub use directory::{DirectorySettings, KeyFile, TwoThreads, WitnessError};
+pub use files::{FileSettings, FileStore};
 pub use messaging_egress::{ClientAddress, Network, NotANetwork};
 pub use messaging_relay_engine::{DirectoryRefused, GenesisPolicy, RelayLimits};
 pub use program::main;

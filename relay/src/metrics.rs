@@ -19,6 +19,7 @@ use messaging_runtime::{clock, process};
 use messaging_wire::directory::{REPLIES, REQUESTS};
 use messaging_wire::{ClientFrame, RelayFrame};
 
+use crate::files::Files;
 use crate::health::Health;
 use crate::preauth::Full;
 use crate::survey::{StoreSurvey, Survey, Surveyor};
@@ -55,13 +56,19 @@ pub(crate) struct Watch {
     surveyor: Arc<Surveyor>,
     health: Arc<Health>,
     tally: Arc<Tally>,
+    files: Arc<Files>,
     lag: Lag,
     started: Ms,
 }
 
 impl Watch {
-    pub(crate) fn new(surveyor: Arc<Surveyor>, health: Arc<Health>, tally: Arc<Tally>) -> Self {
-        Self { surveyor, health, tally, lag: Lag::default(), started: clock::wall() }
+    pub(crate) fn new(
+        surveyor: Arc<Surveyor>,
+        health: Arc<Health>,
+        tally: Arc<Tally>,
+        files: Arc<Files>,
+    ) -> Self {
+        Self { surveyor, health, tally, files, lag: Lag::default(), started: clock::wall() }
     }
 
     /// The page as it is now.
@@ -74,6 +81,7 @@ impl Watch {
         queue(&mut page, &survey);
         sockets(&mut page, &survey);
         store(&mut page, &survey);
+        files(&mut page, &self.files);
         errors(&mut page, &survey.counts, &self.tally);
         if let Some(gauges) = &survey.gauges.directory {
             directory::directory(&mut page, &survey.counts, gauges);
@@ -151,6 +159,33 @@ fn connections(page: &mut Text, survey: &Survey, tally: &Tally) {
         "Hellos refused, by error code.",
         "code",
         by_code(&counts.auth_failures),
+    );
+}
+
+fn files(page: &mut Text, files: &Files) {
+    let ((count, bytes), counts) = (files.usage(), &files.counts);
+    let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
+    page.one("relay_files", Kind::Gauge, "Stored files, unfinished uploads included.", count);
+    page.one("relay_file_bytes", Kind::Gauge, "Bytes that count against --file-bytes.", bytes);
+    let moved = [("in", read(&counts.bytes_in)), ("out", read(&counts.bytes_out))];
+    page.each(
+        "relay_file_transfer_bytes_total",
+        Kind::Counter,
+        "Bytes of files received and served.",
+        "direction",
+        moved,
+    );
+    let failed = [
+        ("limit", read(&counts.over_limit)),
+        ("unauthorized", read(&counts.unauthorized)),
+        ("storage", read(&counts.storage_errors)),
+    ];
+    page.each(
+        "relay_file_errors_total",
+        Kind::Counter,
+        "Refused requests for files, and failures of their store.",
+        "reason",
+        failed,
     );
 }
 

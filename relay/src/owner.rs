@@ -19,7 +19,7 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_store::{Layout, Loop, MAX_BATCH, OpenError, Released, Store, StoreError};
 use messaging_wire::CloseCode;
-use tokio::sync::{OwnedSemaphorePermit, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
 use crate::config::{Config, RelayId};
 use crate::directory::{DirectorySettings, Errands, Outside, WitnessFile};
@@ -36,6 +36,8 @@ pub(crate) struct Started {
     pub(crate) inbox: Inbox,
     /// What a directory publishes.
     pub(crate) documents: Option<Documents>,
+    /// Counts the persons who were erased.
+    pub(crate) erasures: watch::Receiver<u64>,
     /// Told when the owner has ended.
     pub(crate) ended: oneshot::Receiver<()>,
 }
@@ -87,16 +89,17 @@ pub(crate) fn start(
         links: HashMap::new(),
         must_look: false,
         errands,
+        erasures: watch::Sender::new(0),
         _lock: lock,
     };
-    let (ended, when_ended) = oneshot::channel();
+    let ((ended, when_ended), erasures) = (oneshot::channel(), owner.erasures.subscribe());
     let body = move || {
         owner.run();
         // Nobody may be left to hear it.
         let _ = ended.send(());
     };
     match std::thread::Builder::new().name("owner".to_owned()).spawn(body) {
-        Ok(_) => Ok(Started { inbox, documents, ended: when_ended }),
+        Ok(_) => Ok(Started { inbox, documents, erasures, ended: when_ended }),
         Err(error) => Err(StartError::Thread(error.kind())),
     }
 }
@@ -215,6 +218,7 @@ struct Owner {
     must_look: bool,
     /// A relay of teams sends nobody.
     errands: Option<Errands>,
+    erasures: watch::Sender<u64>,
     /// Nobody else serves the store. Freed behind the last write, before the end is told.
     _lock: Lock,
 }
@@ -239,6 +243,8 @@ impl Owner {
             let released = self.turns.turn(now, inputs.drain(..));
             rooms.clear();
             self.carry_out(released);
+            let erased = self.turns.machine().metrics().erasures.values().sum();
+            self.erasures.send_if_modified(|told| std::mem::replace(told, erased) != erased);
             self.turns.make_room();
         }
         // Whoever came in behind the stop is told too.
@@ -366,6 +372,16 @@ impl Owner {
             Job::Frame { conn, bytes, frame, room } => {
                 rooms.push(room);
                 inputs.push(In::Frame { conn, bytes, frame });
+            }
+            Job::Standing(devices, answer) => {
+                let (engine, rows) = self.turns.machine_and_view();
+                if let Ok(found) = devices
+                    .iter()
+                    .map(|(realm, device)| engine.standing(&rows, realm, device))
+                    .collect()
+                {
+                    let _ = answer.send(found);
+                }
             }
             Job::Closed { conn } => {
                 self.links.remove(&conn);

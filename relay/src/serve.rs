@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::accept::{Access, Door};
 use crate::config::{Config, Listen, RelayId};
+use crate::files::{Objects, SEGMENT_TIME, Transferring};
 use crate::health::Health;
 use crate::metrics::Listener;
 use crate::owner::{self, Started};
@@ -38,6 +39,8 @@ pub struct Relay {
     pub(crate) certificate: Option<Arc<Certificate>>,
     /// Where the metrics are served, when they are.
     metrics: Option<(Listener, SocketAddr)>,
+    /// Changes when a person is erased.
+    erasures: tokio::sync::watch::Receiver<u64>,
     /// Told when the owner has ended.
     owner: oneshot::Receiver<()>,
 }
@@ -80,14 +83,21 @@ impl Relay {
             None => None,
         };
         let relay_id = config.origin(address.port()).map_err(|_| StartError::NoRelayId)?;
+        let objects = Objects::open(&config.files.store).map_err(StartError::Files)?;
         let health = Arc::new(Health::default());
-        let Started { inbox, documents, ended: owner } =
+        let Started { inbox, documents, erasures, ended: owner } =
             owner::start(&config, &relay_id, &health, &log)?;
         let listener = listen_on(socket)?;
         let sockets = sockets_for(&config);
         let files = files::allow(files_for(&config));
-        let door =
-            Arc::new(Door::new(&config, &relay_id, (inbox, documents), health, log, sockets));
+        let door = Arc::new(Door::new(
+            &config,
+            &relay_id,
+            (inbox, documents, objects),
+            health,
+            log,
+            sockets,
+        ));
         let metrics = match metrics {
             Some((socket, address)) => {
                 let listener = listen_on(socket).map_err(StartError::of_metrics)?;
@@ -113,7 +123,17 @@ impl Relay {
             door.log().write(Level::Warn, "relay.insecure", &fields);
         }
         let sockets = Arc::new(Semaphore::new(sockets));
-        Ok(Self { listener, address, relay_id, door, sockets, certificate, metrics, owner })
+        Ok(Self {
+            listener,
+            address,
+            relay_id,
+            door,
+            sockets,
+            certificate,
+            metrics,
+            erasures,
+            owner,
+        })
     }
 
     /// Where it listens; the port is a real one.
@@ -139,7 +159,7 @@ impl Relay {
     ///
     /// Errors: [`Broken`] when the relay ended before it was asked to.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
-        let Self { listener, door, sockets, certificate, metrics, mut owner, .. } = self;
+        let Self { listener, door, sockets, certificate, metrics, erasures, mut owner, .. } = self;
         let accept = accept(&listener, &door, &sockets, certificate);
         let end = async {
             tokio::select! {
@@ -167,6 +187,7 @@ impl Relay {
         tokio::select! {
             never = accept => match never {},
             never = watch => match never {},
+            never = door.files.maintain(erasures) => match never {},
             end = end => end,
         }
     }
@@ -274,7 +295,9 @@ async fn serve_http(
 ) {
     let request_time = door.request_time();
     let permit = Arc::new(permit);
-    let service = service_fn(move |request| {
+    let transferring = Transferring::default();
+    let service = service_fn(|mut request: hyper::Request<_>| {
+        request.extensions_mut().insert(transferring.clone());
         let reply = Arc::clone(&door).answer(request, peer.ip(), access, Arc::clone(&permit));
         async move { Ok::<_, Infallible>(reply.await) }
     });
@@ -282,18 +305,22 @@ async fn serve_http(
         http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(request_time)
-            .max_buf_size(MAX_HEAD)
+            .max_header_size(MAX_HEAD)
+            .max_buf_size(MAX_BUFFER)
             .serve_connection(TokioIo::new(stream), service)
             .with_upgrades()
     );
     // Whatever ends it, there is nobody to tell. A peer that asks and never takes the answers would keep its socket for ever.
     if timeout(request_time * REQUESTS, requests.as_mut()).await.is_err() {
         requests.as_mut().graceful_shutdown();
-        let _ = timeout(request_time, requests).await;
+        let is_transferring = transferring.0.load(std::sync::atomic::Ordering::Relaxed);
+        let _ = timeout(if is_transferring { SEGMENT_TIME } else { request_time }, requests).await;
     }
 }
 
 /// A socket may be used for requests for this many times the time of one. A client that asks for more dials again.
 const REQUESTS: u32 = 6;
-/// The largest head of a request, bytes; the least that the HTTP library takes.
+/// The largest read from a socket. Buffers start at 8 KiB, and grow only while a peer fills them.
+const MAX_BUFFER: usize = 128 * 1024;
+/// The largest head of a request, bytes.
 const MAX_HEAD: usize = 8 * 1024;

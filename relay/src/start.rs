@@ -33,6 +33,8 @@ pub enum StartError {
     Thread(ErrorKind),
     /// The TLS certificate or its key cannot be used.
     Tls(TlsError),
+    /// The store for files cannot be used, for this reason.
+    Files(&'static str),
 }
 
 impl StartError {
@@ -57,6 +59,7 @@ impl StartError {
             Self::Directory(_) => "directory",
             Self::Thread(_) => "thread",
             Self::Tls(_) => "tls",
+            Self::Files(_) => "files",
         }
     }
 
@@ -74,6 +77,7 @@ impl StartError {
             Self::Witness(WitnessError::Mixed { .. }) => "mixed_realms".to_owned(),
             Self::Directory(refused) => refused.name().to_owned(),
             Self::Tls(error) => error.name().to_owned(),
+            Self::Files(why) => (*why).to_owned(),
         }
     }
 
@@ -124,6 +128,7 @@ impl StartError {
             }
             Self::Thread(_) => "raise this user's thread limit",
             Self::Tls(error) => error.next(),
+            Self::Files(_) => "check --files",
         }
     }
 }
@@ -141,6 +146,7 @@ impl fmt::Display for StartError {
             Self::Directory(refused) => refused.fmt(f),
             Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),
             Self::Tls(error) => error.fmt(f),
+            Self::Files(why) => write!(f, "cannot store files: {why}"),
         }
     }
 }

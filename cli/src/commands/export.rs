@@ -7,17 +7,22 @@ mod jsonl;
 mod manifest;
 mod mbox;
 
-use std::path::PathBuf;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
-use messaging_core::ids::PersonId;
+use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
+use messaging_harness::save;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::archive::ExportMail;
 use messaging_ipc::results::archive::{Held, HeldPage};
 use messaging_ipc::scalars::{Count, Str};
+use messaging_ipc::shapes::A2aObject;
 use serde_json::json;
 
 use crate::address::Recipient;
@@ -60,6 +65,10 @@ pub(crate) struct Export {
     /// 12:00"
     #[arg(long, value_name = "WHEN")]
     since: Option<String>,
+
+    /// Also download large attachments, to files/ID/ in the folder; without this they are only named
+    #[arg(long)]
+    files: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -125,13 +134,22 @@ impl Export {
         manifest.with = with.as_ref().map(ToString::to_string);
         manifest.since = since;
         let ask = ExportMail { with: with.clone(), since, cursor: None, limit: Count::default() };
-        context.step("reading the mail", copy(&link, ask, &mut sinks, &mut manifest)).await?;
+        let attached =
+            context.step("reading the mail", copy(&link, ask, &mut sinks, &mut manifest)).await?;
         if manifest.messages == 0 {
             crate::address::check_known(&link, with.as_ref()).await?;
         }
         sinks.end(&mut manifest)?;
         manifest.write(list)?;
         folder.keep()?;
+        if self.files {
+            download(context, &self.to, attached).await?;
+        } else if !attached.is_empty() {
+            context.note(&format!(
+                "{} messages have attachments that are only named. To download them, use --files.",
+                attached.len()
+            ));
+        }
         let text = format!("{} messages\n", manifest.messages);
         let mut result = manifest.json();
         result["folder"] = json!(self.to.to_string_lossy());
@@ -145,14 +163,37 @@ impl Export {
     }
 }
 
+/// Saves each message's stored files. One that has expired or was altered is reported, and does not stop the others.
+async fn download(
+    context: &Context,
+    to: &Path,
+    attached: BTreeMap<Ulid, Vec<StoredFile>>,
+) -> Result<(), Fault> {
+    for (id, files) in attached {
+        let folder = save::Folder::open(to)?.child("files")?;
+        for entry in
+            save::plan(&A2aObject::of_parts(files.iter().map(|file| file.to_part().into())))?
+        {
+            match crate::files::save_in(context, folder.child(id.as_str())?, vec![entry]).await {
+                Err(fault) if matches!(fault.code, Code::NotFound | Code::BadSignature) => {
+                    context.tell(&format!("Not exported from {id}: {}.\n", fault.message))
+                }
+                saved => drop(saved?),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Writes every message, and returns their stored files.
 async fn copy(
     link: &Link<'_>,
     mut ask: ExportMail,
     sinks: &mut Sinks,
     manifest: &mut Manifest,
-) -> Result<(), Fault> {
+) -> Result<BTreeMap<Ulid, Vec<StoredFile>>, Fault> {
     sinks.begin()?;
-    let mut names = Names::default();
+    let (mut names, mut attached) = (Names::default(), BTreeMap::new());
     loop {
         let HeldPage { entries, cursor } = link.call::<call::MailExport>(&ask).await?;
         let persons: Vec<&PersonId> = entries.iter().map(other).collect();
@@ -160,10 +201,22 @@ async fn copy(
         for entry in &entries {
             manifest.count(entry);
             sinks.entry(&names, entry)?;
+            let (id, files) = match entry {
+                Held::Mail(mail) => (
+                    mail.id,
+                    mail.message
+                        .iter()
+                        .flat_map(A2aObject::parts)
+                        .filter_map(|(_, part)| StoredFile::of_part(part))
+                        .collect(),
+                ),
+                Held::Line(line) => (line.id, line.files.clone()),
+            };
+            attached.extend((!files.is_empty()).then_some((id, files)));
         }
         match cursor {
             Some(cursor) => ask.cursor = Some(Str::new(cursor)?),
-            None => return Ok(()),
+            None => return Ok(attached),
         }
     }
 }
@@ -208,6 +261,11 @@ fn other(entry: &Held) -> &PersonId {
         Held::Mail(mail) => &mail.peer.person,
         Held::Line(line) => &line.person,
     }
+}
+
+/// Stands in a stored file's place.
+fn named(file: &StoredFile) -> String {
+    format!("[Attached: {}, SHA-256 {}]", file.describe(), file.sha256)
 }
 
 /// When a message was, for every format.

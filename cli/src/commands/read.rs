@@ -1,24 +1,24 @@
 //! `messaging read`.
 //! Spec: §11, §8.2 "item.read"
 
-pub(in crate::commands) mod save;
-
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
 use messaging_core::prefilter::{self, Flag};
 use messaging_ipc::call;
+use messaging_ipc::params::conv::OneLine;
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
-use messaging_ipc::shapes::{A2aObject, InboxItem, Kinship, StageAt, TaskOrMessage};
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, Kinship, StageAt, TaskOrMessage};
 
 use super::task;
 use crate::complete;
-use crate::context::Context;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
@@ -40,7 +40,7 @@ use messaging_ui::names::Names;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Read {
-    /// Message or task id (from `messaging inbox`, or `envelopeId` of `messaging send --json`), its last four or more
+    /// Id of a message, chat message or task (from `messaging inbox`, or `envelopeId` of `messaging send --json`), its last four or more
     /// characters, or `last` for the newest message
     #[arg(value_name = "ID")]
     id: Item,
@@ -50,7 +50,7 @@ pub(crate) struct Read {
     /// Do not mark the message as read
     #[arg(long)]
     peek: bool,
-    /// Save the message's parts to this folder; existing files are never overwritten
+    /// Save the message's parts to this folder, and download its files; existing files are never overwritten
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
     /// Use this mailbox
@@ -66,11 +66,15 @@ impl Read {
         if self.peek || self.save.is_some() {
             // A message is marked read only after its parts are safe on disk.
             let get = GetItem { key: key.clone(), id, message: true };
-            let entry = link.call::<call::InboxGet>(&get).await?;
+            let entry = match link.call::<call::InboxGet>(&get).await {
+                Err(fault) if fault.code == Code::NotFound => {
+                    return self.other(context, &link, key, id, fault).await;
+                }
+                entry => entry?,
+            };
             let message = entry.message.clone().unwrap_or_default();
             let names = Names::of(&link, &entry.item).await;
-            let saved =
-                self.save.as_deref().map(|folder| save::save(folder, &message)).transpose()?;
+            let saved = self.save(context, &message).await?;
             if self.peek {
                 let report = Report::of(&entry, "");
                 return Ok(self.show(context, &names, report, &entry.item, &message, saved));
@@ -80,16 +84,8 @@ impl Read {
             return Ok(self.show(context, &names, report, &entry.item, &message, saved));
         }
         let read = match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await {
-            // Perhaps it is the id of a task.
             Err(fault) if fault.code == Code::NotFound => {
-                let get = GetTask { key, task_id: id, role: None };
-                return match link.call::<call::TaskGet>(&get).await {
-                    Ok(found) => {
-                        let names = Names::of(&link, &found).await;
-                        Ok(task::show::report(&context.screen, &names, &found))
-                    }
-                    Err(_) => Err(fault),
-                };
+                return self.other(context, &link, key, id, fault).await;
             }
             read => read?,
         };
@@ -97,7 +93,7 @@ impl Read {
         let names = Names::of(&link, &read).await;
         match &read {
             ItemRead::Received { item, message } => {
-                Ok(self.show(context, &names, report, item, message, None))
+                Ok(self.show(context, &names, report, item, message, Vec::new()))
             }
             ItemRead::Sent { message: Some(message), .. } if self.raw => {
                 let raw = message.clone().into_value();
@@ -120,6 +116,38 @@ impl Read {
         }
     }
 
+    /// Shows a task or a chat message, since the id names no mail. `fault` is the answer if it names neither.
+    async fn other(
+        &self,
+        context: &Context,
+        link: &Link<'_>,
+        key: SessionKey,
+        id: Ulid,
+        fault: Fault,
+    ) -> Result<Report, Fault> {
+        let (mut report, parts) = if let Ok(found) =
+            link.call::<call::TaskGet>(&GetTask { key, task_id: id, role: None }).await
+        {
+            (
+                task::show::report(&context.screen, &Names::of(link, &found).await, &found),
+                found.task.results(),
+            )
+        } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }).await {
+            (chat_message(context, &Names::of(link, &line).await, &line), line.attachments())
+        } else {
+            return Err(fault);
+        };
+        report.text += &saved_lines(self.save(context, &parts).await?);
+        Ok(report)
+    }
+
+    async fn save(&self, context: &Context, message: &A2aObject) -> Result<Vec<String>, Fault> {
+        match &self.save {
+            Some(folder) => crate::files::save(context, folder, message).await,
+            None => Ok(Vec::new()),
+        }
+    }
+
     fn show(
         &self,
         context: &Context,
@@ -127,19 +155,37 @@ impl Read {
         report: Report,
         item: &InboxItem,
         message: &A2aObject,
-        saved: Option<Vec<String>>,
+        saved: Vec<String>,
     ) -> Report {
         if self.raw {
             let raw = message.clone().into_value();
             let text = context.json(&raw, context.screen.tty) + "\n";
             return Report { json: raw, text, ..report };
         }
-        let mut text = received(context, names, item, message);
-        for name in saved.iter().flatten() {
-            text += &format!("saved {}\n", line(name));
-        }
-        Report { text, ..report }
+        Report { text: received(context, names, item, message) + &saved_lines(saved), ..report }
     }
+}
+
+fn saved_lines(names: Vec<String>) -> String {
+    names.iter().fold(String::new(), |all, name| all + "saved " + &line(name) + "\n")
+}
+
+fn chat_message(context: &Context, names: &Names, of: &ChatLine) -> Report {
+    let mut facts = Facts::default();
+    let agent = of.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
+    facts
+        .add("From", names.short(&of.person) + &agent)
+        .add("Chat", names.typed(&of.conversation.to_string()));
+    facts.add("Sent", when(&context.screen, of.at)).add("Id", of.id);
+    let text = behind(context.screen.columns(), "  ", "  ", of.text.as_untrusted()).join("\n");
+    Report::of(
+        of,
+        format!(
+            "{}\n{text}\n{}",
+            facts.render(&context.screen),
+            attached(&context.screen, &of.attachments())
+        ),
+    )
 }
 
 /// A message that came, with its headers.

@@ -3,6 +3,7 @@
 
 mod broadcast;
 mod draft;
+mod unknown;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,13 +11,13 @@ use std::time::Duration;
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::{ChannelName, Reference, SessionName, Ulid};
+use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
 use messaging_ipc::call;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::conv::PersonSend;
-use messaging_ipc::params::msg::{self, OnBehalfOf};
+use messaging_ipc::params::msg::{self, FileRoute, OnBehalfOf};
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::session::Sent;
@@ -24,12 +25,13 @@ use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, 
 use messaging_ipc::shapes::{Expect, Part, Relation, SendResult, TaskOrMessage};
 use tokio::time::{Instant, timeout_at};
 
-use crate::address::{Recipient, or_teammate};
+use crate::address::Recipient;
 use crate::body;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
+use crate::files;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::remedy;
@@ -37,13 +39,14 @@ use crate::render::Report;
 use crate::speaker::Speaker;
 use crate::waiting;
 use messaging_ui::names::Names;
+use unknown::{or_agents, or_other};
 
 /// Send a message to an agent, a person or a channel
 ///
 /// A message to an agent is sent from your command-line mailbox, and replies arrive in `messaging inbox`. A message to
 /// a person or a channel is a chat message from you. In an agent's shell, both are sent as that agent. The text is sent
 /// unchanged, from the argument, or from standard input if the argument is `-` or omitted. A message to an agent can
-/// contain 511 KiB of text, or 383 KiB of files.
+/// contain 511 KiB of text. With --file the command waits for the upload, which continues if you interrupt it.
 ///
 /// Examples:
 ///   messaging send bob/api "The build is green again."
@@ -76,7 +79,7 @@ pub(in crate::commands) struct Letter {
     /// Message text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// Attach a file: up to 8 files and 383 KiB in total (agents only)
+    /// Attach a file: up to 8 files of 2 GiB each
     #[arg(short, long, value_name = "PATH")]
     file: Vec<PathBuf>,
     /// Reply to this message id; for mail, the end of the id also works, or `last` once the message is read
@@ -121,9 +124,6 @@ const NO_RELAY: &str = "queued until the relay is reachable";
 /// The next step after this device's judge has refused a message.
 pub(in crate::commands) const JUDGED: &str =
     "Next: change the message, or see `messaging config get judge`.";
-const FILES: usize = 8;
-/// Agents that are named when another one is not known.
-const AGENTS: usize = 5;
 
 /// What a letter to an agent asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -252,7 +252,7 @@ impl Letter {
         purpose: Purpose,
         follows: bool,
     ) -> Result<Posted<'_>, Fault> {
-        let draft = self.draft(context).await?;
+        let (draft, body) = self.draft(context).await?;
         let link = context.connect().await?;
         let to = to.resolve(&link).await?;
         let key = Mailbox::of(context, self.mailbox.as_ref())?.open(&link).await?;
@@ -271,15 +271,29 @@ impl Letter {
                 on_behalf.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
             ),
         };
-        let send = msg::Send { kind, on_behalf_of, reply_to, ..draft.to(key, to) };
-        let sent = link.call::<call::MsgSend>(&send).await;
-        let sent = sent.map_err(|fault| if_unknown(fault, self.key.as_deref(), CHECK_SENT));
-        match sent {
-            Ok(sent) => Ok(Posted { link, key: send.key, result: one(sent)? }),
+        let route =
+            FileRoute { key: Some(key.clone()), to: Some(to.clone()), reply_to, task_id: None };
+        let sent = async {
+            let (parts, stored) = body.store(context, &link, &route).await?;
+            let send = msg::Send {
+                kind,
+                on_behalf_of,
+                reply_to,
+                ..draft.to(key.clone(), to.clone(), parts)
+            };
+            let sent = link.call::<call::MsgSend>(&send).await;
+            let sent = sent.map_err(|fault| {
+                if_unknown(fault, self.key.as_deref(), CHECK_SENT)
+                    .next_if(Code::TooLarge, body::SMALLER)
+            });
+            files::settle(context, stored, sent).await
+        };
+        match sent.await {
+            Ok(sent) => Ok(Posted { link, key, result: one(sent)? }),
             Err(fault) if fault.code == Code::UnknownSession => {
-                Err(or_agents(&link, fault, &send.to).await)
+                Err(or_agents(&link, fault, &to).await)
             }
-            Err(fault) => Err(fault.next_if(Code::TooLarge, body::SMALLER)),
+            Err(fault) => Err(fault),
         }
     }
 
@@ -290,7 +304,6 @@ impl Letter {
         to: Recipient,
     ) -> Result<Report, Fault> {
         let agents_only = [
-            (!self.file.is_empty(), "--file"),
             (self.context.is_some(), "--context"),
             (self.no_wake, "--no-wake"),
             (self.require_reply, "--require-reply"),
@@ -314,7 +327,10 @@ impl Letter {
             None => None,
         };
         let client_id = self.key.as_deref().map(|text| printable("--key", text)).transpose()?;
-        let text = body::line(context, self.text).await?;
+        let attached = body::files(context, &self.file)?;
+        let names =
+            attached.iter().map(|file| file.name.clone()).reduce(|all, name| all + ", " + &name);
+        let text = body::line(context, self.text.or(names)).await?;
         let text = Str::new(text).map_err(|_| {
             Fault::usage("a chat message cannot be empty", "give the message text.")
         })?;
@@ -324,22 +340,56 @@ impl Letter {
         if let Speaker::Agent(agent) = link.speaker() {
             // In an agent's shell the line is the agent's, and says so.
             let (key, name) = Mailbox::of_agent(&link, agent).await?;
-            let parts = List::new(vec![Part::text(text.into_string())])?;
             let to = to.resolve(&link).await?;
+            let stored = files::store(
+                context,
+                &link,
+                attached,
+                &FileRoute { to: Some(to.clone()), ..FileRoute::default() },
+            )
+            .await?;
+            let parts = List::new(
+                [Part::text(text.into_string())]
+                    .into_iter()
+                    .chain(stored.iter().map(Part::stored))
+                    .collect(),
+            )?;
             let line = msg::Send {
                 reply_to: thread,
                 idempotency_key: client_id,
                 ..msg::Send::new(key, to, parts)
             };
-            let sent = one(link.call::<call::MsgSend>(&line).await.map_err(unknown)?)?;
+            let sent = one(files::settle(
+                context,
+                stored,
+                link.call::<call::MsgSend>(&line).await.map_err(unknown),
+            )
+            .await?)?;
             let head = format!("{} as the agent {name}", input::address(&self.to));
             return Ok(
                 line_report(context, &link, Report::of(&sent, ""), sent.envelope_id, &head).await
             );
         }
         let conversation = to.room(&link).await?;
-        let line = PersonSend { conversation, text, thread, client_id };
-        let sent = link.call::<call::PersonSend>(&line).await.map_err(unknown)?;
+        let to = match conversation.clone() {
+            Room::Dm(person) => Target::Person(person),
+            Room::Channel(name) => Target::Channel(name),
+        };
+        let stored = files::store(
+            context,
+            &link,
+            attached,
+            &FileRoute { to: Some(to), ..FileRoute::default() },
+        )
+        .await?;
+        let files = (!stored.is_empty()).then(|| List::new(stored.clone())).transpose()?;
+        let line = PersonSend { conversation, text, files, thread, client_id };
+        let sent = files::settle(
+            context,
+            stored,
+            link.call::<call::PersonSend>(&line).await.map_err(unknown),
+        )
+        .await?;
         let head = input::address(&self.to);
         let report = line_report(context, &link, Report::of(&sent, ""), sent.id, &head).await;
         Ok(match stranger(&link, &sent.conversation).await {
@@ -402,46 +452,6 @@ async fn stranger(link: &Link<'_>, room: &Room) -> Option<String> {
     is_stranger.then(|| Names::found(std::slice::from_ref(&found)).short(&found.person))
 }
 
-/// Names the unknown agent in the failure, and lists the person's known agents. Other devices learn of a new agent within
-/// seconds.
-async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
-    let Target::Agent(to) = to else { return fault };
-    let known = link.call::<call::ContactsList>(&Nothing {}).await;
-    let entries = known.map(|known| known.entries).unwrap_or_default();
-    let theirs = entries.iter().filter(|entry| entry.person == to.person);
-    let called = Names::of(link, &to.person).await;
-    let names: Vec<String> =
-        theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();
-    let person = called.short(&to.person);
-    let running = if names.is_empty() {
-        format!("{person} has no running agents")
-    } else {
-        format!("running: {}", names.join(", "))
-    };
-    let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
-    let message = format!("agent \"{person}/{}{label}\" is not running; {running}", to.session);
-    Fault { message: message.into(), ..fault }.next(
-        "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
-    )
-}
-
-/// Names the unknown person in the failure of a chat message. Suggests a channel or an own agent of that name, or a teammate
-/// with a similar name.
-async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
-    let Ok(name) = ChannelName::parse(typed) else { return fault };
-    let Ok(link) = context.connect().await else { return fault };
-    let fault = or_teammate(&link, fault, typed).await;
-    let room = Room::Channel(name);
-    let Ok(known) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
-    if known.conversations.iter().any(|view| view.conversation == room) {
-        fault.next(format!("use '#{typed}', in quotes, for the channel."))
-    } else if known.entries.iter().any(|one| one.own.is_some() && one.agent.as_str() == typed) {
-        fault.next(format!("use me/{typed} for your agent."))
-    } else {
-        fault
-    }
-}
-
 /// How to find out whether mail was sent.
 pub(in crate::commands) const CHECK_SENT: &str = "look for it with `messaging sent`";
 
@@ -467,14 +477,6 @@ pub(in crate::commands) fn if_unknown(fault: Fault, key: Option<&str>, check: &s
 pub(in crate::commands) fn one(sent: Sent) -> Result<SendResult, Fault> {
     let none = || Fault::new(Code::Internal, "the daemon did not report the message's status");
     sent.results.into_iter().next().ok_or_else(none)
-}
-
-/// A message takes eight files.
-pub(in crate::commands) fn check_files(files: &[PathBuf]) -> Result<(), Fault> {
-    if files.len() <= FILES {
-        return Ok(());
-    }
-    Err(Fault::usage("too many files: the maximum is 8", "send them in several messages."))
 }
 
 fn printable<const MIN: usize, const MAX: usize>(

@@ -4,10 +4,11 @@
 use std::io::IsTerminal as _;
 use std::path::Path;
 
+use messaging_client::Place;
+use messaging_harness::save;
 use messaging_ipc::shapes::A2aObject;
 use messaging_ui::{End, Options};
 
-use crate::commands::read::save;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -71,7 +72,20 @@ pub(crate) async fn open(context: &Context) -> Result<Report, Fault> {
 }
 
 /// Saves to a folder that was typed where no shell expands `~`.
-fn save_to(folder: &Path, message: &A2aObject) -> Result<Vec<String>, String> {
-    let folder = messaging_runtime::variables::path(folder.to_owned());
-    save::save(&folder, message).map_err(|fault| fault.message.into_owned())
+fn save_to(
+    place: &Place,
+    folder: &Path,
+    message: &A2aObject,
+    tell: &mut dyn FnMut(String),
+) -> Result<Vec<String>, String> {
+    let mut save = || {
+        let entries = save::plan(message)?;
+        let folder = save::Folder::open(&messaging_runtime::variables::path(folder.to_owned()))?;
+        folder
+            .save(&entries, place, &mut |progress| {
+                tell(crate::files::progress_text("Saving", progress))
+            })
+            .map(|()| entries)
+    };
+    Ok(save().map_err(|error| error.message)?.into_iter().map(|entry| entry.name).collect())
 }

@@ -70,6 +70,7 @@ pub(super) async fn line(
     teller.step("Bob sends Alice a direct message").await;
     let room = |person: &str| Room::parse(&format!("dm:{person}")).map_err(|_| broken("a room"));
     let send = PersonSend {
+        files: None,
         conversation: room("alice")?,
         text: Str::new(LINE.to_owned())?,
         thread: None,

@@ -12,6 +12,7 @@
 pub mod blocking;
 mod connection;
 mod error;
+pub mod files;
 pub mod place;
 #[cfg(feature = "testing")]
 pub mod testing;

@@ -85,7 +85,15 @@ impl Place {
     /// Errors: `daemon_unavailable` for something that is not there, `forbidden` for something that is not private,
     /// `invalid_request` for a path that no socket can have.
     pub fn check(&self, socket: Socket) -> Result<PathBuf, ClientError> {
-        let path = self.socket(socket);
+        self.check_path(self.socket(socket))
+    }
+
+    /// The same for the socket of [stored files](crate::files).
+    pub(crate) fn check_files(&self) -> Result<PathBuf, ClientError> {
+        self.check_path(self.run.join(messaging_ipc::files::SOCKET))
+    }
+
+    fn check_path(&self, path: PathBuf) -> Result<PathBuf, ClientError> {
         if path.as_os_str().as_bytes().len() > SOCKET_PATH_BYTES {
             return Err(ClientError::Unfit {
                 code: Code::InvalidRequest,

@@ -77,10 +77,12 @@ impl Message {
         self.context_id.as_ref().unwrap_or(&self.message_id)
     }
 
-    /// The texts of its text parts, in order.
+    /// The texts of its text parts, in order, without a [note about stored files](crate::file::with_note).
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match &part.content {
-            Content::Text(text) => Some(text.as_str()),
+            Content::Text(text) if !part.metadata.as_ref().is_some_and(crate::file::is_note) => {
+                Some(text.as_str())
+            }
             _ => None,
         })
     }

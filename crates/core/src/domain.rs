@@ -34,6 +34,8 @@ pub enum Domain {
     Epoch,
     /// A rotation of the directory's key. §15.6
     DirKey,
+    /// A request for a stored file. §6.10
+    FileRequest,
 }
 
 impl Domain {
@@ -54,6 +56,7 @@ impl Domain {
         Self::DeviceLink,
         Self::Epoch,
         Self::DirKey,
+        Self::FileRequest,
     ];
 
     /// The prefix, which ends with one LF.
@@ -75,6 +78,7 @@ impl Domain {
             Self::DeviceLink => "messaging/1/device-link\n",
             Self::Epoch => "messaging/1/epoch\n",
             Self::DirKey => "messaging/1/dir-key\n",
+            Self::FileRequest => "messaging/1/file-request\n",
         }
     }
 

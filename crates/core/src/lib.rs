@@ -47,6 +47,7 @@ pub mod delegation;
 pub mod directory;
 pub mod domain;
 pub mod envelope;
+pub mod file;
 pub mod host_grant;
 pub mod ids;
 pub mod input;

@@ -85,6 +85,12 @@ pub fn find(text: &str) -> Option<Kind> {
     detect::find(text.as_bytes())
 }
 
+/// The same for bytes that may not be UTF-8.
+#[must_use]
+pub fn find_in_bytes(bytes: &[u8]) -> Option<Kind> {
+    detect::find(bytes)
+}
+
 /// Whose names the members have.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Ground {

@@ -71,6 +71,10 @@ pub struct Config {
     pub causal_limit: Option<u64>,
     /// `workers.max`: how many workers may run at once.
     pub max_workers: u64,
+    /// `files.maxBytes`: the largest file that is sent.
+    pub max_file_bytes: u64,
+    /// `files.localBytes`: the most that the home keeps of stored files.
+    pub local_file_bytes: u64,
     /// The judge of mail to and from other persons; `None` turns it off.
     pub judge: Option<Judge>,
     /// How the person is notified.
@@ -158,6 +162,8 @@ impl Default for Config {
             refuse_secrets: true,
             causal_limit: Some(200),
             max_workers: 16,
+            max_file_bytes: messaging_core::file::DEFAULT_MAX_BYTES,
+            local_file_bytes: 20 << 30,
             judge: None,
             notify: Notify::default(),
             local: LocalLimits::default(),

@@ -30,6 +30,7 @@ use crate::membership::rotation::{self, Rotation};
 use crate::pairing::PairingFile;
 use crate::people::chats::Pace;
 use crate::people::consent::{self, Consent};
+use crate::people::notices::{self, Alert};
 use crate::process::lifecycle::{self, Lifecycle};
 use crate::process::snapshot::{self, Snapshot};
 use crate::process::status::{self, HealthCache};
@@ -222,6 +223,18 @@ impl DaemonEngine {
         status::health(self)
     }
 
+    /// Returns the relay, the realm and the key for requests about stored files, while this device is a member with a relay.
+    #[must_use]
+    pub fn file_access(
+        &self,
+    ) -> Option<(
+        &messaging_core::ids::RelayUrl,
+        &messaging_core::ids::Hash,
+        &messaging_core::keys::SigningKey,
+    )> {
+        Some((self.relay()?, self.realm.id()?, &self.ready().ok()?.keys.identity.signing))
+    }
+
     /// Whether something in the store cannot be read.
     pub(crate) fn is_damaged(&self) -> bool {
         self.store_health.is_damaged()
@@ -280,6 +293,22 @@ impl DaemonEngine {
             }
             In::Judged { call, output } => judging::answered(self, cx, call, output),
             In::KeeperLost { task } => workers::lost(self, cx, &task),
+            In::UploadFailed { id, why } => {
+                let text = format!(
+                    "A file that you or your agent sent could not be uploaded, so its recipient cannot save it: {why}."
+                );
+                notices::alert(
+                    self,
+                    cx,
+                    Alert {
+                        source: format!("file_{id}"),
+                        person: None,
+                        device: None,
+                        text,
+                        at: cx.wall(),
+                    },
+                )
+            }
             In::Woke => {
                 cx.log(LogEvent::DaemonWoke {});
                 lifecycle::woke(self, cx);
@@ -359,6 +388,7 @@ impl Machine for DaemonEngine {
             | In::Woken { .. }
             | In::Judged { .. }
             | In::KeeperLost { .. }
+            | In::UploadFailed { .. }
             | In::Answered { .. }
             | In::Woke
             | In::Snapshotted { .. }

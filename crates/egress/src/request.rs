@@ -5,8 +5,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::body::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::{Body as _, Bytes};
 use hyper::client::conn::http1;
 use hyper::header::{
     AUTHORIZATION, CONNECTION, CONTENT_TYPE, DATE, HOST, HeaderValue, RETRY_AFTER, USER_AGENT,
@@ -44,6 +44,8 @@ pub struct Reply {
     pub retry_after_ms: Option<u64>,
     /// The server's clock, from `Date`.
     pub date: Option<SystemTime>,
+    /// The headers.
+    pub headers: hyper::HeaderMap,
     /// The body, at most 262,144 bytes unless the request has another [limit](Request::limit).
     pub body: Vec<u8>,
 }
@@ -134,6 +136,20 @@ impl Request {
         self.with_body("application/json", text)
     }
 
+    /// Sets a body of bytes.
+    #[must_use]
+    pub fn bytes(mut self, body: impl Into<Bytes>) -> Self {
+        *self.message.body_mut() = Full::new(body.into());
+        self
+    }
+
+    /// Adds headers, which replace those of the same names.
+    #[must_use]
+    pub fn headers(mut self, headers: hyper::HeaderMap) -> Self {
+        self.message.headers_mut().extend(headers);
+        self
+    }
+
     /// Adds a bearer token.
     ///
     /// Errors: [`Unanswered::Url`] for a token that cannot stand in a header.
@@ -151,8 +167,7 @@ impl Request {
 
     fn with_body(mut self, media_type: &'static str, body: String) -> Self {
         self.message.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
-        *self.message.body_mut() = Full::new(Bytes::from(body));
-        self
+        self.bytes(body)
     }
 
     /// Whom to connect to: a name, or an address without brackets.
@@ -244,7 +259,7 @@ async fn talk(
     limit: usize,
 ) -> Result<Reply, Unanswered> {
     let (mut sender, connection) = http1::Builder::new()
-        .max_buf_size(HEAD_BYTES)
+        .max_header_size(HEAD_BYTES)
         .handshake(TokioIo::new(stream))
         .await
         .map_err(|_| Unanswered::Broken)?;
@@ -252,14 +267,16 @@ async fn talk(
     let mut driver = JoinSet::new();
     driver.spawn(connection);
     let answer = sender.send_request(message).await.map_err(|_| Unanswered::Broken)?;
-    let (head, body) = answer.into_parts();
-    let body = Limited::new(body, limit).collect().await.map_err(|error| {
-        if error.is::<http_body_util::LengthLimitError>() {
-            Unanswered::TooLarge
-        } else {
-            Unanswered::Broken
+    let (head, mut incoming) = answer.into_parts();
+    let mut body =
+        Vec::with_capacity(usize::try_from(incoming.size_hint().lower()).unwrap_or(0).min(limit));
+    while let Some(frame) = incoming.frame().await {
+        let data = frame.map_err(|_| Unanswered::Broken)?.into_data().unwrap_or_default();
+        if data.len() > limit - body.len() {
+            return Err(Unanswered::TooLarge);
         }
-    })?;
+        body.extend_from_slice(&data);
+    }
     let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
     Ok(Reply {
         status: head.status.as_u16(),
@@ -268,7 +285,8 @@ async fn talk(
             .headers
             .get(DATE)
             .and_then(|value| httpdate::parse_http_date(value.to_str().ok()?).ok()),
-        body: body.to_bytes().to_vec(),
+        headers: head.headers,
+        body,
     })
 }
 

@@ -4,6 +4,7 @@ import fcntl
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -14,6 +15,17 @@ from model import Model
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "messaging-harness-lab"
 KEY = "made-up-key-for-the-stand-in-model"
 TOOLS = ["contacts", "send", "inbox", "read", "search", "tasks", "task_update", "task_cancel"]
+
+
+def conda(program: str, package: str) -> pathlib.Path:
+    """Returns a program from PATH, or else from conda-forge, which it installs at first use."""
+    installed = CACHE / package / "bin" / program
+    if found := shutil.which(program):
+        return pathlib.Path(found)
+    if not installed.exists():
+        create = ["micromamba", "create", "-qy", "-p", CACHE / package, "-c", "conda-forge", "--override-channels"]
+        subprocess.run([*create, package], check=True)
+    return installed
 
 
 class Harness:
@@ -278,3 +290,4 @@ HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, Op
 if __name__ == "__main__":
     for harness in HARNESSES.values():
         harness.install()
+    conda("weed", "seaweedfs")

@@ -36,7 +36,7 @@ pub enum Refusal {
     NotRegular,
     /// The file has a second hard link, which may be outside the working folder.
     HardLinked,
-    /// No message can hold the file.
+    /// The file does not fit inside a message.
     TooLarge,
     /// Opening or reading the file failed.
     Unreadable,
@@ -97,11 +97,28 @@ impl Attachable {
         self
     }
 
-    /// Reads a file. A relative path starts at the working folder.
+    /// Returns the working folder. Errors: [`Refusal::NoFolder`].
+    pub fn folder(&self) -> Result<&Path, Refusal> {
+        self.root.as_deref().map_err(|refusal| *refusal)
+    }
+
+    /// Reads a file that is small enough to travel inside a message.
     ///
     /// Errors: see [`Refusal`].
     pub fn read(&self, path: &Path) -> Result<Vec<u8>, Refusal> {
-        let root = self.root.as_ref().map_err(|refusal| *refusal)?;
+        let mut bytes = Vec::new();
+        self.open(path)?
+            .take(FILE_BYTES as u64 + 1)
+            .read_to_end(&mut bytes)
+            .map_err(|_| Refusal::Unreadable)?;
+        if bytes.len() > FILE_BYTES { Err(Refusal::TooLarge) } else { Ok(bytes) }
+    }
+
+    /// Opens a file. A relative path starts at the working folder.
+    ///
+    /// Errors: see [`Refusal`].
+    pub fn open(&self, path: &Path) -> Result<File, Refusal> {
+        let root = self.folder()?;
         let resolved = root.join(path).canonicalize().map_err(|_| Refusal::NotInFolder)?;
         let inside = resolved.strip_prefix(root).map_err(|_| Refusal::NotInFolder)?;
         if is_hidden(inside) || is_hidden(path.strip_prefix(root).unwrap_or(path)) {
@@ -125,10 +142,7 @@ impl Attachable {
         if metadata.nlink() > 1 {
             return Err(Refusal::HardLinked);
         }
-        let limit = u64::try_from(FILE_BYTES).unwrap_or(u64::MAX).saturating_add(1);
-        let mut bytes = Vec::new();
-        file.take(limit).read_to_end(&mut bytes).map_err(|_| Refusal::Unreadable)?;
-        if bytes.len() > FILE_BYTES { Err(Refusal::TooLarge) } else { Ok(bytes) }
+        Ok(file)
     }
 }
 

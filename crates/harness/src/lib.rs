@@ -16,6 +16,7 @@ pub mod folder;
 pub mod hook;
 pub mod input;
 pub mod note;
+pub mod save;
 pub mod seat;
 pub mod shown;
 #[cfg(test)]

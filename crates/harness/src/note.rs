@@ -302,6 +302,7 @@ fn line_row(line: &ChatLine, class: ConsentClass, rng: &mut (impl Random + ?Size
     let start = utf16_cut(line.text.as_untrusted(), PREVIEW_UNITS);
     let rest = match start.len() < line.text.as_untrusted().len() {
         true => format!(" Truncated: {read}"),
+        false if !line.files.is_empty() => format!(" It has files: {read}"),
         false => String::new(),
     };
     let full = format!("{head}: {}{rest}", fence(start, &from, FenceKind::Preview, rng));

@@ -15,6 +15,7 @@
 pub mod call;
 pub mod error;
 pub mod event;
+pub mod files;
 pub mod hello;
 pub mod line;
 pub mod methods;

@@ -139,6 +139,10 @@ macro_rules! for_each_method {
                 $crate::params::inbox::OneSent => $crate::results::inbox::OutboxState, sent::outbox_status, "ours, §15.10";
             ContactsFind "contacts.find" [Agent] Local Free Grant Any Device
                 $crate::params::people::FindContacts => $crate::results::people::FoundContacts, people::find_contacts, "ours, §11";
+            FileRoute "file.route" [Agent] Local KeyIfGiven Grant Any Device
+                $crate::params::msg::FileRoute => $crate::results::session::Routed, msg::route_files, "ours, §6.10";
+            ConvLine "conv.line" [Agent, Human] View Free Grant Any Kept
+                $crate::params::conv::OneLine => $crate::shapes::ChatLine, conv::line, "ours, §6.10";
             NewsList "news.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::news::ListNews => $crate::results::news::NewsPage, news::list, "ours, §11";
             NewsAck "news.ack" [Agent] Local Key Grant Any Anyone
@@ -454,6 +458,8 @@ mod tests {
                 "sent.list",
                 "outbox.status",
                 "contacts.find",
+                "file.route",
+                "conv.line",
                 "news.list",
                 "news.ack",
                 "news.settle",

@@ -69,6 +69,8 @@ fn example(method: Method) -> Value {
         WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),
         WorkerStop => json!({"key": key, "names": ["w"], "all": true}),
         WorkerAwaitNews => json!({"key": key, "waitMs": 1}),
+        FileRoute => json!({"key": key, "to": "bob/api", "replyTo": ULID, "taskId": ULID}),
+        ConvLine => json!({"id": ULID}),
         SessionNote => json!({"key": key, "title": "t", "state": "blocked", "now": ""}),
         SessionTurn => json!({"key": key, "role": "user", "text": "t"}),
         AgentsPeek => json!({"key": key, "agent": "w", "turns": 20, "full": true, "set": true}),

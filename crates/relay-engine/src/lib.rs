@@ -38,6 +38,7 @@ mod route;
 mod settle;
 mod signer;
 mod staged;
+mod standing;
 mod store;
 mod teams;
 
@@ -57,3 +58,4 @@ pub use store::{DIRECTORY_RELAY, TEAM_RELAY, first_records};
 
 #[cfg(test)]
 mod tests;
+pub use standing::Standing;

@@ -75,6 +75,24 @@ pub fn may_write(path: &Path) -> bool {
     }
 }
 
+/// Returns the bytes that this user may still write to the file system of `path`.
+pub fn free_bytes(path: &Path) -> Option<u64> {
+    rustix::fs::statvfs(path).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Starts writing a range to the disk, so that the final sync of a large file has little left to do. It is only a hint.
+pub fn start_writeback(file: &std::fs::File, offset: u64, length: usize) {
+    #[cfg(target_os = "linux")]
+    let _ = rustix::fs::fadvise(
+        file,
+        offset,
+        std::num::NonZero::new(length as u64),
+        rustix::fs::Advice::DontNeed,
+    );
+    #[cfg(not(target_os = "linux"))]
+    let _ = (file, offset, length);
+}
+
 #[cfg(all(test, unix))]
 mod tests {
     use super::*;

@@ -193,6 +193,11 @@ impl<M: Machine> Loop<M> {
         &mut self.machine
     }
 
+    /// The machine with the committed rows, for a question that fills its caches.
+    pub fn machine_and_view(&mut self) -> (&mut M, View<'_>) {
+        (&mut self.machine, self.store.view())
+    }
+
     /// The committed rows.
     pub fn view(&self) -> View<'_> {
         self.store.view()

@@ -96,6 +96,8 @@ pub(crate) struct Read {
     pub(crate) part: Option<Count<0, 99, 0>>,
     pub(crate) offset: Option<Count<0, 16_777_216, 0>>,
     pub(crate) cursor: Option<Str<1, 128>>,
+    #[serde(default)]
+    pub(crate) save: bool,
 }
 
 #[derive(Debug, Deserialize)]

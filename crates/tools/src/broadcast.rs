@@ -32,11 +32,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         {
             return Err(ToolError::field(field, "not with a group"));
         }
-        let parts = self.parts(
-            Some(Part::text(asked.text.into_string())),
-            asked.files.as_deref(),
-            "files",
-        )?;
+        let (parts, _) = self
+            .parts(
+                Some(Part::text(asked.text.into_string())),
+                asked.files.as_deref(),
+                "files",
+                &Default::default(),
+            )
+            .await?;
         let key = asked.key.map_or_else(|| self.derived_key(call, arguments), Ok)?;
         let members =
             self.ask::<GroupResolve>(&Resolve { key: session.key.clone(), to }).await?.members;

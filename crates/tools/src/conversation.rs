@@ -190,6 +190,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("from".into(), Value::Object(from));
         shown.insert("author".into(), author_of(line).as_str().into());
         put(&mut shown, "thread", line.thread.as_ref().map(|id| id.as_str()));
+        let file = |file: &messaging_core::file::StoredFile| json!({"name": self.fenced(file.name.as_untrusted(), line.person.as_str(), FenceKind::Name), "bytes": file.size});
+        put(
+            &mut shown,
+            "files",
+            (!line.files.is_empty()).then(|| Value::from_iter(line.files.iter().map(file))),
+        );
         put(&mut shown, "notice", line.notice.map(|_| true));
         put(&mut shown, "state", line.state.map(|state| json!(state)));
         put(&mut shown, "code", line.code.map(|code| code.as_str()));

@@ -16,6 +16,7 @@ mod compact;
 mod contacts;
 mod conversation;
 mod fault;
+mod files;
 mod guard;
 mod inbox;
 pub mod link;

@@ -4,11 +4,12 @@
 use std::future::Future;
 
 use messaging_core::code::Code;
-use messaging_core::ids::{PersonId, SessionAddress, SessionName};
+use messaging_core::file::StoredFile;
+use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::worker::PROMPT_BYTES;
 use messaging_ipc::scalars::{Printable, SessionKey, Str};
-use messaging_ipc::shapes::{Worker, WorkerScope};
+use messaging_ipc::shapes::{A2aObject, Worker, WorkerScope};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -68,6 +69,17 @@ pub struct SpawnRequest {
     pub key: Option<Printable<1, 128>>,
 }
 
+/// A file of a tool call.
+#[derive(Clone, Debug)]
+pub struct Attachment {
+    /// A plain file name.
+    pub name: String,
+    /// Its media type.
+    pub media_type: Option<String>,
+    /// Its bytes, or else the path of a file that is too large to be read into memory.
+    pub content: Result<Vec<u8>, String>,
+}
+
 /// The way to the daemon. It connects, registers and reconnects by itself; the tools only call.
 pub trait AgentLink: Send + Sync {
     /// The registered session.
@@ -86,6 +98,48 @@ pub trait AgentLink: Send + Sync {
     /// Errors: why the file may not or cannot be read.
     fn file(&self, _path: &str) -> Result<Vec<u8>, LinkError> {
         Err(LinkError::new(Code::Forbidden, "this client does not attach files by path"))
+    }
+
+    /// Stores files that travel apart from their message, all or none. By default this is refused.
+    ///
+    /// Errors: why one of them was not stored.
+    fn store(
+        &self,
+        _files: Vec<Attachment>,
+        _upload: bool,
+    ) -> impl Future<Output = Result<Vec<StoredFile>, LinkError>> + Send {
+        async {
+            Err(LinkError::new(
+                Code::TooLarge,
+                "this client sends only 383 KiB of files, and only to agents",
+            ))
+        }
+    }
+
+    /// Deletes stored files whose message was refused.
+    fn discard(&self, _files: Vec<StoredFile>) -> impl Future<Output = ()> + Send {
+        async {}
+    }
+
+    /// Waits a short while for the upload of stored files. Returns the reason if it is still going on.
+    ///
+    /// Errors: the upload has failed for good.
+    fn await_uploads(
+        &self,
+        _files: Vec<StoredFile>,
+    ) -> impl Future<Output = Result<Option<String>, LinkError>> + Send {
+        async { Ok(None) }
+    }
+
+    /// Saves the files of the item `id`, and returns their paths. By default this is refused.
+    ///
+    /// Errors: why they were not saved.
+    fn save(
+        &self,
+        _id: Ulid,
+        _parts: A2aObject,
+    ) -> impl Future<Output = Result<Vec<String>, LinkError>> + Send {
+        async { Err(LinkError::new(Code::Forbidden, "this client does not save files")) }
     }
 
     /// Whether the agent has the tools for workers. By default it has not.

@@ -2,6 +2,7 @@
 //! Spec: §11 "Authors"
 
 use messaging_core::b64;
+use messaging_core::file::StoredFile;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::peer_text::{Lineage, fence_with};
 use messaging_core::random::Random;
@@ -141,7 +142,15 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             None => self.text(text, section.author, section.from, kind),
             lineage => fence_with(text, section.from, kind, lineage, &mut *self.rng()),
         };
-        let body = body(content);
+        let body = match StoredFile::of_part(members) {
+            Some(file) => Body {
+                kind: "file",
+                member: "content",
+                text: "".into(),
+                bytes: usize::try_from(file.size).ok(),
+            },
+            None => body(content),
+        };
         let mut part = Map::new();
         part.insert("author".into(), section.author.as_str().into());
         part.insert("type".into(), body.kind.into());

@@ -82,10 +82,16 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                     ));
                 }
                 let id = self.resolve("id", reference, &session.key, true).await?;
+                if asked.save {
+                    return self.save(session, id).await;
+                }
                 let start = spot(&asked)?;
                 self.read_id(session, &id, start).await
             }
             (None, Some(with)) => {
+                if asked.save {
+                    return Err(ToolError::field("id", "required by save"));
+                }
                 if paged {
                     return Err(ToolError::field("id", "required by part, offset and cursor"));
                 }
@@ -185,7 +191,16 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             beside: Map::new(),
         };
         let filled = self.fill(&[section], start, &mut room);
-        let lengths: Vec<usize> = message.parts().map(|(content, _)| length(content)).collect();
+        let lengths: Vec<usize> = message
+            .parts()
+            .map(|(content, part)| {
+                if messaging_core::file::StoredFile::of_part(part).is_some() {
+                    0
+                } else {
+                    length(content)
+                }
+            })
+            .collect();
         let whole = {
             let mut state = self.state();
             let stop = filled.next.unwrap_or(Spot { section: 1, ..Spot::default() });

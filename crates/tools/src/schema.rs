@@ -160,7 +160,7 @@ pub const TOOLS: [Tool; 8] = [
     Tool {
         name: "messaging_read",
         title: "Read",
-        what: "Reads mail, a task or a delivery status by id, or the conversation with an agent or #channel. To save files, run `messaging read ID --save DIR`.",
+        what: "Reads mail, a task or a delivery status by id, or the conversation with an agent or #channel.",
         read_only: false,
         destructive: false,
         idempotent: true,
@@ -393,6 +393,7 @@ fn read_in() -> Value {
             "part": number_with(0, 99, "with an id: the message part to start at"),
             "offset": number_with(0, 16_777_216, "with an id: the byte offset in that part"),
             "cursor": text(1, 128, "with an id: cursor from the previous call"),
+            "save": { "type": "boolean", "description": "save the id's files in messaging-files/" },
         }),
         &[],
     )

@@ -3,11 +3,9 @@
 
 use messaging_core::asked::Outcome;
 use messaging_core::b64;
-use messaging_core::bounded::List;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::jcs;
-use messaging_core::limits::PARTS_PER_MESSAGE;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_ipc::call::{MsgSend, OutboxStatus, TaskGet};
@@ -22,18 +20,17 @@ use serde_json::{Map, Value, json};
 
 use crate::Tools;
 use crate::address::{Place, Recipients};
-use crate::arguments::{Encoding, File, Outgoing};
+use crate::arguments::Outgoing;
 use crate::fault::ToolError;
+use crate::files::text_only;
 use crate::link::{AgentLink, Session};
 use crate::notes;
 use crate::shown::put;
+use messaging_ipc::params::msg::FileRoute;
 
 /// How long a send waits for the relay's answer, ms.
 const RELAY_ANSWER_MS: u64 = 1_000;
 const POLL_MS: u64 = 10;
-
-/// Parts of a call: at least one, at most as many as a message may have.
-pub(crate) type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub(crate) async fn send(
@@ -74,17 +71,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if asked.request.is_some() && !matches!(place, Place::Own(_)) {
             return Err(ToolError::field("request", "only with to \"me\""));
         }
-        if asked.files.as_ref().is_some_and(|files| !files.is_empty()) && agent.is_none() {
-            return Err(ToolError::field("files", "only to an agent"));
-        }
         if asked.on_behalf_of.is_some() && !asked.ask {
             return Err(ToolError::field("onBehalfOf", "only with ask"));
         }
         self.admit(&place)?;
 
         let text = Part::text(asked.text.into_string());
-        let parts = self.parts(Some(text), asked.files.as_deref(), "files")?;
-        let mut params = SendParams::new(session.key.clone(), target, parts);
+        let mut params = SendParams::new(session.key.clone(), target, text_only(text.clone())?);
         params.kind = asked.ask.then_some(TaskOrMessage::Task);
         params.metadata = reply_metadata(asked.require_reply.filter(|_| agent.is_some()));
         let (key, if_unknown) = match asked.key {
@@ -131,11 +124,21 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let suggested = params.request.is_some();
         let referring = params.reply_to.is_some();
+        let route = FileRoute {
+            key: Some(session.key.clone()),
+            to: Some(params.to.clone()),
+            reply_to: params.reply_to,
+            task_id: params.task_id,
+        };
+        let (parts, stored) =
+            self.parts(Some(text), asked.files.as_deref(), "files", &route).await?;
+        params.parts = parts;
         let sent = self.ask_at::<MsgSend>(&params, &place, referring).await;
         let no_result = || ToolError::new(Code::Internal, "the daemon's answer has no result");
         let result = sent
             .and_then(|sent| sent.results.into_iter().next().ok_or_else(no_result))
-            .map_err(|error| error.if_unknown(&if_unknown, notes::REPEAT_SEND))?;
+            .map_err(|error| error.if_unknown(&if_unknown, notes::REPEAT_SEND));
+        let (result, uploading) = self.settle(stored, result).await?;
         self.remember_sent(result.envelope_id);
         if let Some(id) = params.reply_to.filter(|_| agent.is_some()) {
             self.dealt_with(session, id).await;
@@ -153,6 +156,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let seems_away = result.expect == Some(Expect::Offline) && result.stage == Stage::Accepted;
         let is_cut_off = seems_away && until.is_none() && self.is_cut_off().await;
         let mut shown = self.sent(&result, &place, asked.ask, suggested, is_cut_off);
+        put(&mut shown, "upload", uploading);
         if is_first && let Some(note) = shown.get("note").and_then(Value::as_str) {
             let note = format!("{} {note}", notes::FIRST);
             shown.insert("note".into(), note.into());
@@ -238,37 +242,6 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             Err(error) if error.code == Code::NotFound => Ok(None),
             Err(error) => Err(error),
         }
-    }
-
-    /// A text and files as parts.
-    pub(crate) fn parts(
-        &self,
-        text: Option<Part>,
-        files: Option<&[File]>,
-        field: &str,
-    ) -> Result<Parts, ToolError> {
-        let mut parts: Vec<Part> = text.into_iter().collect();
-        for (at, file) in files.unwrap_or_default().iter().enumerate() {
-            parts.push(self.file_part(file, &format!("{field}[{at}]"))?);
-        }
-        List::new(parts).map_err(|_| ToolError::field(field, "text or files"))
-    }
-
-    fn file_part(&self, file: &File, field: &str) -> Result<Part, ToolError> {
-        let bytes = match (&file.path, &file.content, file.encoding) {
-            (Some(path), None, _) => self.link().file(path).map_err(|error| {
-                ToolError::new(error.code, format!("{field}.path: {}", error.message))
-            })?,
-            (None, Some(content), Encoding::Utf8) => content.clone().into_bytes(),
-            (None, Some(content), Encoding::Base64) => b64::decode_standard(content)
-                .map_err(|_| ToolError::field(&format!("{field}.content"), "standard base64"))?,
-            _ => return Err(ToolError::field(field, "either path, or name and content")),
-        };
-        let name = file.name.as_deref().or_else(|| file.path.as_deref()?.rsplit('/').next());
-        let name = name
-            .filter(|name| Part::is_file_name(name))
-            .ok_or_else(|| ToolError::field(&format!("{field}.name"), "a plain file name"))?;
-        Ok(Part::file(&bytes, name, file.media_type.as_deref()))
     }
 
     /// The same for the same call of the same client, so that a repeated call sends once.

@@ -138,18 +138,29 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let is_unnamed = asked.artifact.as_ref().is_some_and(|artifact| artifact.id.is_none());
         let message = match asked.text {
-            Some(text) => Some(self.parts(Some(Part::text(text.into_string())), None, "text")?),
+            Some(text) => Some(crate::files::text_only(Part::text(text.into_string()))?),
             None => None,
         };
+        let task_id =
+            self.resolve_task("taskId", asked.task_id, &session.key, TaskRole::Executor).await?;
+        let mut stored = Vec::new();
         let artifact = match asked.artifact {
             Some(artifact) => {
                 let text = artifact.text.map(|text| Part::text(text.into_string()));
                 let name = artifact.name.map(|name| Str::new(name.into_string())).transpose();
+                let name = name.map_err(|_| ToolError::field("artifact.name", "too long"))?;
+                let parts;
+                let route = messaging_ipc::params::msg::FileRoute {
+                    task_id: Some(task_id),
+                    ..Default::default()
+                };
+                (parts, stored) =
+                    self.parts(text, artifact.files.as_deref(), "artifact.files", &route).await?;
                 Some(ArtifactParam {
                     artifact_id: artifact.id,
-                    name: name.map_err(|_| ToolError::field("artifact.name", "too long"))?,
+                    name,
                     description: None,
-                    parts: self.parts(text, artifact.files.as_deref(), "artifact.files")?,
+                    parts,
                     metadata: None,
                     extensions: None,
                 })
@@ -158,9 +169,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let params = UpdateParams {
             key: session.key.clone(),
-            task_id: self
-                .resolve_task("taskId", asked.task_id, &session.key, TaskRole::Executor)
-                .await?,
+            task_id,
             state: asked.state.map(|state| state.0),
             message,
             artifact,
@@ -170,7 +179,11 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         };
         let updated = self.ask::<Update>(&params).await;
         let what = "the update may have been sent";
-        let task = updated.map_err(|error| error.if_unknown(what, notes::CHECK_UPDATE))?.task;
+        let task = self
+            .settle(stored, updated.map_err(|error| error.if_unknown(what, notes::CHECK_UPDATE)))
+            .await?
+            .0
+            .task;
         if task.status.state.is_terminal() {
             self.dealt_with(session, task.request_id).await;
         }

@@ -51,6 +51,8 @@ pub(crate) enum Recipient {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
     Mail(Ulid),
+    /// A chat message's files.
+    Line(Ulid),
     /// A task's artifacts.
     Task(Ulid),
 }
@@ -220,7 +222,9 @@ fn conversation(
             let (name, to) =
                 (overview.title(thread), |thread| Recipient::Room { room: room.clone(), thread });
             let reply = message.map(|id| reply(&name, to(Some(id))));
-            return [write(&name, to(None))].into_iter().chain(reply).collect();
+            let has_files = |id: &Ulid| matches!(content, Some(Content::Lines { lines, .. }) if lines.iter().any(|it| it.id == *id && !it.files.is_empty()));
+            let save = message.filter(has_files).map(|id| save(Source::Line(id)));
+            return [write(&name, to(None))].into_iter().chain(reply).chain(save).collect();
         }
     };
     let entries = match content {

@@ -1,7 +1,7 @@
 //! Makes every call to the daemon, beside the loop that draws, and reports the results as updates.
 
 use std::borrow::Cow;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
@@ -31,7 +31,7 @@ use crate::content::{self, Bodies, Content, Hit, Wanted};
 use crate::feed::Feed;
 use crate::names::Names;
 use crate::overview::Overview;
-use crate::run::Save;
+use crate::saver::Saver;
 use crate::words::{self, counted};
 
 /// What the backend tells the screen.
@@ -61,7 +61,7 @@ pub(crate) struct Actor {
     home: PathBuf,
     /// Registers the mailbox that the person writes from.
     mailbox: Register,
-    save: Save,
+    saver: Saver,
     /// The last send that failed, with its idempotency key: it may have gone out, so a retry must use the same key.
     unsent: Option<(Act, String)>,
 }
@@ -133,8 +133,8 @@ impl Backend {
 }
 
 impl Actor {
-    pub(crate) fn new(home: PathBuf, mailbox: Register, save: Save) -> Self {
-        Self { home, mailbox, save, unsent: None }
+    pub(crate) fn new(home: PathBuf, mailbox: Register, saver: Saver) -> Self {
+        Self { home, mailbox, saver, unsent: None }
     }
 
     async fn run(&mut self, client: &Client, act: &Act) -> Result<Update, Failure> {
@@ -192,7 +192,10 @@ impl Actor {
                 let sent = client.call::<call::AgentsCancelTask>(&cancel).await?.sent;
                 if sent { "Cancel sent." } else { "The task had already ended." }.to_owned()
             }
-            Act::Save(source, folder) => self.save(client, *source, folder).await?,
+            Act::Save(source, folder) => {
+                self.saver.start(act.clone(), folder.clone(), Self::parts(client, *source).await?);
+                String::new()
+            }
             Act::Send(to, text) => {
                 let key = match self.unsent.take() {
                     Some((unsent, key)) if unsent == *act => key,
@@ -232,16 +235,23 @@ impl Actor {
         Ok(format!("Stopping {name}."))
     }
 
-    async fn save(&self, client: &Client, source: Source, folder: &str) -> Result<String, Failure> {
+    async fn parts(
+        client: &Client,
+        source: Source,
+    ) -> Result<messaging_ipc::shapes::A2aObject, Failure> {
         let message = match source {
             Source::Mail(id) => {
                 client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message
             }
+            Source::Line(id) => Some(
+                client
+                    .call::<call::ConvLine>(&messaging_ipc::params::conv::OneLine { id })
+                    .await?
+                    .attachments(),
+            ),
             Source::Task(id) => Some(content::task(client, id).await?.results()),
         };
-        let message = message.ok_or(Failure("no copy of this message was kept".into()))?;
-        let names = (self.save)(Path::new(folder), &message).map_err(|why| Failure(why.into()))?;
-        Ok(format!("Saved {} in {folder}.", names.join(", ")))
+        message.ok_or(Failure("no copy of this message was kept".into()))
     }
 
     async fn send(
@@ -260,6 +270,7 @@ impl Actor {
         match to {
             Recipient::Room { room, thread } => {
                 let send = PersonSend {
+                    files: None,
                     conversation: room.clone(),
                     text: checked(Str::new(text), "the message is too long")?,
                     thread: *thread,

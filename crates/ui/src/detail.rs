@@ -265,6 +265,7 @@ impl<'a> Writer<'a> {
         };
         let start = self.head(of.at, &author, of.direction, stage);
         self.quote(of.text.as_untrusted());
+        self.body(&Body::of(&of.attachments()));
         self.document.messages.push((of.id, start..self.document.lines.len()));
     }
 

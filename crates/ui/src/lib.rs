@@ -29,6 +29,7 @@ pub mod names;
 pub mod overview;
 mod pane;
 mod run;
+mod saver;
 #[cfg(test)]
 mod tests;
 pub mod text;

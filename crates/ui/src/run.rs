@@ -18,10 +18,12 @@ use crate::backend::{Actor, Backend};
 use crate::draw;
 use crate::feed::Feed;
 use crate::keyboard::{Input, Keyboard, Mode};
+use crate::saver::Saver;
 use crate::time::Clock;
 
-/// Writes the parts of a message into a folder. Returns the file names, or the reason why nothing was written.
-pub type Save = fn(&Path, &A2aObject) -> Result<Vec<String>, String>;
+/// Writes a message's parts to a folder, reports its progress as text, and returns the names or the reason why not. It may block.
+pub type Save =
+    fn(&Place, &Path, &A2aObject, &mut dyn FnMut(String)) -> Result<Vec<String>, String>;
 
 /// What the interface needs from its program.
 #[derive(Debug)]
@@ -58,8 +60,12 @@ pub async fn run(options: Options) -> io::Result<End> {
     let (want, wanted) = watch::channel(None);
     let (tell, mut updates) = mpsc::unbounded_channel();
     let backend = Backend {
-        feed: Feed::new(options.home.clone(), options.place),
-        actor: Actor::new(options.home, options.mailbox, options.save),
+        feed: Feed::new(options.home.clone(), options.place.clone()),
+        actor: Actor::new(
+            options.home,
+            options.mailbox,
+            Saver { save: options.save, place: options.place, updates: tell.clone() },
+        ),
     };
     let backend = tokio::spawn(backend.serve(queued, wanted, tell));
     let mut keyboard = Keyboard::open(Mode::Screen)?;

@@ -1,5 +1,6 @@
 //! The wording of states and alarms, so that the interface and the commands agree.
 
+use messaging_core::file::{StoredFile, size_text};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::params::consent::Answer;
@@ -80,7 +81,8 @@ pub fn attachments(message: &A2aObject) -> Vec<(usize, Vec<String>)> {
         let what = match content {
             Content::Text(_) => return None,
             Content::Raw(raw) => format!("{} bytes", raw.trim_end_matches('=').len() * 3 / 4),
-            Content::Url(url) => url.to_owned(),
+            Content::Url(url) => StoredFile::of_part(part)
+                .map_or_else(|| url.to_owned(), |file| size_text(file.size)),
             Content::Data(_) => "JSON".to_owned(),
         };
         let named = ["filename", "mediaType"].map(|name| part.get(name).and_then(Value::as_str));

@@ -22,30 +22,45 @@ use crate::log;
 use crate::os::{self, ModeBits};
 use crate::owner::Inbox;
 
-/// A bound socket that is not served yet.
-pub(crate) struct Door {
-    listener: UnixListener,
+/// A bound socket, which is removed when this is dropped.
+pub(crate) struct Listener {
+    socket: UnixListener,
     path: PathBuf,
-    tier: Tier,
+}
+
+/// An IPC socket that is not served yet.
+pub(crate) struct Door {
+    pub(crate) listener: Listener,
+    pub(crate) tier: Tier,
 }
 
 /// Removes a stale socket and binds a new one. The caller holds the home's lock, so whatever
 /// lies there belongs to no living daemon.
 ///
 /// Errors: something other than a socket lies there, or the system refuses.
-pub(crate) fn bind(
-    path: &Path,
-    tier: Tier,
-    mode: ModeBits,
-    group: Option<u32>,
-) -> io::Result<Door> {
+pub(crate) fn bind(path: &Path, mode: ModeBits, group: Option<u32>) -> io::Result<Listener> {
     match os::stat(path)? {
         None => {}
         Some(owner) if owner.is_socket() => std::fs::remove_file(path)?,
         Some(_) => return Err(io::ErrorKind::AlreadyExists.into()),
     }
-    let listener = UnixListener::from_std(os::listen(path, mode, group)?)?;
-    Ok(Door { listener, path: path.to_path_buf(), tier })
+    Ok(Listener {
+        socket: UnixListener::from_std(os::listen(path, mode, group)?)?,
+        path: path.to_path_buf(),
+    })
+}
+
+impl Listener {
+    pub(crate) async fn accept(&self) -> io::Result<UnixStream> {
+        Ok(self.socket.accept().await?.0)
+    }
+}
+
+impl Drop for Listener {
+    fn drop(&mut self) {
+        // A name that stays is removed by the next start.
+        let _ = std::fs::remove_file(&self.path);
+    }
 }
 
 /// What every connection of the daemon shares.
@@ -74,7 +89,7 @@ impl Door {
                 accepted = self.listener.accept() => accepted,
             };
             match accepted {
-                Ok((stream, _)) => self.admit(stream, &room, &mut shared),
+                Ok(stream) => self.admit(stream, &room, &mut shared),
                 Err(_) => {
                     // Out of descriptors, most likely: the next attempt must not spin.
                     log::write(&shared.log, &LogEvent::IpcRefused { reason: "accept" });
@@ -82,8 +97,6 @@ impl Door {
                 }
             }
         }
-        // A name that stays is removed by the next start.
-        let _ = std::fs::remove_file(&self.path);
     }
 
     fn admit(&self, stream: UnixStream, room: &Arc<Semaphore>, shared: &mut Shared) {

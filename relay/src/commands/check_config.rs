@@ -66,6 +66,7 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     if let Some(files) = &config.tls {
         files.load().map_err(StartError::Tls)?;
     }
+    crate::files::Objects::open(&config.files.store).map_err(StartError::Files)?;
     if is_taken(&config.listen)? {
         notes.push("the address is in use, possibly by this relay".to_owned());
     }
@@ -151,6 +152,9 @@ fn name_what_follows(settings: &mut [Setting], config: &Config) {
     };
     if let Ok(id) = config.origin(config.listen.port) {
         tell("relay-id", id.as_str());
+    }
+    if let crate::FileStore::Folder(folder) = &config.files.store {
+        tell("files", &shown(folder.as_os_str()));
     }
     if let Some(files) = &config.tls {
         tell("tls-key", &shown(files.key.as_os_str()));

@@ -1,18 +1,6 @@
 //! Numbers as people read them: sizes, spans of time, counts.
 
-/// A size, in the largest unit that leaves at least 1.
-pub(super) fn bytes(n: u64) -> String {
-    let mut unit = "B";
-    let mut tenths = n.saturating_mul(10);
-    for next in ["KiB", "MiB", "GiB", "TiB"] {
-        if tenths < 10_240 {
-            break;
-        }
-        tenths /= 1024;
-        unit = next;
-    }
-    if unit == "B" { format!("{n} B") } else { format!("{}.{} {unit}", tenths / 10, tenths % 10) }
-}
+pub(super) use messaging_core::file::size_text as bytes;
 
 /// A span of time in its largest unit.
 pub(super) fn span(seconds: u64) -> String {
@@ -43,10 +31,6 @@ mod tests {
 
     #[test]
     fn numbers_are_readable() {
-        assert_eq!(
-            [0, 1023, 1024, 1536, 5 << 20].map(bytes),
-            ["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "5.0 MiB"]
-        );
         assert_eq!([5, 120, 7_200, 172_800].map(span), ["5 s", "2 min", "2 h", "2 days"]);
         assert_eq!([0, 999, 1_000, 1_234_567].map(count), ["0", "999", "1,000", "1,234,567"]);
     }

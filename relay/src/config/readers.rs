@@ -56,7 +56,7 @@ impl<T> Listed<T> {
     }
 }
 
-pub(super) fn at_least_1(text: &str) -> Result<u64, Wrong> {
+pub(crate) fn at_least_1(text: &str) -> Result<u64, Wrong> {
     // The store counts in signed integers.
     match input::value(text).parse::<i64>() {
         Ok(n @ 1..) => Ok(n.unsigned_abs()),

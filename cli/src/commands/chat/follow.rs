@@ -342,6 +342,7 @@ impl Follow {
             None => Err(Fault::new(Code::DaemonUnavailable, "the daemon is not running")),
             Some(link) => {
                 let line = PersonSend {
+                    files: None,
                     conversation: self.room.clone(),
                     text: Str::new(text.clone())
                         .map_err(|_| Fault::new(Code::TooLarge, "the message is too long"))?,

@@ -115,12 +115,19 @@ impl Transcript {
         if of.truncated.is_some() {
             rows.push(screen.paint(Style::Dim, &format!("{}(cut)", " ".repeat(MARGIN.len() - 2))));
         }
+        let margin = " ".repeat(MARGIN.len() - 2);
+        for said in attachments(of) {
+            rows.extend(
+                behind(screen.columns(), &margin, &margin, &said)
+                    .iter()
+                    .map(|row| screen.paint(Style::Dim, row)),
+            );
+        }
         if let Some(refusal) = self.refusal(of) {
             let row = format!("{}{refusal}", " ".repeat(MARGIN.len() - 2));
             rows.push(screen.paint(Style::Bad, &cut(&row, screen.width)));
         }
         if let Some(advice) = self.advice(screen, of) {
-            let margin = " ".repeat(MARGIN.len() - 2);
             let said = behind(screen.columns(), &margin, &margin, &advice);
             rows.extend(said.iter().map(|row| screen.paint(Style::Warn, row)));
         }
@@ -137,7 +144,9 @@ impl Transcript {
             if of.notice.is_some() { "*".to_owned() } else { author(&self.names, of) },
             state.to_owned(),
             of.id.to_string(),
-            line(of.text.as_untrusted()),
+            of.files.iter().fold(line(of.text.as_untrusted()), |text, file| {
+                format!("{text} [attached: {}]", file.describe())
+            }),
         ];
         let row = cells.join("\t") + "\n";
         if header { COLUMNS.to_owned() + &row } else { row }
@@ -203,6 +212,13 @@ const fn state_word(state: LineState) -> &'static str {
         LineState::Delivered => "delivered",
         LineState::Refused => "refused",
     }
+}
+
+/// Names a chat message's files, and the command that saves them.
+fn attachments(of: &ChatLine) -> impl Iterator<Item = String> {
+    let command =
+        (!of.files.is_empty()).then(|| format!("to save: messaging read {} --save DIR", of.id));
+    of.files.iter().map(|file| format!("attached: {}", file.describe())).chain(command)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! A page to look at: every text of somebody else's is escaped, hidden characters are shown, and the page may load and run
 //! nothing.
 
+use messaging_core::file::StoredFile;
 use messaging_core::peer_text::terminal_safe;
 use messaging_ipc::results::archive::{Held, HeldMail};
 use messaging_ipc::shapes::{A2aObject, ChatLine, Content, Direction};
@@ -65,11 +66,12 @@ fn line(names: &Names, line: &ChatLine, time: &str) -> String {
     };
     let agent = line.agent.as_ref().map(|agent| format!("/{agent}")).unwrap_or_default();
     format!(
-        "<article class=\"{class}\"><header><time>{time}</time> {}{} · {}</header><pre>{}</pre></article>\n",
+        "<article class=\"{class}\"><header><time>{time}</time> {}{} · {}</header><pre>{}</pre>{}</article>\n",
         escape(&names.short(&line.person)),
         escape(&agent),
         escape(&names.typed(&line.conversation.to_string())),
         escape(line.text.as_untrusted()),
+        body(&line.attachments()),
     )
 }
 
@@ -85,7 +87,13 @@ fn body(message: &A2aObject) -> String {
                 escape(word("mediaType")),
                 raw.len(),
             ),
-            Content::Url(url) => format!("<p>{}</p>", escape(url)),
+            Content::Url(url) => format!(
+                "<p>{}</p>",
+                escape(
+                    &StoredFile::of_part(part)
+                        .map_or_else(|| url.to_owned(), |file| super::named(&file))
+                )
+            ),
             Content::Data(data) => format!("<pre>{}</pre>", escape(&data.to_string())),
         };
     }

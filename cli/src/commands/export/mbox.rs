@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use messaging_core::b64;
+use messaging_core::file::StoredFile;
 use messaging_core::time::Ms;
 use messaging_ipc::results::archive::{Held, HeldMail};
 use messaging_ipc::shapes::{Content, Direction};
@@ -77,7 +78,13 @@ impl Writer {
                 header("Message-ID", &format!("<{}.line@messaging.invalid>", line.id));
                 header("X-Messaging-Id", line.id.as_str());
                 let bytes = line.text.as_untrusted().as_bytes().to_vec();
-                (line.id, vec![Piece { kind: TEXT.to_owned(), name: None, bytes }])
+                (
+                    line.id,
+                    [Piece { kind: TEXT.to_owned(), name: None, bytes }]
+                        .into_iter()
+                        .chain(line.files.iter().map(named))
+                        .collect(),
+                )
             }
         };
         header("Subject", &subject(&pieces));
@@ -106,9 +113,17 @@ impl Writer {
     }
 }
 
+fn named(file: &StoredFile) -> Piece {
+    Piece { kind: TEXT.to_owned(), name: None, bytes: super::named(file).into_bytes() }
+}
+
 fn pieces(mail: &HeldMail) -> Result<Vec<Piece>, Fault> {
     let mut pieces = Vec::new();
     for (content, part) in mail.message.iter().flat_map(|message| message.parts()) {
+        if let Some(file) = StoredFile::of_part(part) {
+            pieces.push(named(&file));
+            continue;
+        }
         let (default, bytes) = match content {
             Content::Text(text) => (TEXT, text.as_bytes().to_vec()),
             Content::Raw(raw) => (BYTES, b64::decode_standard(raw).map_err(Fault::from)?),

@@ -37,7 +37,7 @@ pub(super) async fn send(
         ));
     }
     let (wanted, mailbox) = (letter.wait, Mailbox::of(context, letter.mailbox.as_ref())?);
-    let draft = letter.draft(context).await?;
+    let (draft, body) = letter.draft(context).await?;
     let mut link = context.connect().await?;
     let key = mailbox.open(&link).await?;
     let found =
@@ -55,6 +55,7 @@ pub(super) async fn send(
     let seed =
         letter.key.clone().unwrap_or_else(|| b64::encode(&random::bytes::<16>(&mut SystemRandom)));
     let context_id = draft.context_id.clone().map_or_else(|| derived(&seed, key.as_str()), Ok)?;
+    let (parts, _) = body.store(context, &link, &msg::FileRoute::default()).await?;
     let mut outcomes = Vec::new();
     for member in &members {
         let address = Target::parse(member.as_str())
@@ -66,7 +67,7 @@ pub(super) async fn send(
                 .as_deref()
                 .map(|key| derived(key, member.as_str()))
                 .transpose()?,
-            ..draft.clone().to(key.clone(), address)
+            ..draft.clone().to(key.clone(), address, parts.clone())
         };
         outcomes.push(send_one(&link, &send, letter.key.as_deref()).await?);
     }

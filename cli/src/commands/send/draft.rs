@@ -2,21 +2,20 @@
 //! Spec: §8.2 "msg.send"
 
 use messaging_core::code::Code;
-use messaging_core::limits::{A2A_ID_CHARS, PARTS_PER_MESSAGE};
+use messaging_core::limits::A2A_ID_CHARS;
 use messaging_ipc::params::msg;
-use messaging_ipc::scalars::{List, Metadata, Printable, SessionKey, Target};
-use messaging_ipc::shapes::{Part, REPLY_EXTENSION};
+use messaging_ipc::scalars::{Metadata, Printable, SessionKey, Target};
+use messaging_ipc::shapes::REPLY_EXTENSION;
 use serde_json::json;
 
-use super::{Letter, check_files, printable};
-use crate::body;
+use super::{Letter, printable};
+use crate::body::{Body, Parts};
 use crate::context::Context;
 use crate::fault::Fault;
 
-/// The checked contents of a letter to an agent.
+/// The checked options of a letter to an agent.
 #[derive(Clone, Debug)]
 pub(super) struct Draft {
-    parts: List<Part, 1, PARTS_PER_MESSAGE>,
     pub(super) context_id: Option<Printable<1, A2A_ID_CHARS>>,
     idempotency_key: Option<Printable<1, 128>>,
     metadata: Option<Metadata>,
@@ -25,15 +24,14 @@ pub(super) struct Draft {
 
 impl Letter {
     /// Checks the options, and reads the text and the files.
-    pub(super) async fn draft(&self, context: &Context) -> Result<Draft, Fault> {
-        check_files(&self.file)?;
+    pub(super) async fn draft(&self, context: &Context) -> Result<(Draft, Body), Fault> {
         let required = (self.require_reply || self.is_question).then_some(self.require_reply);
         let metadata = required.map(|required| {
             let member = (REPLY_EXTENSION.to_owned(), json!({"required": required}));
             Metadata::parse([member].into_iter().collect())
                 .map_err(|rule| Fault::new(Code::Internal, rule.0))
         });
-        Ok(Draft {
+        let draft = Draft {
             context_id: self
                 .context
                 .as_deref()
@@ -46,15 +44,15 @@ impl Letter {
                 .transpose()?,
             metadata: metadata.transpose()?,
             wake: self.no_wake.then_some(false),
-            parts: List::new(body::parts(context, self.text.clone(), &self.file).await?)?,
-        })
+        };
+        Ok((draft, Body::read(context, self.text.clone(), &self.file).await?))
     }
 }
 
 impl Draft {
     /// Returns the call that sends it from the session `key`.
-    pub(super) fn to(self, key: SessionKey, to: Target) -> msg::Send {
-        let Self { parts, context_id, idempotency_key, metadata, wake } = self;
+    pub(super) fn to(self, key: SessionKey, to: Target, parts: Parts) -> msg::Send {
+        let Self { context_id, idempotency_key, metadata, wake } = self;
         msg::Send { context_id, idempotency_key, metadata, wake, ..msg::Send::new(key, to, parts) }
     }
 }

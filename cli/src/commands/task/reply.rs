@@ -9,7 +9,7 @@ use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::msg;
 use messaging_ipc::params::task::Get;
-use messaging_ipc::scalars::{List, Target};
+use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::TaskRole;
 
 use crate::body;
@@ -49,8 +49,7 @@ pub(crate) struct Reply {
 
 impl Reply {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        send::check_files(&self.file)?;
-        let parts = List::new(body::parts(context, self.text, &self.file).await?)?;
+        let body = body::Body::read(context, self.text, &self.file).await?;
         let link = context.connect().await?;
         let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
         let id = self.id.task(&link, &key).await?;
@@ -59,10 +58,13 @@ impl Reply {
         let nobody = || Fault::new(Code::Internal, "the daemon did not report the task's agent");
         let address = peer.address.ok_or_else(nobody)?;
         let to = Target::parse(address.as_str()).map_err(|_| nobody())?;
+        let (parts, stored) = body
+            .store(context, &link, &msg::FileRoute { task_id: Some(id), ..Default::default() })
+            .await?;
         let send = msg::Send { task_id: Some(id), ..msg::Send::new(key, to, parts) };
         let sent = link.call::<call::MsgSend>(&send).await;
-        let result =
-            send::one(sent.map_err(|fault| send::if_unknown(fault, None, send::CHECK_SENT))?)?;
+        let sent = sent.map_err(|fault| send::if_unknown(fault, None, send::CHECK_SENT));
+        let result = send::one(crate::files::settle(context, stored, sent).await?)?;
         let to = Names::of(&link, &result.to).await.typed(&result.to);
         Ok(send::report(&result, &to, Exit::Done, false))
     }

@@ -19,7 +19,7 @@ use messaging_ipc::shapes::{
 use messaging_ui::words::artifact_name;
 
 use super::list::word;
-use crate::commands::read::{attachments, save};
+use crate::commands::read::attachments;
 use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -73,7 +73,7 @@ impl Show {
         let names = Names::of(&link, &found).await;
         let mut report = report(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
-            for name in save::save(folder, &found.task.results())? {
+            for name in crate::files::save(context, folder, &found.task.results()).await? {
                 report.text += &format!("saved {}\n", line(&name));
             }
         }

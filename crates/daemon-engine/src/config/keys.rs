@@ -28,6 +28,8 @@ pub(super) const KEYS: &[&str] = &[
     "local.perMinute",
     "local.pairLimit",
     "workers.max",
+    "files.maxBytes",
+    "files.localBytes",
     "judge.argv",
     "judge.mode",
     "judge.fail",

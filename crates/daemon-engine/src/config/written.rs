@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::code::Failure;
+use messaging_core::file;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
@@ -30,6 +31,7 @@ pub(super) struct Written {
     outbound: RawOutbound,
     local: RawLocal,
     workers: RawWorkers,
+    files: RawFiles,
     judge: Option<RawJudge>,
     notify: Notify,
     retention: RawRetention,
@@ -69,6 +71,13 @@ struct RawWake {
 struct RawOutbound {
     refuse_secrets: Option<bool>,
     causal_limit: Option<u64>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "camelCase", default)]
+struct RawFiles {
+    max_bytes: Option<u64>,
+    local_bytes: Option<u64>,
 }
 
 #[derive(Deserialize, Default)]
@@ -169,6 +178,15 @@ impl Written {
             refuse_secrets: self.outbound.refuse_secrets.unwrap_or(defaults.refuse_secrets),
             causal_limit: cap(self.outbound.causal_limit, 200, 100_000, "outbound.causalLimit")?,
             max_workers: within(self.workers.max, 16, 0, 100, "workers.max")?.into(),
+            max_file_bytes: cap(
+                self.files.max_bytes,
+                file::DEFAULT_MAX_BYTES,
+                file::MAX_BYTES,
+                "files.maxBytes",
+            )?
+            .unwrap_or(file::MAX_BYTES),
+            local_file_bytes: cap(self.files.local_bytes, 20 << 30, u64::MAX, "files.localBytes")?
+                .unwrap_or(u64::MAX),
             judge: self.judge.map(RawJudge::settle).transpose()?,
             notify: self.notify.settle()?,
             local: LocalLimits {

@@ -4,7 +4,9 @@
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_ipc::event::Event;
 use messaging_ipc::line::LINE_BYTES;
-use messaging_ipc::params::conv::{ListConversations, MarkRead, PageCursor, Read, Subscribe};
+use messaging_ipc::params::conv::{
+    ListConversations, MarkRead, OneLine, PageCursor, Read, Subscribe,
+};
 use messaging_ipc::results::conv::{ConvPage, ConvSubscribed, Conversations, ReadState};
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{ChatLine, ConversationView};
@@ -33,6 +35,19 @@ pub(super) fn read(
         Conversation::Agent { person, agent } => with_agent(cx, call, &params, (person, agent)),
         Conversation::Room(room) => lines_of(engine, cx, room, &params),
     }
+}
+
+/// One chat message, by its id.
+pub(super) fn line(
+    _: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: OneLine,
+) -> Handled<ChatLine> {
+    let missing = || super::not_found("no such chat message");
+    let row = lines::get(cx.tx, &params.id)?.ok_or_else(missing)?;
+    let room = Names::default().room(cx.tx, &row.room)?.ok_or_else(missing)?;
+    Ok(Answer::Now(chats::line(row, room)))
 }
 
 /// What the session exchanged with another agent.

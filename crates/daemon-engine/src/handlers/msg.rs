@@ -3,6 +3,7 @@
 
 mod answered;
 mod draft;
+mod file_route;
 mod line;
 mod request;
 
@@ -37,6 +38,7 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 use answered::Answered;
 use draft::Draft;
 
+pub(super) use file_route::route_files;
 pub(super) use line::check_size;
 
 /// Sends one message.
@@ -318,7 +320,7 @@ fn asked(params: &Send, kind: TaskOrMessage) -> Value {
     let mut asked = Map::new();
     asked.insert("to".into(), params.to.to_string().into());
     asked.insert("kind".into(), json!(kind));
-    asked.insert("parts".into(), json!(params.parts));
+    asked.insert("parts".into(), messaging_core::file::by_content(json!(params.parts)));
     for (name, id) in [("taskId", &params.task_id), ("replyTo", &params.reply_to)] {
         if let Some(id) = id {
             asked.insert(name.into(), id.as_str().into());

@@ -6,11 +6,12 @@ use messaging_ipc::params::daemon::Attached;
 use messaging_ipc::results::Done;
 use messaging_ipc::results::conv::LineSent;
 use messaging_ipc::scalars::Room;
+use messaging_ipc::shapes::Part;
 use serde_json::json;
 
 use super::msg::check_size;
 use super::repeat::Repeat;
-use super::{Answer, Call, Handled, conv};
+use super::{Answer, Call, Handled, conv, field};
 use crate::clients::causal_budget;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
@@ -30,12 +31,19 @@ pub(super) fn send(
     let text = params.text.as_str();
     check_size(text)?;
     call.refuse_secrets(cx)?;
-    let asked = json!({ "room": params.conversation, "thread": thread, "text": text });
+    let files = params.files.as_ref().map_or(&[][..], |files| files);
+    if !files
+        .iter()
+        .all(|file| messaging_core::json::decode::<Part>(&file.to_part().into()).is_ok())
+    {
+        return Err(field("files", "a plain file name, and a media type of 1 to 127 characters"));
+    }
+    let draft = Draft { room: &key, text, files, thread, agent: None, asks: false };
+    let asked = json!({ "room": params.conversation, "thread": thread, "text": draft.content() });
     let repeat = Repeat::new("person", params.client_id.as_ref(), "clientId", &asked)?;
     if let Some(first) = repeat.first(cx)? {
         return Ok(Answer::Now(first));
     }
-    let draft = Draft { room: &key, text, thread, agent: None, asks: false };
     let row = chats::write(engine, cx, &draft)?;
     let own = engine.own().map(|(_, person)| Room::Dm(person));
     if own.as_ref() == Some(&params.conversation) {

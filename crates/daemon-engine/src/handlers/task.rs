@@ -3,6 +3,7 @@
 
 use messaging_core::b64;
 use messaging_core::code::Code;
+use messaging_core::file::with_note;
 use messaging_core::ids::Ulid;
 use messaging_ipc::params::task::{
     ArtifactParam, Cancel, CancelAny, Get, GetAny, ListAll, ListTasks, Update,
@@ -150,7 +151,8 @@ pub(super) fn update(
     }
     executor::check(&row, params.state, params.artifact.is_some())?;
     call.refuse_secrets(cx)?;
-    let state = params.state.map(|state| (state, params.message.map(|parts| json!(parts))));
+    let state =
+        params.state.map(|state| (state, params.message.map(|parts| with_note(json!(parts)))));
     let artifact = params.artifact.map(|artifact| Artifact {
         value: self::artifact(cx, artifact),
         append: params.append,
@@ -206,7 +208,7 @@ fn artifact(cx: &mut Ctx<'_, '_>, params: ArtifactParam) -> Value {
     if let Some(description) = &params.description {
         artifact.insert("description".into(), description.as_str().into());
     }
-    artifact.insert("parts".into(), json!(params.parts));
+    artifact.insert("parts".into(), with_note(json!(params.parts)));
     if let Some(metadata) = params.metadata {
         artifact.insert("metadata".into(), Value::Object(metadata.into_members()));
     }

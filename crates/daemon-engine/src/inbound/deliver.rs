@@ -491,6 +491,9 @@ fn kind(payload: &MessagePayload) -> ItemKind {
 }
 
 fn attachments(message: &Message) -> u64 {
-    let texts = message.texts().count();
-    message.parts.len().saturating_sub(texts) as u64
+    message
+        .parts
+        .iter()
+        .filter(|part| !matches!(part.content, messaging_core::a2a::Content::Text(_)))
+        .count() as u64
 }

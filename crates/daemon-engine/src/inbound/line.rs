@@ -6,6 +6,7 @@ use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, Decision};
 use messaging_core::conv::{ChannelConv, ChannelOp};
 use messaging_core::envelope::Envelope;
+use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::limits::CHAT_CHARS;
@@ -98,6 +99,9 @@ fn line_of(
         direction: direction(own, &envelope.from.person, &room, agent.is_some()),
         truncated: cut.len() < text.len(),
         text: cut.to_owned(),
+        files: StoredFile::all_in(&serde_json::json!(payload.message.parts))
+            .take(FILES_PER_LINE)
+            .collect(),
         room,
         person: envelope.from.person.clone(),
         device: sender.machine,

@@ -12,6 +12,7 @@ mod pace;
 mod post;
 mod view;
 
+use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::event::{ConvChange, Event};
@@ -33,7 +34,7 @@ pub(crate) use delivery::{advance, expire, explain, gone, put_off, receipt};
 pub(crate) use fold::fold;
 pub(crate) use naming::name;
 pub(crate) use pace::Pace;
-pub(crate) use post::{Draft, write};
+pub(crate) use post::{Draft, machines, write};
 pub(crate) use view::{Names, addressees, conversation, conversations, find, known, line, unread};
 
 /// A line before it has its place.
@@ -46,6 +47,7 @@ pub(crate) struct NewLine {
     pub(crate) agent: Option<SessionName>,
     pub(crate) direction: Direction,
     pub(crate) text: String,
+    pub(crate) files: Vec<StoredFile>,
     pub(crate) thread: Option<Ulid>,
     /// Whether the daemon wrote it.
     pub(crate) notice: bool,
@@ -76,6 +78,7 @@ pub(crate) fn file(
         agent: new.agent,
         direction: new.direction,
         text: new.text,
+        files: new.files,
         thread: new.thread,
         notice: new.notice,
         truncated: new.truncated,

@@ -7,6 +7,7 @@ mod end;
 mod pages;
 mod search;
 
+use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::{Direction, LineState};
@@ -35,6 +36,7 @@ pub(crate) struct LineRow {
     pub(crate) agent: Option<SessionName>,
     pub(crate) direction: Direction,
     pub(crate) text: String,
+    pub(crate) files: Vec<StoredFile>,
     /// The first line of its thread.
     pub(crate) thread: Option<Ulid>,
     /// The daemon wrote it.
@@ -47,7 +49,7 @@ pub(crate) struct LineRow {
 }
 
 const COLUMNS: &str = "id, seq, change_seq, room_kind, room_id, person, device, label, agent, direction, text, thread,
-  notice, truncated, state, refused, at, filed_at";
+  notice, truncated, state, refused, at, filed_at, files";
 
 fn read(row: &Row<'_>) -> Read<LineRow> {
     let mut c = Columns::of(row);
@@ -69,6 +71,7 @@ fn read(row: &Row<'_>) -> Read<LineRow> {
         refused: c.json_or_none()?.unwrap_or_default(),
         at: c.ms()?,
         filed_at: c.ms()?,
+        files: c.json_or_none()?.unwrap_or_default(),
     })
 }
 
@@ -81,11 +84,11 @@ pub(crate) fn next_seq(tx: &mut Tx<'_>) -> Result<u64, StoreError> {
 
 /// Adds a line, which is found by `fold`.
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
-    let fold = search::indexed(fold);
+    let (fold, files) = (search::indexed(fold), list_text(&row.files)?);
     tx.execute(
         "INSERT INTO lines (id, seq, change_seq, room_kind, room_id, person, device, label, agent, direction, text,
-           thread, notice, truncated, state, refused, at, filed_at, fold, bytes)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20)",
+           thread, notice, truncated, state, refused, at, filed_at, fold, bytes, files)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21)",
         params![
             row.id.as_str(),
             stored(row.seq),
@@ -102,11 +105,12 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), S
             row.notice,
             row.truncated,
             row.state.map(state_word),
-            refused_text(&row.refused)?,
+            list_text(&row.refused)?,
             row.at.as_i64(),
             row.filed_at.as_i64(),
             fold,
-            stored(row.text.len() as u64)
+            stored((row.text.len() + files.as_ref().map_or(0, String::len)) as u64),
+            files
         ],
     )?;
     tx.execute(
@@ -128,7 +132,7 @@ pub(crate) fn set_state(tx: &mut Tx<'_>, row: &LineRow) -> Result<(), StoreError
         params![
             row.id.as_str(),
             row.state.map(state_word),
-            refused_text(&row.refused)?,
+            list_text(&row.refused)?,
             stored(row.change_seq)
         ],
     )?;
@@ -162,11 +166,10 @@ pub(crate) fn set_text(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(),
     Ok(())
 }
 
-fn refused_text(refused: &[PersonId]) -> Result<Option<String>, StoreError> {
-    if refused.is_empty() {
-        return Ok(None);
-    }
-    serde_json::to_string(refused).map(Some).map_err(|_| StoreError::Other)
+fn list_text(list: &[impl serde::Serialize]) -> Result<Option<String>, StoreError> {
+    (!list.is_empty())
+        .then(|| serde_json::to_string(list).map_err(|_| StoreError::Other))
+        .transpose()
 }
 
 fn direction_word(direction: Direction) -> &'static str {

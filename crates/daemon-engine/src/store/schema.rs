@@ -52,7 +52,7 @@ const SCHEMA_3: Growth = Growth {
     ],
 };
 
-/// Adds workers, guests, the tree of sessions, groups, notes, an item's relation and flags, the judge's questions, and the
+/// Adds workers, guests, the tree of sessions, groups, notes, a chat message's files, an item's relation and flags, the judge's questions, and the
 /// indexes of agents' conversations.
 const SCHEMA_4: Growth = Growth {
     schema: 4,
@@ -70,6 +70,7 @@ const SCHEMA_4: Growth = Growth {
                session_id INTEGER NOT NULL, name TEXT NOT NULL, PRIMARY KEY (session_id, name)
              ) STRICT, WITHOUT ROWID",
         ),
+        Step::Column { table: "lines", name: "files", decl: "TEXT" },
         Step::Column { table: "inbox", name: "flags", decl: "TEXT" },
         Step::Column { table: "held", name: "judged_in", decl: "TEXT" },
         Step::Create(

@@ -135,6 +135,7 @@ fn filed_in(
 ) -> Result<(), StoreError> {
     let seq = rows::next_seq(tx)?;
     let row = LineRow {
+        files: Vec::new(),
         id: id(n),
         seq,
         change_seq: seq,

@@ -225,6 +225,13 @@ pub enum In {
         /// The worker's task.
         task: Ulid,
     },
+    /// A stored file will never reach the relay, although its message may have been sent.
+    UploadFailed {
+        /// The file.
+        id: messaging_core::file::FileId,
+        /// The cause, in our own words.
+        why: String,
+    },
     /// A request to the account service has ended.
     Answered {
         /// Which.

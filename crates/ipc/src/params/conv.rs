@@ -1,6 +1,7 @@
 //! `conv.*`, `search` and `person.send`: the person's conversations.
 //! Spec: §8.2
 
+use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::ids::Ulid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -142,6 +143,9 @@ pub struct PersonSend {
     pub conversation: Room,
     /// What. More than a chat line may hold is `too_large`, which the handler says, so the bound here is the request's.
     pub text: Str<1, LINE_BYTES>,
+    /// Files that were stored through `files.sock`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub files: Option<crate::scalars::List<StoredFile, 0, FILES_PER_LINE>>,
     /// A line of the thread it belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<Ulid>,
@@ -151,6 +155,16 @@ pub struct PersonSend {
 }
 
 impl Params for PersonSend {}
+
+/// Names a chat message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OneLine {
+    /// Its id.
+    pub id: Ulid,
+}
+
+impl Params for OneLine {}
 
 #[cfg(test)]
 mod tests {

@@ -104,3 +104,27 @@ pub struct ContactWish {
 }
 
 keyed!(Send);
+
+/// The recipient of a message whose files are about to be stored: a task's other party, or else `to`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct FileRoute {
+    /// The sending session, which `replyTo` needs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<SessionKey>,
+    /// As in `msg.send`. Without it and a task, the recipients are on this device.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<Target>,
+    /// As in `msg.send`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<Ulid>,
+    /// The task of a follow-up or an artifact.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task_id: Option<Ulid>,
+}
+
+impl super::Params for FileRoute {
+    fn key(&self) -> Option<&SessionKey> {
+        self.key.as_ref()
+    }
+}

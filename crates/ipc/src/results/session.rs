@@ -56,3 +56,10 @@ pub struct Sent {
     /// One.
     pub results: Vec<SendResult>,
 }
+
+/// Where the files of a message have to go.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Routed {
+    /// Whether a recipient is on another device.
+    pub upload: bool,
+}

@@ -2,6 +2,7 @@
 //! Spec: §8.2, §6.1
 
 use messaging_core::b64;
+use messaging_core::file::{self, StoredFile};
 use messaging_core::task::TaskState;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
@@ -46,6 +47,17 @@ impl Part {
             members.insert("mediaType".to_owned(), Value::String(media_type.to_owned()));
         }
         Self(members)
+    }
+
+    /// The part of a stored file.
+    pub fn stored(file: &StoredFile) -> Self {
+        Self(file.to_part())
+    }
+
+    /// Whether these parts leave a message room for its other members.
+    pub fn fit_inline(parts: &[Self]) -> bool {
+        serde_json::to_vec(parts)
+            .is_ok_and(|bytes| bytes.len() <= messaging_core::limits::PLAINTEXT_BYTES - 1_024)
     }
 
     /// Whether `name` may be a `filename`: 1 to 255 units, no `/`, `\` or control character, and neither `.` nor `..`.
@@ -203,10 +215,24 @@ impl A2aObject {
         &self.0
     }
 
-    /// Its parts in order: what each carries, and its members. Anything in `parts` that is no part is skipped.
+    /// Its parts in order: what each carries, and its members. Anything in `parts` that is no part is skipped, and so is
+    /// a [note about stored files](file::with_note).
     pub fn parts(&self) -> impl Iterator<Item = (Content<'_>, &Map<String, Value>)> {
         let parts = self.0.get("parts").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-        parts.iter().filter_map(Value::as_object).filter_map(|part| Some((content(part)?, part)))
+        let is_note = |part: &Map<String, Value>| {
+            part.contains_key("text")
+                && part.get("metadata").and_then(Value::as_object).is_some_and(file::is_note)
+        };
+        parts
+            .iter()
+            .filter_map(Value::as_object)
+            .filter(move |part| !is_note(part))
+            .filter_map(|part| Some((content(part)?, part)))
+    }
+
+    /// An object that has only parts.
+    pub fn of_parts(parts: impl IntoIterator<Item = Value>) -> Self {
+        Self(Map::from_iter([("parts".to_owned(), parts.into_iter().collect())]))
     }
 
     /// The text parts, joined by line feeds. Untrusted.

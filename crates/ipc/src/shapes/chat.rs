@@ -2,6 +2,7 @@
 //! Spec: §8.2
 
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
@@ -60,6 +61,9 @@ pub struct ChatLine {
     pub direction: Direction,
     /// The text.
     pub text: PeerText,
+    /// The attached files.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<StoredFile>,
     /// The first line of its thread.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub thread: Option<Ulid>,
@@ -81,6 +85,13 @@ pub struct ChatLine {
     /// Why it has not gone to the relay yet; in `conv.read` only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Waiting>,
+}
+
+impl ChatLine {
+    /// Returns its files as the parts of a message.
+    pub fn attachments(&self) -> super::A2aObject {
+        super::A2aObject::of_parts(self.files.iter().map(|file| file.to_part().into()))
+    }
 }
 
 /// A direct conversation or a channel.

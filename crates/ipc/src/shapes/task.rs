@@ -138,8 +138,6 @@ impl TaskRecord {
     /// Returns every part of every artifact, as one message.
     pub fn results(&self) -> A2aObject {
         let parts = self.artifacts.iter().filter_map(|it| it.members().get("parts")?.as_array());
-        A2aObject::new(
-            [("parts".to_owned(), parts.flatten().cloned().collect())].into_iter().collect(),
-        )
+        A2aObject::of_parts(parts.flatten().cloned())
     }
 }

@@ -235,3 +235,17 @@ fn whoever_cannot_sign_in_is_told_why_and_one_next_step() {
     town.directory.issuer.with(|service, _| service.faults.down = true);
     assert_eq!(machine.fails(&["login"]), failure(7, "jelly_unavailable"));
 }
+
+#[test]
+fn a_file_crosses_a_directory_and_goes_when_its_sender_is_erased() {
+    let town = Town::new();
+    let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
+    let (path, bytes) = crate::files::sample(town.folder.path(), "photo.png", 500_000);
+    let id =
+        alice.json(&["send", &person(&bob), "--file", &path])["id"].as_str().unwrap().to_owned();
+    assert_eq!(crate::files::saved(&bob, &id, "photo.png"), bytes);
+    assert_eq!(town.signing("alice", &alice, &["erase", "--yes-erase-my-account"]).status, 0);
+    wait("no files", || {
+        crate::files::names(&town.folder.path().join("relay.db-files")).is_empty().then_some(())
+    });
+}

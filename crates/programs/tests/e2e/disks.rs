@@ -14,14 +14,14 @@ use serde_json::json;
 use crate::harness::{Agent, House, Machine, wait};
 
 /// A file system of its own, unmounted with its value.
-struct Disk {
+pub(crate) struct Disk {
     at: PathBuf,
     image: Option<PathBuf>,
 }
 
 impl Disk {
     /// One in memory. `None` where this user may not mount.
-    fn in_memory(at: &Path, size: &str) -> Option<Self> {
+    pub(crate) fn in_memory(at: &Path, size: &str) -> Option<Self> {
         fs::create_dir(at).unwrap();
         let options = format!("size={size},mode=700");
         let at = at.to_owned();

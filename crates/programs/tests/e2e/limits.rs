@@ -154,18 +154,13 @@ fn the_longest_text_of_a_command() {
         assert_eq!(alice.fed(text.as_bytes(), &["send", "bob/api@desk", "-"]).failure(), too_large);
     }
     let file = house.path().join("file");
-    for (bytes, taken) in [(PLAINTEXT_BYTES + 1, false), (PLAINTEXT_BYTES, false), (390_000, true)]
-    {
+    // A file that does not fit into the message is stored beside it.
+    for bytes in [PLAINTEXT_BYTES + 1, PLAINTEXT_BYTES, 390_000] {
         std::fs::write(&file, vec![0; bytes]).unwrap();
-        let ran = alice.run(&["send", "bob/api@desk", "--file", file.to_str().unwrap()]);
-        if taken {
-            assert_eq!(ran.status, 0, "{ran:?}");
-        } else {
-            assert_eq!(ran.failure(), too_large, "{bytes}");
-        }
+        alice.ok(&["send", "bob/api@desk", "--file", file.to_str().unwrap()]);
     }
     alice.ok(&["send", "bob/api@desk", "after"]);
-    assert_eq!(api.holds(2), ["", "after"]);
+    assert_eq!(api.holds(4).last().unwrap(), "after");
 }
 
 #[test]

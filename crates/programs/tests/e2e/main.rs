@@ -17,6 +17,7 @@ mod delegation;
 mod directory;
 #[cfg(target_os = "linux")]
 mod disks;
+mod files;
 mod groups;
 mod harness;
 mod homes;

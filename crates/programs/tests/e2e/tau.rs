@@ -8,7 +8,7 @@ use messaging_core::testing::SeededRandom;
 use messaging_testkit::programs::{Process, Spine, Terminal};
 use serde_json::{Value, json};
 
-use crate::harness::{House, Machine, Ran, command, executable, failure, run, wait};
+use crate::harness::{House, Machine, Ran, command, executable, run, wait};
 use crate::shells::Harness;
 
 const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
@@ -323,10 +323,7 @@ fn what_must_not_leave_is_refused() {
     assert!(ada.messages("out").is_empty());
     let plain = house.machine("plain");
     assert_eq!(plain.json(&["tau", "status"])["configured"], false);
-    assert_eq!(
-        plain.fails(&["tau", "contacts"]),
-        failure(plain.run(&["tau", "log"]).status, "no_identity")
-    );
+    assert_eq!(plain.fails(&["tau", "contacts"]).1, "no_identity");
 }
 
 #[test]

@@ -105,14 +105,19 @@ impl Spine {
 
     /// Connects to it. Errors: what the system says.
     pub fn connect(&self) -> Result<Http, Problem> {
-        let stream = TcpStream::connect(self.address())?;
-        stream.set_read_timeout(Some(PATIENCE))?;
-        stream.set_nodelay(true)?;
-        Ok(Http(BufReader::new(stream), self.address()))
+        Http::connect(&self.address())
     }
 }
 
 impl Http {
+    /// Connects to `host:port`. Errors: what the system says.
+    pub fn connect(address: &str) -> Result<Self, Problem> {
+        let stream = TcpStream::connect(address)?;
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.set_nodelay(true)?;
+        Ok(Self(BufReader::new(stream), address.to_owned()))
+    }
+
     /// Sends a request such as `GET /hub/health` with the hub's token. Errors: the connection's.
     pub fn hub(&mut self, line: &str, body: &str) -> Result<Response, Problem> {
         self.ask(line, &format!("Authorization: Bearer {}\r\n", Spine::TOKEN), body)
@@ -139,8 +144,9 @@ impl Http {
             .parse()?;
         let length =
             headers.iter().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-        let mut text = String::new();
-        self.0.by_ref().take(length.unwrap_or(0)).read_to_string(&mut text)?;
+        let mut bytes = Vec::new();
+        self.0.by_ref().take(length.unwrap_or(0)).read_to_end(&mut bytes)?;
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         Ok(Response {
             status,
             headers,

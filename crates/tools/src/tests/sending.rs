@@ -161,10 +161,6 @@ fn what_cannot_be_sent_is_refused_before_any_call() {
         (json!({"to": "me", "text": "x", "ask": true}), Code::InvalidRequest),
         (json!({"to": "alice", "text": "x", "ask": true}), Code::InvalidRequest),
         (
-            json!({"to": "#ops", "text": "x", "files": [{"name": "a", "content": "b"}]}),
-            Code::InvalidRequest,
-        ),
-        (
             json!({"to": "bob/api", "text": "x", "request": {"contact": "eve@example.org"}}),
             Code::InvalidRequest,
         ),

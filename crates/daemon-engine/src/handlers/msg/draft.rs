@@ -65,7 +65,7 @@ impl<'a> Draft<'a> {
             message.insert("taskId".into(), task.as_str().into());
         }
         message.insert("role".into(), "ROLE_USER".into());
-        message.insert("parts".into(), json!(params.parts));
+        message.insert("parts".into(), messaging_core::file::with_note(json!(params.parts)));
         if let Some(metadata) = &params.metadata {
             let mut metadata = metadata.members().clone();
             // Provenance is the receiver's word.

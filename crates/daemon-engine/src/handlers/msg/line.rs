@@ -2,6 +2,7 @@
 //! Spec: §8.2 "msg.send", §6.8, §6.9
 
 use messaging_core::code::Code;
+use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::json::utf16_len;
 use messaging_core::limits::CHAT_CHARS;
@@ -32,7 +33,7 @@ pub(super) fn send(
     params: &Send,
 ) -> Handled<Sent> {
     let session = call.session()?;
-    let text = only_text(params)?;
+    let (text, files) = content(params)?;
     let own = engine.ready()?.me.person.clone();
     let contact = match &params.request {
         None => None,
@@ -49,8 +50,10 @@ pub(super) fn send(
     let thread = conv::thread(cx, &key, params.reply_to.as_ref())?;
     check_size(text)?;
     call.refuse_secrets(cx)?;
+    let draft =
+        Draft { room: &key, text, files: &files, thread, agent: Some(&session.name), asks: false };
     let asked = json!({
-        "room": room, "thread": thread, "text": text,
+        "room": room, "thread": thread, "text": draft.content(),
         "contact": contact,
     });
     let given = params.idempotency_key.as_ref();
@@ -62,7 +65,6 @@ pub(super) fn send(
         Some(email) => check_suggestion(cx, &session.name, email)?,
         None => false,
     };
-    let draft = Draft { room: &key, text, thread, agent: Some(&session.name), asks: false };
     let row = chats::write(engine, cx, &draft)?;
     if let Some(email) = contact.filter(|_| is_new) {
         suggestions::insert(cx.tx, &row.id, &session.name, email, cx.now.wall)?;
@@ -73,8 +75,8 @@ pub(super) fn send(
     Ok(Answer::Now(result))
 }
 
-/// The text of a send that is a line and nothing else.
-fn only_text(params: &Send) -> CallResult<&str> {
+/// The text and the files of a send that is a line and nothing else.
+fn content(params: &Send) -> CallResult<(&str, Vec<StoredFile>)> {
     if params.kind.unwrap_or(TaskOrMessage::Message) == TaskOrMessage::Task {
         return Err(field("kind", "a task can be sent only to an agent"));
     }
@@ -92,14 +94,19 @@ fn only_text(params: &Send) -> CallResult<&str> {
             return Err(field(name, "applies only to mail to an agent"));
         }
     }
-    let only = "a chat message must be a single text part";
-    match &params.parts[..] {
-        [part] if part.members().len() == 1 => match part.content() {
-            Some(Content::Text(text)) if !text.is_empty() => Ok(text),
-            _ => Err(field("parts", only)),
-        },
-        _ => Err(field("parts", only)),
-    }
+    let read = || {
+        let (first, rest) = params
+            .parts
+            .split_first()
+            .filter(|(first, rest)| first.members().len() == 1 && rest.len() <= FILES_PER_LINE)?;
+        let Content::Text(text) = first.content()? else { return None };
+        let files =
+            rest.iter().map(|part| StoredFile::of_part(part.members())).collect::<Option<_>>()?;
+        (!text.is_empty()).then_some((text, files))
+    };
+    read().ok_or_else(|| {
+        field("parts", "a chat message must be a single text part, and up to 8 stored files")
+    })
 }
 
 /// Errors: `too_large` for more than a chat line holds.

@@ -308,6 +308,7 @@ fn notice(
     let person = by.person.clone();
     let is_own = engine.own().is_some_and(|(_, own)| own == person);
     let line = NewLine {
+        files: Vec::new(),
         id,
         room,
         person,

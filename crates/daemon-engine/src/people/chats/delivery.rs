@@ -259,6 +259,7 @@ fn refused_change(
         Some(code) => code.as_str(),
     };
     let line = NewLine {
+        files: Vec::new(),
         id: cx.ulid(),
         room: change.room.clone(),
         person: change.person.clone(),

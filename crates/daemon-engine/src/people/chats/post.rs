@@ -8,6 +8,7 @@ use messaging_core::channel::ChannelRecord;
 use messaging_core::code::{Code, Failure};
 use messaging_core::conv::{ChannelConv, ChannelOp, Conv};
 use messaging_core::envelope::SealedType;
+use messaging_core::file::{self, StoredFile};
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::jcs;
 use messaging_core::limits::TTL_MS;
@@ -31,12 +32,25 @@ use crate::turn::ctx::{CallResult, Ctx};
 pub(crate) struct Draft<'a> {
     pub(crate) room: &'a RoomKey,
     pub(crate) text: &'a str,
+    pub(crate) files: &'a [StoredFile],
     /// The first line of its thread.
     pub(crate) thread: Option<Ulid>,
     /// The session that writes; none when the person does.
     pub(crate) agent: Option<&'a SessionName>,
     /// Whether it is a contact request.
     pub(crate) asks: bool,
+}
+
+impl Draft<'_> {
+    fn parts(&self) -> Value {
+        let files = self.files.iter().map(|file| Value::from(file.to_part()));
+        [json!({"text": self.text})].into_iter().chain(files).collect()
+    }
+
+    /// Returns what a repeated call must send again: the text alone, or the parts if there are files.
+    pub(crate) fn content(&self) -> Value {
+        if self.files.is_empty() { self.text.into() } else { file::by_content(self.parts()) }
+    }
 }
 
 /// Writes a line: it is filed, and goes to every machine that the room has.
@@ -81,7 +95,11 @@ pub(crate) fn write(
         }
         engine.pace.count(device, cx.mono());
     }
-    let payload = Rc::new(payload(&id, draft.text, draft.thread.as_ref(), conv));
+    let mut payload = payload(&id, draft.text, draft.thread.as_ref(), conv);
+    if let Some(parts) = payload.pointer_mut("/message/parts") {
+        *parts = file::with_note(draft.parts());
+    }
+    let payload = Rc::new(payload);
     let letters = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();
     let copies = seal(engine, cx, draft.agent, letters);
     if draft.agent.is_some() {
@@ -108,6 +126,7 @@ pub(crate) fn write(
                 Direction::Out
             },
             text: draft.text.to_owned(),
+            files: draft.files.to_vec(),
             thread: draft.thread,
             notice: false,
             truncated: false,
@@ -121,7 +140,7 @@ pub(crate) fn write(
 }
 
 /// The current machines of these persons, but for this one.
-pub(super) fn machines<'p>(
+pub(crate) fn machines<'p>(
     engine: &DaemonEngine,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Vec<Recipient> {

@@ -97,6 +97,7 @@ pub(crate) fn line(row: LineRow, conversation: Room) -> ChatLine {
         agent: row.agent,
         direction: row.direction,
         text: PeerText::new(row.text),
+        files: row.files,
         thread: row.thread,
         truncated: row.truncated.then_some(True),
         notice: row.notice.then_some(True),

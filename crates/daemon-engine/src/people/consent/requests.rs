@@ -112,6 +112,7 @@ fn accept(
         && lines::get(cx.tx, &id)?.is_none()
     {
         let line = NewLine {
+            files: Vec::new(),
             id,
             room: RoomKey::Dm(row.person.clone()),
             person: row.person.clone(),
@@ -189,7 +190,7 @@ pub(crate) fn send(
         }
     };
     let room = RoomKey::Dm(person.clone());
-    let draft = Draft { room: &room, text, thread: None, agent: None, asks: true };
+    let draft = Draft { files: &[], room: &room, text, thread: None, agent: None, asks: true };
     let line = chats::write(engine, cx, &draft)?.id;
     contacts::asked(cx.tx, person, &line, now)?;
     match grant {

@@ -217,7 +217,7 @@ fn is_large(view: &View<'_>, room: &RoomKey) -> Result<bool, StoreError> {
 /// Where a line's number stands in [`COLUMNS`].
 const SEQ: usize = 1;
 /// Where the folded text stands behind [`COLUMNS`].
-const FOLD: usize = 18;
+const FOLD: usize = 19;
 /// Lines that a short term is looked for in, before the index is asked.
 const RECENT: u32 = 2_000;
 /// Trigrams that the index is asked for at once.

@@ -1,0 +1,54 @@
+//! Explains a send that failed because its recipient is unknown.
+
+use messaging_core::ids::ChannelName;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::scalars::{Room, Target};
+use messaging_ui::names::Names;
+
+use crate::address::or_teammate;
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+
+/// Agents that are named when another one is not known.
+const AGENTS: usize = 5;
+
+/// Names the unknown agent in the failure, and lists the person's known agents. Other devices learn of a new agent within
+/// seconds.
+pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
+    let Target::Agent(to) = to else { return fault };
+    let known = link.call::<call::ContactsList>(&Nothing {}).await;
+    let entries = known.map(|known| known.entries).unwrap_or_default();
+    let theirs = entries.iter().filter(|entry| entry.person == to.person);
+    let called = Names::of(link, &to.person).await;
+    let names: Vec<String> =
+        theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();
+    let person = called.short(&to.person);
+    let running = if names.is_empty() {
+        format!("{person} has no running agents")
+    } else {
+        format!("running: {}", names.join(", "))
+    };
+    let label = to.label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
+    let message = format!("agent \"{person}/{}{label}\" is not running; {running}", to.session);
+    Fault { message: message.into(), ..fault }.next(
+        "if the agent has just started, try again in a few seconds; see `messaging contact list`.",
+    )
+}
+
+/// Names the unknown person in the failure of a chat message. Suggests a channel or an own agent of that name, or a teammate
+/// with a similar name.
+pub(super) async fn or_other(context: &Context, fault: Fault, typed: &str) -> Fault {
+    let Ok(name) = ChannelName::parse(typed) else { return fault };
+    let Ok(link) = context.connect().await else { return fault };
+    let fault = or_teammate(&link, fault, typed).await;
+    let room = Room::Channel(name);
+    let Ok(known) = link.call::<call::ContactsList>(&Nothing {}).await else { return fault };
+    if known.conversations.iter().any(|view| view.conversation == room) {
+        fault.next(format!("use '#{typed}', in quotes, for the channel."))
+    } else if known.entries.iter().any(|one| one.own.is_some() && one.agent.as_str() == typed) {
+        fault.next(format!("use me/{typed} for your agent."))
+    } else {
+        fault
+    }
+}

@@ -1,0 +1,135 @@
+//! Stores, uploads and saves files for a command, and shows their progress on a terminal.
+//! Spec: §6.10, §11
+
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use messaging_client::Place;
+use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
+use messaging_core::code::Code;
+use messaging_core::file::{StoredFile, size_text};
+use messaging_core::peer_text::one_line;
+use messaging_harness::save::{Entry, Folder, plan};
+use messaging_ipc::call;
+use messaging_ipc::params::msg::FileRoute;
+use messaging_ipc::shapes::A2aObject;
+
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+
+/// Stores files for the recipient that `route` names.
+pub(crate) async fn store(
+    context: &Context,
+    link: &Link<'_>,
+    files: Vec<Outgoing>,
+    route: &FileRoute,
+) -> Result<Vec<StoredFile>, Fault> {
+    if files.is_empty() {
+        return Ok(Vec::new());
+    }
+    let upload = link.call::<call::FileRoute>(route).await?.upload;
+    transfer(context, "encrypting", move |place, observer| {
+        files::store(place, files, upload, observer)
+    })
+    .await
+}
+
+/// Ends a send: waits for the upload of its files, or discards them if it was refused.
+pub(crate) async fn settle<T>(
+    context: &Context,
+    files: Vec<StoredFile>,
+    sent: Result<T, Fault>,
+) -> Result<T, Fault> {
+    match &sent {
+        _ if files.is_empty() => {}
+        Ok(_) => {
+            let waiting = transfer(context, "uploading", move |place, observer| {
+                files::await_uploads(place, &files, None, observer)
+            });
+            let sent_anyway = |fault: Fault| Fault {
+                message: format!("the message was sent without its file: {}", fault.message).into(),
+                ..fault
+            };
+            if let Some(why) = waiting.await.map_err(sent_anyway)? {
+                context.note(&format!("The upload is waiting, because {why}. The daemon has a copy, and finishes it when it can."));
+            }
+        }
+        // It may have been sent.
+        Err(fault) if matches!(fault.code, Code::DaemonUnavailable | Code::Internal) => {}
+        Err(_) => {
+            transfer(context, "", move |place, _| {
+                files::discard(place, &files);
+                Ok(())
+            })
+            .await?
+        }
+    }
+    sent
+}
+
+/// Writes every part of a message into a folder, and returns the names.
+pub(crate) async fn save(
+    context: &Context,
+    folder: &Path,
+    message: &A2aObject,
+) -> Result<Vec<String>, Fault> {
+    let entries = plan(message)?;
+    save_in(context, Folder::open(folder)?, entries).await
+}
+
+/// Writes these entries, and returns their names.
+pub(crate) async fn save_in(
+    context: &Context,
+    folder: Folder,
+    entries: Vec<Entry>,
+) -> Result<Vec<String>, Fault> {
+    let save = move |place: &Place, observer: Observer<'_>| {
+        folder
+            .save(&entries, place, observer)
+            .map(|()| entries.into_iter().map(|entry| entry.name).collect())
+    };
+    transfer(context, "saving", save).await
+}
+
+/// Says how far a transfer is, in one short and safe line.
+pub(crate) fn progress_text(verb: &str, progress: Progress<'_>) -> String {
+    let (name, percent) = (
+        one_line(progress.name, 20),
+        progress.bytes.saturating_mul(100).checked_div(progress.size).unwrap_or(100),
+    );
+    match progress.waiting {
+        Some(why) => format!("{percent}%, waiting: {why}"),
+        None => format!("{verb} {name}: {percent}% of {}", size_text(progress.size)),
+    }
+}
+
+/// Runs blocking work on a thread that does not keep the command from ending.
+async fn transfer<T: Send + 'static>(
+    context: &Context,
+    verb: &'static str,
+    work: impl FnOnce(&Place, Observer<'_>) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Fault> {
+    let (place, label, (tell, told)) =
+        (context.place()?, Arc::new(Mutex::new(verb.to_owned())), tokio::sync::oneshot::channel());
+    let shared = Arc::clone(&label);
+    std::thread::spawn(move || {
+        tell.send(work(&place, &mut |progress| {
+            *shared.lock().unwrap_or_else(PoisonError::into_inner) = progress_text(verb, progress)
+        }))
+        .ok();
+    });
+    let ended = context
+        .changing_step(|| label.lock().unwrap_or_else(PoisonError::into_inner).clone(), told)
+        .await;
+    Ok(ended.map_err(|_| Fault::new(Code::Internal, "the transfer ended without a result"))??)
+}
+
+impl From<Error> for Fault {
+    fn from(Error { code, message, next }: Error) -> Self {
+        match code {
+            Code::InvalidRequest => Self::usage(message, next),
+            Code::Internal => Self::local(message, next),
+            _ => Self::new(code, message).next(next),
+        }
+    }
+}

@@ -1,0 +1,276 @@
+//! Stores and fetches files through the daemon, which encrypts them and talks to the relay. Every call blocks.
+//! Spec: §8.2 "Files"
+
+use std::fs::{File, Metadata};
+use std::io::{self, BufRead as _, BufReader, Read, Write as _};
+use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::UnixStream;
+use std::time::{Duration, Instant};
+
+use messaging_core::code::Code;
+use messaging_core::file::{Hex, Layout, SEGMENT_BYTES, StoredFile};
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::files::{LINE_BYTES, Reply, Request};
+use sha2::{Digest as _, Sha256};
+
+use crate::Place;
+
+pub use messaging_ipc::files::Error;
+
+/// How long the daemon may be silent. A segment on a slow link takes up to five minutes.
+const SILENCE: Duration = Duration::from_secs(660);
+/// How long a stalled upload is waited for.
+const PATIENCE: Duration = Duration::from_secs(3);
+/// The bytes that are hashed and written at once, which stay in the processor's cache.
+const PIECE: usize = 128 * 1_024;
+
+/// A file to send.
+#[derive(Debug)]
+pub struct Outgoing {
+    /// A plain file name.
+    pub name: String,
+    /// Its media type.
+    pub media_type: Option<String>,
+    /// Its content.
+    pub source: Source,
+}
+
+/// The content of a file to send.
+#[derive(Debug)]
+pub enum Source {
+    /// Bytes in memory.
+    Bytes(Vec<u8>),
+    /// A regular file, open at its start.
+    File(File),
+}
+
+/// How far a transfer is.
+#[derive(Clone, Copy, Debug)]
+pub struct Progress<'a> {
+    /// The file's name, which may be a peer's text.
+    pub name: &'a str,
+    /// The bytes that are done.
+    pub bytes: u64,
+    /// All bytes.
+    pub size: u64,
+    /// Why it is stalled.
+    pub waiting: Option<&'a str>,
+}
+
+/// Hears of progress.
+pub type Observer<'a> = &'a mut dyn FnMut(Progress<'_>);
+
+/// Stores files durably at the daemon, all or none. With `upload`, the daemon then sends them to the relay by itself.
+///
+/// Errors: `too_large`; `secret_refused`; `refused` by a relay without files; `invalid_state` for a file that changes.
+pub fn store(
+    place: &Place,
+    files: Vec<Outgoing>,
+    upload: bool,
+    observer: Observer<'_>,
+) -> Result<Vec<StoredFile>, Error> {
+    let mut stored = Vec::new();
+    for file in files {
+        match put(place, &file, upload, observer) {
+            Ok(file) => stored.push(file),
+            Err(error) => {
+                discard(place, &stored);
+                return Err(error.about(&file.name));
+            }
+        }
+    }
+    Ok(stored)
+}
+
+/// Deletes files whose message was not sent. What cannot be deleted now expires by itself.
+pub fn discard(place: &Place, files: &[StoredFile]) {
+    for file in files {
+        let _ = Connection::open(place, &Request::Discard { id: file.id })
+            .and_then(|mut daemon| daemon.reply());
+    }
+}
+
+/// Waits until the relay has the files. Returns the reason if an upload stalls or `deadline` passes; the daemon then goes on.
+///
+/// Errors: the upload has failed for good.
+pub fn await_uploads(
+    place: &Place,
+    files: &[StoredFile],
+    deadline: Option<Instant>,
+    observer: Observer<'_>,
+) -> Result<Option<String>, Error> {
+    let mut follow = |file: &StoredFile| {
+        let mut daemon = Connection::open(place, &Request::Watch { id: file.id })?;
+        let (mut done, mut stalled_at) = (0, None);
+        loop {
+            let mut waiting = None;
+            match daemon.reply()? {
+                Reply::Progress { bytes } => (done, stalled_at) = (bytes, None),
+                Reply::Waiting { why }
+                    if stalled_at.get_or_insert_with(Instant::now).elapsed() >= PATIENCE =>
+                {
+                    return Ok(Some(why));
+                }
+                Reply::Waiting { why } => waiting = Some(why),
+                _ => return Ok(None),
+            }
+            if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                return Ok(Some("it takes longer than this call waits".to_owned()));
+            }
+            observer(Progress {
+                name: file.name.as_untrusted(),
+                bytes: done,
+                size: file.size,
+                waiting: waiting.as_deref(),
+            });
+        }
+    };
+    for file in files {
+        match follow(file) {
+            Ok(None) => {}
+            Err(Error { code: Code::DaemonUnavailable, .. }) => {
+                return Ok(Some("the daemon has stopped".to_owned()));
+            }
+            ended => return ended.map_err(|error| error.about(file.name.as_untrusted())),
+        }
+    }
+    Ok(None)
+}
+
+/// Fetches a file's plaintext from a segment on, and hands it to `write` in pieces. The caller checks the whole file's hash.
+///
+/// Errors: `bad_signature` for an altered segment; `not_found`; `relay_unavailable`; those of `write`.
+pub fn fetch(
+    place: &Place,
+    file: &StoredFile,
+    from: u32,
+    mut write: impl FnMut(&[u8]) -> Result<(), Error>,
+    observer: Observer<'_>,
+) -> Result<(), Error> {
+    let mut daemon = Connection::open(
+        place,
+        &Request::Get { id: file.id, key: file.key, size: file.size, from },
+    )?;
+    let (mut done, mut piece) = (Layout(file.size).offset(from), vec![0; PIECE]);
+    loop {
+        let mut waiting = None;
+        match daemon.reply()? {
+            Reply::Segment { bytes } if u64::from(bytes) <= SEGMENT_BYTES => {
+                for length in pieces(bytes.into()) {
+                    daemon.0.read_exact(&mut piece[..length]).map_err(|_| interrupted())?;
+                    write(&piece[..length])?;
+                }
+                done += u64::from(bytes);
+            }
+            Reply::Waiting { why } => waiting = Some(why),
+            _ => return Ok(()),
+        }
+        observer(Progress {
+            name: file.name.as_untrusted(),
+            bytes: done,
+            size: file.size,
+            waiting: waiting.as_deref(),
+        });
+    }
+}
+
+fn put(
+    place: &Place,
+    file: &Outgoing,
+    upload: bool,
+    observer: Observer<'_>,
+) -> Result<StoredFile, Error> {
+    let unreadable = |why: io::Error| {
+        Error::new(
+            Code::InvalidRequest,
+            format!("it could not be read: {}", why.kind()),
+            "check the file.",
+        )
+    };
+    let changed = || {
+        Error::new(
+            Code::InvalidState,
+            "it changed while it was read; nothing was sent",
+            "send a copy, or wait until it is complete.",
+        )
+    };
+    let version = || match &file.source {
+        Source::Bytes(bytes) => Ok((bytes.len() as u64, [0; 4])),
+        Source::File(open) => open
+            .metadata()
+            .map(|it: Metadata| {
+                (it.len(), [it.mtime(), it.mtime_nsec(), it.ctime(), it.ctime_nsec()])
+            })
+            .map_err(unreadable),
+    };
+    let mut reader: Box<dyn Read> = match &file.source {
+        Source::Bytes(bytes) => Box::new(&bytes[..]),
+        Source::File(open) => Box::new(open),
+    };
+    let before @ (size, _) = version()?;
+    let mut daemon = Connection::open(place, &Request::Put { size, upload })?;
+    daemon.reply()?;
+    let (mut hash, mut piece, mut done) = (Sha256::new(), vec![0; PIECE], 0);
+    for length in pieces(size) {
+        let (piece, is_last) = (&mut piece[..length], done + length as u64 == size);
+        reader.read_exact(piece).map_err(|why| {
+            if why.kind() == io::ErrorKind::UnexpectedEof { changed() } else { unreadable(why) }
+        })?;
+        // The daemon keeps nothing without the last piece.
+        if is_last && version()? != before {
+            return Err(changed());
+        }
+        if daemon.0.get_mut().write_all(piece).is_err() {
+            break;
+        }
+        hash.update(&piece);
+        done += length as u64;
+        observer(Progress { name: &file.name, bytes: done, size, waiting: None });
+    }
+    let Reply::Stored { id, key } = daemon.reply()? else { return Err(interrupted()) };
+    let (name, media_type) =
+        (PeerText::new(&file.name), file.media_type.as_ref().map(PeerText::new));
+    Ok(StoredFile { id, key, size, sha256: Hex(hash.finalize().into()), name, media_type })
+}
+
+/// Splits a length into pieces.
+fn pieces(bytes: u64) -> impl Iterator<Item = usize> {
+    (0..bytes)
+        .step_by(PIECE)
+        .map(move |at| usize::try_from(bytes - at).map_or(PIECE, |rest| rest.min(PIECE)))
+}
+
+struct Connection(BufReader<UnixStream>);
+
+impl Connection {
+    fn open(place: &Place, request: &Request) -> Result<Self, Error> {
+        let path = place.check_files().map_err(|error| {
+            Error::new(error.code(), error.message(), "run `messaging doctor`.")
+        })?;
+        let open = || {
+            let mut socket = UnixStream::connect(path)?;
+            socket.set_read_timeout(Some(SILENCE)).and(socket.set_write_timeout(Some(SILENCE)))?;
+            socket
+                .write_all(format!("{}\n", serde_json::json!(request)).as_bytes())
+                .map(|()| socket)
+        };
+        open().map(|socket| Self(BufReader::new(socket))).map_err(|_| interrupted())
+    }
+
+    fn reply(&mut self) -> Result<Reply, Error> {
+        let mut line = Vec::new();
+        self.0.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line).map_err(|_| interrupted())?;
+        match serde_json::from_slice(&line).map_err(|_| interrupted())? {
+            Reply::Error(error) => Err(error),
+            reply => Ok(reply),
+        }
+    }
+}
+
+fn interrupted() -> Error {
+    Error::new(
+        Code::DaemonUnavailable,
+        "the daemon stopped during the transfer",
+        "run `messaging daemon start`, and then this command again.",
+    )
+}

@@ -1,0 +1,183 @@
+//! Stored files: a message carries a file's key and hash, and its ciphertext travels apart.
+//! Spec: §6.10
+
+mod cipher;
+mod hex;
+mod token;
+
+use alloc::format;
+use alloc::string::{String, ToString as _};
+use alloc::vec::Vec;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use crate::a2a::Object;
+use crate::peer_text::{PeerText, one_line};
+
+pub use cipher::{FileCipher, Layout, SEGMENT_BYTES, TAG_BYTES};
+pub use hex::Hex;
+pub use token::Token;
+
+/// The name of the A2A extension, which is its member of a part's `metadata`.
+pub const EXTENSION: &str = "urn:messaging:ext:file:v1";
+/// Where a relay serves files.
+pub const PATH: &str = "/v1/files/";
+/// The default limit of a file's size.
+pub const DEFAULT_MAX_BYTES: u64 = 2 << 30;
+/// The largest size that the format allows.
+pub const MAX_BYTES: u64 = 1 << 40;
+/// The most files of a chat message.
+pub const FILES_PER_LINE: usize = 8;
+const SCHEME: &str = "messaging-file:";
+
+/// A file's random id. Whoever knows it, and is a device of its realm, may fetch the ciphertext.
+pub type FileId = Hex<16>;
+
+/// What a recipient needs to fetch and verify a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredFile {
+    /// Its id.
+    pub id: FileId,
+    /// Its key, which is used for no other file.
+    pub key: Hex<32>,
+    /// The plaintext's size in bytes.
+    pub size: u64,
+    /// The plaintext's SHA-256.
+    pub sha256: Hex<32>,
+    /// The name that its sender chose. It may not be a safe file name.
+    pub name: PeerText,
+    /// The media type that its sender claims.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub media_type: Option<PeerText>,
+}
+
+impl StoredFile {
+    /// Returns the members of its A2A file part.
+    #[must_use]
+    pub fn to_part(&self) -> Object {
+        let mut part = Object::new();
+        part.insert("url".into(), format!("{SCHEME}{}", self.id).into());
+        part.insert("filename".into(), json!(self.name));
+        part.extend(self.media_type.iter().map(|kind| ("mediaType".into(), json!(kind))));
+        part.insert(
+            "metadata".into(),
+            json!({EXTENSION: {"key": self.key, "size": self.size, "sha256": self.sha256}}),
+        );
+        part
+    }
+
+    /// Reads a part. `None` for any other part, and for a malformed one, which is then only a link.
+    #[must_use]
+    pub fn of_part(part: &Object) -> Option<Self> {
+        let text = |name: &str| part.get(name).and_then(Value::as_str);
+        let id = Hex::parse(text("url")?.strip_prefix(SCHEME)?)?;
+        let extension = part.get("metadata")?.get(EXTENSION)?;
+        let hex = |name: &str| Hex::parse(extension.get(name)?.as_str()?);
+        Some(Self {
+            id,
+            key: hex("key")?,
+            size: extension.get("size")?.as_u64().filter(|size| *size <= MAX_BYTES)?,
+            sha256: hex("sha256")?,
+            name: PeerText::new(text("filename")?),
+            media_type: text("mediaType").map(PeerText::new),
+        })
+    }
+
+    /// Returns the stored files among a JSON array of parts.
+    pub fn all_in(parts: &Value) -> impl Iterator<Item = Self> {
+        parts.as_array().into_iter().flatten().filter_map(|part| Self::of_part(part.as_object()?))
+    }
+
+    /// Returns its name and size as one safe line.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        format!("{} ({})", one_line(self.name.as_untrusted(), 80), size_text(self.size))
+    }
+}
+
+/// Appends a text part that names the stored files among `parts`, for clients without the extension.
+#[must_use]
+pub fn with_note(mut parts: Value) -> Value {
+    let files: Vec<String> = StoredFile::all_in(&parts).map(|file| file.describe()).collect();
+    if let Some(parts) = parts.as_array_mut().filter(|_| !files.is_empty()) {
+        let text = format!(
+            "[Attached: {}. Upgrade messaging to save attachments of this kind.]",
+            files.join(", ")
+        );
+        parts.push(json!({"text": text, "metadata": {EXTENSION: {"note": true}}}));
+    }
+    parts
+}
+
+/// Whether a text part with this metadata is the note of [`with_note`], which is not shown.
+#[must_use]
+pub fn is_note(metadata: &Object) -> bool {
+    metadata.get(EXTENSION).and_then(|extension| extension.get("note")) == Some(&Value::Bool(true))
+}
+
+/// Drops the id and the key of each stored file, which differ when a repeated command stores the same file again.
+#[must_use]
+pub fn by_content(mut parts: Value) -> Value {
+    for part in parts.as_array_mut().into_iter().flatten() {
+        if let Some(file) = part.as_object().and_then(StoredFile::of_part) {
+            *part = json!([file.name, file.sha256]);
+        }
+    }
+    parts
+}
+
+/// Writes a size in the largest unit that leaves at least 1.
+#[must_use]
+pub fn size_text(bytes: u64) -> String {
+    let (mut tenths, mut unit) = (bytes.saturating_mul(10), None);
+    for next in ["KiB", "MiB", "GiB", "TiB"] {
+        if tenths >= 10_240 {
+            (tenths, unit) = (tenths / 1_024, Some(next));
+        }
+    }
+    unit.map_or_else(
+        || bytes.to_string() + " B",
+        |unit| format!("{}.{} {unit}", tenths / 10, tenths % 10),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_part_reads_back_and_a_malformed_one_is_only_a_link() {
+        let file = StoredFile {
+            id: Hex([1; 16]),
+            key: Hex([0xab; 32]),
+            size: 1_536,
+            sha256: Hex([3; 32]),
+            name: PeerText::new("a\nb"),
+            media_type: None,
+        };
+        let parts = with_note(json!([file.to_part()]));
+        assert_eq!(StoredFile::all_in(&parts).collect::<Vec<_>>(), core::slice::from_ref(&file));
+        assert!(
+            parts[1]["text"].as_str().unwrap().contains("b (1.5 KiB)")
+                && is_note(parts[1]["metadata"].as_object().unwrap())
+        );
+        assert!(!format!("{file:?}").contains("abab"));
+        for (member, value) in [
+            ("size", json!(-1)),
+            ("size", json!(MAX_BYTES + 1)),
+            ("key", json!("ab")),
+            ("sha256", json!("AB".repeat(32))),
+        ] {
+            let mut parts = parts.clone();
+            parts[0]["metadata"][EXTENSION][member] = value;
+            assert_eq!(StoredFile::all_in(&parts).count(), 0, "{member}");
+        }
+        assert_eq!(
+            [0, 1_023, 1_024, 5 << 20].map(size_text),
+            ["0 B", "1023 B", "1.0 KiB", "5.0 MiB"]
+        );
+    }
+}

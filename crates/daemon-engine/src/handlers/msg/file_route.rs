@@ -1,0 +1,65 @@
+//! `file.route`: whether a message's files need the relay. It also refuses an unknown recipient before any file is read.
+//! Spec: §8.2 "Files"
+
+use messaging_ipc::params::msg::FileRoute;
+use messaging_ipc::results::session::Routed;
+use messaging_ipc::scalars::{Room, Target};
+
+use super::answered::Answered;
+use crate::agents::addresses;
+use crate::agents::tasks::{executor, requester};
+use crate::engine::DaemonEngine;
+use crate::handlers::{Answer, Call, Handled, not_found};
+use crate::membership::key_directory;
+use crate::people::chats;
+use crate::turn::ctx::{CallResult, Ctx};
+
+/// Resolves the recipient as `msg.send` will.
+pub(in crate::handlers) fn route_files(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: FileRoute,
+) -> Handled<Routed> {
+    let upload = match (params.task_id, params.to) {
+        (Some(id), _) => {
+            let task = executor::of(cx, &id)?
+                .or(requester::of(cx, &id)?)
+                .ok_or_else(|| not_found("no such task"))?;
+            !engine.is_me(&task.peer_device)
+        }
+        (None, Some(Target::Agent(address))) => {
+            key_directory::check(engine, cx, [&address.person])?;
+            let answered = call
+                .session
+                .as_ref()
+                .map(|session| Answered::find(cx, session, params.reply_to.as_ref()))
+                .transpose()?;
+            let to = match answered
+                .flatten()
+                .map(|answered| answered.pin(engine, &address))
+                .transpose()?
+                .flatten()
+            {
+                Some(pinned) => pinned,
+                None => addresses::resolve(engine, cx.tx, &address)?.target,
+            };
+            !engine.is_me(&to.device)
+        }
+        (None, Some(Target::Person(person))) => has_other_devices(engine, cx, &Room::Dm(person))?,
+        (None, Some(Target::Channel(name))) => has_other_devices(engine, cx, &Room::Channel(name))?,
+        (None, None) => false,
+    };
+    Ok(Answer::Now(Routed { upload }))
+}
+
+fn has_other_devices(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    room: &Room,
+) -> CallResult<bool> {
+    let persons = chats::addressees(cx.tx, room)?;
+    key_directory::check(engine, cx, &persons)?;
+    chats::find(engine, cx.tx, room)?;
+    Ok(!chats::machines(engine, &persons).is_empty())
+}

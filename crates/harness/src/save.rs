@@ -1,0 +1,375 @@
+//! Saves the parts of a message as files: all of them or none, and never over an existing file.
+//! Spec: §11, §6.10
+//!
+//! Each file is written under a hidden name, and gets its own when all are complete and verified. The hidden file of an
+//! interrupted download stays, and the next try continues it.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use messaging_client::Place;
+use messaging_client::files::{self, Error, Observer};
+use messaging_core::code::Code;
+use messaging_core::file::{Hex, Layout, SEGMENT_BYTES, StoredFile, size_text};
+use messaging_core::peer_text::{is_hidden, one_line};
+use messaging_core::{b64, random};
+use messaging_ipc::shapes::{A2aObject, Content, Part};
+use messaging_runtime::entropy::SystemRandom;
+use rustix::fs::{AtFlags, Mode, OFlags, RenameFlags};
+use rustix::io::Errno;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+const RAW: &str = "read it with --raw instead.";
+const FOLDER: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
+
+/// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
+#[derive(Debug)]
+pub struct Folder(OwnedFd);
+
+/// A file to be saved.
+#[derive(Debug)]
+pub struct Entry {
+    /// Its name, which is safe.
+    pub name: String,
+    /// Whether the part is a file, and not a text, a link or data.
+    pub is_file: bool,
+    body: Body,
+}
+
+#[derive(Debug)]
+enum Body {
+    Inline(Vec<u8>),
+    Stored(StoredFile),
+}
+
+/// Names each part by its `filename`, or `part-N` with an ending of its kind.
+///
+/// Errors: `invalid_request` for an inline part whose name is unsafe or repeated. A stored file is renamed instead, because there is
+/// no other way to read it.
+pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
+    let (mut entries, mut names) = (Vec::new(), BTreeSet::new());
+    for ((content, part), number) in message.parts().zip(1..) {
+        let (ending, body) = match (content, StoredFile::of_part(part)) {
+            (_, Some(file)) => ("bin", Body::Stored(file)),
+            (Content::Text(text), _) => ("txt", Body::Inline(text.into())),
+            (Content::Raw(raw), _) => (
+                "bin",
+                Body::Inline(
+                    b64::decode_standard(raw).map_err(|_| invalid("a part is not base64", RAW))?,
+                ),
+            ),
+            (Content::Url(url), _) => ("url", Body::Inline(url.into())),
+            (Content::Data(data), _) => ("json", Body::Inline(data.to_string().into())),
+        };
+        let name = match (part.get("filename").and_then(Value::as_str), &body) {
+            (Some(name), Body::Stored(_))
+                if is_safe(name) && names.contains(&name.to_lowercase()) =>
+            {
+                format!("part-{number}-{name}")
+            }
+            (Some(name), _) if is_safe(name) => name.to_owned(),
+            (Some(_), Body::Inline(_)) => {
+                return Err(invalid(format!("part {number} has an unsafe file name"), RAW));
+            }
+            _ => format!("part-{number}.{ending}"),
+        };
+        if !names.insert(name.to_lowercase()) {
+            return Err(invalid("two parts have the same file name", RAW));
+        }
+        entries.push(Entry { name, is_file: ending == "bin", body });
+    }
+    Ok(entries)
+}
+
+/// Whether a name that somebody else chose may become a file: one plain visible name that file systems take, no dot in front, and
+/// no dash that a command could take for an option.
+fn is_safe(name: &str) -> bool {
+    Part::is_file_name(name)
+        && name.len() <= 255
+        && !name.starts_with(['.', '-', '~'])
+        && !name.chars().any(is_hidden)
+}
+
+impl Folder {
+    /// Opens a folder that the caller chose, and creates it if it is missing.
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        let _ = rustix::fs::mkdir(path, Mode::RWXU);
+        rustix::fs::open(path, FOLDER, Mode::empty()).map(Self).map_err(|_| no_folder())
+    }
+
+    /// Opens or creates a folder in this one. A symbolic link is refused.
+    pub fn child(&self, name: &str) -> Result<Self, Error> {
+        let _ = rustix::fs::mkdirat(&self.0, name, Mode::RWXU);
+        rustix::fs::openat(&self.0, name, FOLDER | OFlags::NOFOLLOW, Mode::empty())
+            .map(Self)
+            .map_err(|_| no_folder())
+    }
+
+    /// Saves the entries with mode 0600, and fetches the stored files among them from the daemon at `place`.
+    ///
+    /// Errors: `invalid_request` for a name that is taken; `internal` for a disk that fails; those of [`files::fetch`].
+    pub fn save(
+        &self,
+        entries: &[Entry],
+        place: &Place,
+        observer: Observer<'_>,
+    ) -> Result<(), Error> {
+        if let Some(entry) = entries.iter().find(|entry| {
+            rustix::fs::statat(&self.0, &entry.name, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+        }) {
+            return Err(taken(&entry.name));
+        }
+        // Holds each hidden name, and its lock.
+        let mut staged = Vec::new();
+        let mut stage = |(entry, number): (&Entry, u32)| {
+            let id = match &entry.body {
+                Body::Stored(file) => file.id,
+                Body::Inline(_) => Hex(random::bytes(&mut SystemRandom)),
+            };
+            let name = format!(".{id}.{number}.part");
+            let file = self.lock(&name)?;
+            let written = match &entry.body {
+                Body::Stored(stored) => download(&file, stored, place, observer)
+                    .map_err(|error| error.about(&entry.name)),
+                Body::Inline(bytes) => (&file).write_all(bytes).map_err(unwritable),
+            };
+            let synced = written.and_then(|()| file.sync_all().map_err(unwritable));
+            staged.push((name, file));
+            synced
+        };
+        let saved = entries
+            .iter()
+            .zip(1..)
+            .try_for_each(&mut stage)
+            .and_then(|()| self.publish(entries, &staged));
+        let may_resume = saved.as_ref().is_err_and(|error| {
+            matches!(error.code, Code::RelayUnavailable | Code::DaemonUnavailable)
+        });
+        for ((name, _), entry) in staged.iter().zip(entries) {
+            if !(may_resume && matches!(entry.body, Body::Stored(_))) {
+                let _ = rustix::fs::unlinkat(&self.0, name, AtFlags::empty());
+            }
+        }
+        saved
+    }
+
+    /// Opens a hidden file to append to it, unless another process has it or it is more than a plain file.
+    fn lock(&self, name: &str) -> Result<File, Error> {
+        let flags = OFlags::RDWR
+            | OFlags::APPEND
+            | OFlags::CREATE
+            | OFlags::NOFOLLOW
+            | OFlags::NONBLOCK
+            | OFlags::CLOEXEC;
+        let file = File::from(
+            rustix::fs::openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR)
+                .map_err(|why| unwritable(why.into()))?,
+        );
+        if !file.metadata().is_ok_and(|found| found.is_file() && found.nlink() == 1) {
+            return Err(taken(name));
+        }
+        if matches!(file.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
+            return Err(Error::new(
+                Code::InvalidState,
+                "this file is already being saved there",
+                "wait until that has finished.",
+            ));
+        }
+        // Some file systems have no modes.
+        let _ = rustix::fs::fchmod(&file, Mode::RUSR | Mode::WUSR);
+        Ok(file)
+    }
+
+    /// Gives every file its name, or none.
+    fn publish(&self, entries: &[Entry], staged: &[(String, File)]) -> Result<(), Error> {
+        for (done, (entry, (hidden, _))) in entries.iter().zip(staged).enumerate() {
+            let named = match rustix::fs::renameat_with(
+                &self.0,
+                hidden,
+                &self.0,
+                &entry.name,
+                RenameFlags::NOREPLACE,
+            ) {
+                Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
+                    rustix::fs::linkat(&self.0, hidden, &self.0, &entry.name, AtFlags::empty())
+                }
+                named => named,
+            };
+            if let Err(why) = named {
+                for entry in entries.iter().take(done) {
+                    let _ = rustix::fs::unlinkat(&self.0, &entry.name, AtFlags::empty());
+                }
+                return Err(if why == Errno::EXIST {
+                    taken(&entry.name)
+                } else {
+                    unwritable(why.into())
+                });
+            }
+        }
+        rustix::fs::fsync(&self.0).map_err(|why| unwritable(why.into()))
+    }
+}
+
+/// Completes a hidden file, and checks its hash.
+fn download(
+    mut file: &File,
+    stored: &StoredFile,
+    place: &Place,
+    observer: Observer<'_>,
+) -> Result<(), Error> {
+    let layout = Layout(stored.size);
+    let have = file.metadata().map_err(unwritable)?.len().min(stored.size);
+    let from = u32::try_from(have / SEGMENT_BYTES).unwrap_or(0);
+    let (mut hash, mut at, mut piece) = (Sha256::new(), layout.offset(from), vec![0; 1 << 16]);
+    file.set_len(at).map_err(unwritable)?;
+    if let Some(free) = rustix::fs::fstatvfs(file)
+        .ok()
+        .map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+        .filter(|free| *free < stored.size - at)
+    {
+        let message =
+            format!("it has {}, and the disk has {} free", size_text(stored.size), size_text(free));
+        return Err(Error::new(
+            Code::Internal,
+            message,
+            "free some disk space, or choose another folder.",
+        ));
+    }
+    while let length @ 1.. = file.read(&mut piece).map_err(unwritable)? {
+        hash.update(&piece[..length]);
+    }
+    let write = |bytes: &[u8]| {
+        hash.update(bytes);
+        file.write_all(bytes).map_err(unwritable)?;
+        at += bytes.len() as u64;
+        if at.is_multiple_of(SEGMENT_BYTES) {
+            messaging_runtime::files::start_writeback(
+                file,
+                at.saturating_sub(SEGMENT_BYTES),
+                layout.length(0),
+            );
+        }
+        Ok(())
+    };
+    files::fetch(place, stored, from, write, observer)?;
+    match Hex(hash.finalize().into()) == stored.sha256 {
+        true => Ok(()),
+        // A crash may have left other bytes in the part that was kept.
+        false if from > 0 => file
+            .set_len(0)
+            .map_err(unwritable)
+            .and_then(|()| download(file, stored, place, observer)),
+        false => Err(Error::new(
+            Code::BadSignature,
+            "its hash is not the one in the message, so it was not saved",
+            "ask the sender to send it again.",
+        )),
+    }
+}
+
+fn invalid(message: impl Into<String>, next: &str) -> Error {
+    Error::new(Code::InvalidRequest, message, next)
+}
+
+fn no_folder() -> Error {
+    invalid("the folder to save to cannot be created", "choose another folder.")
+}
+
+fn taken(name: &str) -> Error {
+    invalid(
+        format!("{} already exists and will not be overwritten", one_line(name, 80)),
+        "choose another folder, or move the file.",
+    )
+}
+
+fn unwritable(why: io::Error) -> Error {
+    Error::new(
+        Code::Internal,
+        format!("a part could not be written: {}", why.kind()),
+        "check the free disk space.",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use serde_json::json;
+
+    use super::*;
+
+    fn save(folder: &Path, message: &A2aObject) -> Result<Vec<String>, Error> {
+        let entries = plan(message)?;
+        Folder::open(folder)?.save(&entries, &Place::home(folder), &mut |_| {})?;
+        Ok(entries.into_iter().map(|entry| entry.name).collect())
+    }
+
+    fn message(parts: Value) -> A2aObject {
+        A2aObject::new(json!({"parts": parts}).as_object().unwrap().clone())
+    }
+
+    #[test]
+    fn parts_become_files_byte_for_byte() {
+        let folder = tempfile::tempdir().unwrap();
+        let into = folder.path().join("new");
+        let bytes = b64::encode_standard(&[0, 255, 10, 13]);
+        let saved = save(
+            &into,
+            &message(json!([
+                {"text": "a\r\n\0`$HOME`"}, {"raw": bytes, "filename": "x.bin"}, {"data": {"k": 1}}, {"url": "https://x"}
+            ])),
+        )
+        .unwrap();
+        assert_eq!(saved, ["part-1.txt", "x.bin", "part-3.json", "part-4.url"]);
+        assert_eq!(fs::read(into.join("part-1.txt")).unwrap(), b"a\r\n\0`$HOME`");
+        assert_eq!(fs::read(into.join("x.bin")).unwrap(), [0, 255, 10, 13]);
+        assert_eq!(fs::read(into.join("part-3.json")).unwrap(), b"{\"k\":1}");
+    }
+
+    #[test]
+    fn nothing_is_written_over_and_a_failed_save_leaves_nothing() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::write(folder.path().join("b"), "old").unwrap();
+        let parts = json!([{"text": "1", "filename": "a"}, {"text": "2", "filename": "b"}]);
+        let fault = save(folder.path(), &message(parts)).unwrap_err();
+        assert!(fault.message.starts_with("b already exists"));
+        assert!(!folder.path().join("a").exists());
+        assert_eq!(fs::read(folder.path().join("b")).unwrap(), b"old");
+    }
+
+    #[test]
+    fn a_link_is_not_followed() {
+        let folder = tempfile::tempdir().unwrap();
+        let target = folder.path().join("target");
+        std::os::unix::fs::symlink(&target, folder.path().join("a")).unwrap();
+        assert!(save(folder.path(), &message(json!([{"text": "1", "filename": "a"}]))).is_err());
+        assert!(!target.exists());
+    }
+
+    #[test]
+    fn an_unsafe_name_is_refused_inline_and_replaced_for_a_stored_file() {
+        let folder = tempfile::tempdir().unwrap();
+        for name in ["../x", "a/b", "..", ".bashrc", "-rf", "~", "a\u{202e}b", "", "a\nb", "C:\\x"]
+        {
+            let parts = json!([{"text": "1", "filename": name}]);
+            assert!(save(folder.path(), &message(parts)).is_err(), "{name:?}");
+            let file = StoredFile {
+                id: Hex([0; 16]),
+                key: Hex([0; 32]),
+                size: 0,
+                sha256: Hex([0; 32]),
+                name: name.to_owned().into(),
+                media_type: None,
+            };
+            assert_eq!(plan(&message(json!([file.to_part()]))).unwrap()[0].name, "part-1.bin");
+        }
+        let twice = json!([{"text": "1", "filename": "A"}, {"text": "2", "filename": "a"}]);
+        assert!(save(folder.path(), &message(twice)).is_err());
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+}

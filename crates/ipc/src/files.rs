@@ -1,0 +1,108 @@
+//! The protocol of `files.sock`, on which a file's bytes pass between a client and its daemon.
+//! Spec: §8.2 "Files"
+//!
+//! A connection carries one [`Request`] and its [`Reply`]s, each a line of JSON.
+
+use messaging_core::code::Code;
+use messaging_core::file::{FileId, Hex};
+use serde::{Deserialize, Serialize};
+
+/// The socket's name in the folder of sockets.
+pub const SOCKET: &str = "files.sock";
+/// The longest line.
+pub const LINE_BYTES: u64 = 4_096;
+
+/// What a client asks for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "op", rename_all = "camelCase", deny_unknown_fields)]
+pub enum Request {
+    /// Stores a file. After `ready` the client writes the bytes, and gets `stored`.
+    Put {
+        /// The number of bytes.
+        size: u64,
+        /// Whether other devices need it, as `file.route` says.
+        upload: bool,
+    },
+    /// Follows an upload: `progress` and `waiting`, then `done`.
+    Watch {
+        /// The file.
+        id: FileId,
+    },
+    /// Fetches a file: `segment` and `waiting`, then `done`.
+    Get {
+        /// The file.
+        id: FileId,
+        /// Its key.
+        key: Hex<32>,
+        /// Its size.
+        size: u64,
+        /// The first segment that is wanted.
+        from: u32,
+    },
+    /// Deletes a file whose message was not sent: `done`.
+    Discard {
+        /// The file.
+        id: FileId,
+    },
+}
+
+/// What the daemon answers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "camelCase")]
+pub enum Reply {
+    /// The file is within all limits.
+    Ready,
+    /// The file is encrypted and on the daemon's disk.
+    Stored {
+        /// Its id.
+        id: FileId,
+        /// Its key.
+        key: Hex<32>,
+    },
+    /// The relay has the file's start.
+    Progress {
+        /// How much.
+        bytes: u64,
+    },
+    /// The transfer is stalled, and the daemon tries again.
+    Waiting {
+        /// The cause, as a clause.
+        why: String,
+    },
+    /// Authenticated plaintext follows this line.
+    Segment {
+        /// How much.
+        bytes: u32,
+    },
+    /// The request is complete.
+    Done,
+    /// The request has failed.
+    Error(Error),
+}
+
+/// Why a file was not stored or fetched.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Error {
+    /// The code of §13.
+    pub code: Code,
+    /// What happened.
+    pub message: String,
+    /// What the person can do.
+    pub next: String,
+}
+
+impl Error {
+    /// Creates one.
+    pub fn new(code: Code, message: impl Into<String>, next: impl Into<String>) -> Self {
+        Self { code, message: message.into(), next: next.into() }
+    }
+
+    /// Starts the message with the name of the file that it is about.
+    #[must_use]
+    pub fn about(self, name: &str) -> Self {
+        Self {
+            message: format!("{}: {}", messaging_core::peer_text::one_line(name, 80), self.message),
+            ..self
+        }
+    }
+}

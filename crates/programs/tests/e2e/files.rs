@@ -1,0 +1,501 @@
+//! Stored files, from one disk through a relay to another.
+//! Spec: §6.10
+
+use std::fs;
+use std::io::Write as _;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use messaging_client::Place;
+use messaging_client::files::{self, Outgoing, Source};
+use messaging_core::code::Code;
+use messaging_core::file::{Hex, StoredFile, Token};
+use messaging_core::keys::SigningKey;
+use messaging_core::testing::SeededRandom;
+use messaging_core::time::Ms;
+use messaging_core::{b64, random::Random as _};
+use messaging_testkit::programs::{Http, Terminal};
+use serde_json::{Value, json};
+
+use crate::agents::{Agent, program};
+use crate::disks::Disk;
+use crate::harness::{House, Machine, command, run, skip, wait};
+
+const SEGMENT: usize = 2 << 20;
+
+/// Writes a file of random bytes, and returns its path and its bytes.
+pub(crate) fn sample(folder: &Path, name: &str, size: usize) -> (String, Vec<u8>) {
+    let mut bytes = vec![0; size];
+    SeededRandom::new(size as u64).fill(bytes.get_mut(1..).unwrap_or_default());
+    fs::write(folder.join(name), &bytes).unwrap();
+    (folder.join(name).to_str().unwrap().to_owned(), bytes)
+}
+
+/// Waits for a message, saves it to a new folder, and reads one file.
+#[track_caller]
+pub(crate) fn saved(machine: &Machine, id: &str, name: &str) -> Vec<u8> {
+    arrived(machine, id);
+    let folder = tempfile::tempdir().unwrap();
+    machine.ok(&["read", id, "--save", folder.path().to_str().unwrap()]);
+    assert!(names(folder.path()).iter().all(|name| !name.starts_with('.')));
+    fs::read(folder.path().join(name)).unwrap()
+}
+
+pub(crate) fn names(folder: &Path) -> Vec<String> {
+    let mut names = Vec::from_iter(
+        fs::read_dir(folder)
+            .into_iter()
+            .flatten()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap()),
+    );
+    names.sort();
+    names
+}
+
+fn arrived(machine: &Machine, id: &str) -> String {
+    wait("the message", || Some(machine.run(&["read", id, "--peek"])).filter(|ran| ran.status == 0))
+        .stdout
+}
+
+fn two(house: &House) -> (Machine, Machine) {
+    let (alice, bob) = house.two();
+    bob.ok(&["inbox"]);
+    alice.knows("bob/cli@desk");
+    (alice, bob)
+}
+
+#[track_caller]
+fn send(machine: &Machine, to: &str, path: &str) -> String {
+    let sent = machine.json(&["send", to, "--file", path]);
+    sent["envelopeId"].as_str().or(sent["id"].as_str()).unwrap().to_owned()
+}
+
+fn stored(machine: &Machine, id: &str) -> StoredFile {
+    arrived(machine, id);
+    StoredFile::all_in(&machine.json(&["read", id, "--peek", "--raw"])["parts"]).next().unwrap()
+}
+
+/// Returns the folder of each file at the relay.
+fn at_relay(house: &House) -> Vec<PathBuf> {
+    let root = house.path().join("relay.db-files");
+    names(&root).iter().map(|name| root.join(name)).collect()
+}
+
+/// Reads a metric of a relay that was started with `--metrics`.
+fn metric(house: &mut House, name: &str) -> usize {
+    let words = house.relay.process().unwrap().words();
+    let address = words
+        .iter()
+        .find_map(|line| {
+            Some(serde_json::from_str::<Value>(line).ok()?["metrics"].as_str()?.to_owned())
+        })
+        .unwrap();
+    let page = Http::connect(&address).unwrap().ask("GET /metrics", "", "").unwrap().body;
+    page.as_str()
+        .unwrap()
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok())
+        .unwrap()
+}
+
+#[test]
+fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
+    let house = House::new();
+    let (alice, mut bob) = two(&house);
+    let carol = house.guest(&alice, "carol", "desk");
+    alice.ok(&["channel", "create", "ops", "bob", "carol"]);
+    let (small, _) = sample(house.path(), "small", 383 * 1_024);
+    let id = send(&alice, "bob/cli", &small);
+    arrived(&bob, &id);
+    assert!(
+        bob.json(&["read", &id, "--raw"])["parts"][0]["raw"].is_string()
+            && at_relay(&house).is_empty()
+    );
+
+    bob.stop();
+    let sent = [("bob/cli", 400_000), ("bob/cli", SEGMENT), ("bob", 0), ("#ops", 2 * SEGMENT + 1)]
+        .map(|(to, size)| {
+            let (path, bytes) = sample(house.path(), "a file.bin", size);
+            (send(&alice, to, &path), bytes)
+        });
+    assert_eq!(at_relay(&house).len(), 4);
+    bob.start();
+    for (id, bytes) in &sent {
+        assert!(saved(&bob, id, "a file.bin") == *bytes);
+    }
+    let (id, bytes) = &sent[3];
+    assert!(saved(&carol, id, "a file.bin") == *bytes && saved(&alice, id, "a file.bin") == *bytes);
+    let shown = arrived(&bob, &sent[0].0);
+    assert!(shown.contains("390.6 KiB  a file.bin") && !shown.contains("Upgrade"), "{shown}");
+    assert!(bob.ok(&["chat", "#ops"]).contains("a file.bin (4.0 MiB)"));
+    // What a client without the extension shows.
+    assert!(
+        bob.json(&["read", &sent[0].0, "--raw"])["parts"][1]["text"]
+            .as_str()
+            .unwrap()
+            .contains("a file.bin (390.6 KiB)")
+    );
+    for folder in at_relay(&house) {
+        let first = fs::read(folder.join("0")).unwrap();
+        assert!(sent.iter().all(|(_, bytes)| bytes.get(..16) != Some(&first[..16])));
+    }
+
+    let to = house.path().join("export");
+    bob.ok(&["export", "--format", "html", "--to", to.to_str().unwrap(), "--files"]);
+    assert!(fs::read(to.join("files").join(id).join("a file.bin")).unwrap() == *bytes);
+    assert!(fs::read_to_string(to.join("index.html")).unwrap().contains("a file.bin (4.0 MiB)"));
+
+    let mut ui = Terminal::start(command(carol.home(), &["ui"]), 100, 24).unwrap();
+    for (keys, text) in [
+        ("", "#ops"),
+        ("3", "Attached: a file.bin, 4.0 MiB"),
+        ("\r", "save"),
+        ("s", "Save to"),
+        ("\u{15}~/out\r", "Saved a file.bin"),
+    ] {
+        ui.press(keys).unwrap();
+        ui.shows(text).unwrap_or_else(|problem| panic!("{problem}"));
+    }
+    assert!(fs::read(carol.home().join("out/a file.bin")).unwrap() == *bytes);
+}
+
+#[test]
+fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
+    let house = House::new();
+    let alone = house.machine("alone");
+    alone.call("team.createPersonal", json!({"team": "t", "person": "ann", "label": "a"}));
+    alone.ok(&["inbox"]);
+    let (path, bytes) = sample(house.path(), "dump", SEGMENT + 5);
+    let [first, again] = [(); 2].map(|()| alone.json(&["send", "me/cli", "--as", "other", "--file", &path, "--key", "k"])["envelopeId"].clone());
+    assert_eq!(first, again);
+    assert!(saved(&alone, first.as_str().unwrap(), "dump") == bytes);
+    sample(house.path(), "dump", SEGMENT + 6);
+    assert_eq!(
+        alone.fails(&["send", "me/cli", "--as", "other", "--file", &path, "--key", "k"]).1,
+        "invalid_request"
+    );
+}
+
+#[test]
+fn an_agent_sends_and_saves_by_path_within_its_folder() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let start = |machine: &Machine, name: &str| {
+        let (folder, mut server) =
+            (house.path().join(name), Command::new(program(house.path(), "messaging-mcp")));
+        fs::create_dir(&folder).unwrap();
+        server
+            .args(["--name", name, "--home"])
+            .arg(machine.home())
+            .current_dir(&folder)
+            .env("HOME", machine.home());
+        (Agent::run(server), folder)
+    };
+    let ((mut web, at_web), (mut api, at_api)) = (start(&alice, "web"), start(&bob, "api"));
+    web.knows("bob/api@desk");
+    let ((_, log), (_, build)) =
+        (sample(&at_web, "CLAUDE.md", 600_000), sample(&at_api, "build.sh", SEGMENT + 1));
+    let (outside, _) = sample(house.path(), "outside", 600_000);
+    assert_eq!(
+        web.refusal("send", json!({"to": "bob/api", "text": "x", "files": [{"path": outside}]}))
+            .unwrap(),
+        "forbidden"
+    );
+    let task = web.call(
+        "send",
+        json!({"to": "bob/api", "text": "Build", "ask": true, "files": [{"path": "CLAUDE.md"}]}),
+    )["taskId"]
+        .clone();
+    wait("the task", || api.refusal("read", json!({"id": task})).is_none().then_some(()));
+    let read = api.call("read", json!({"id": task})).to_string();
+    assert!(
+        read.contains("600000") && !read.contains("Upgrade") && !read.contains("sha256"),
+        "{read}"
+    );
+
+    std::os::unix::fs::symlink(house.path(), at_api.join("messaging-files")).unwrap();
+    assert_eq!(api.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");
+    fs::remove_file(at_api.join("messaging-files")).unwrap();
+    api.call("read", json!({"id": task, "save": true}));
+    let below = Path::new("messaging-files").join(task.as_str().unwrap());
+    assert!(fs::read(at_api.join(&below).join("CLAUDE.md.txt")).unwrap() == log);
+
+    api.call("task_update", json!({"taskId": task, "state": "completed", "artifact": {"files": [{"path": "build.sh"}]}}));
+    wait("the artifact", || {
+        web.refusal("read", json!({"id": task, "save": true})).is_none().then_some(())
+    });
+    let result = at_web.join(&below).join("build.sh");
+    assert!(fs::read(&result).unwrap() == build);
+    assert_eq!(result.metadata().unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(web.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");
+}
+
+#[test]
+fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
+    let mut house = House::with(&["--metrics", "127.0.0.1:0"]);
+    let (mut alice, mut bob) = two(&house);
+    let (path, bytes) = sample(house.path(), "big", 4 * SEGMENT);
+    house.relay.kill().unwrap();
+    let ran = alice.run(&["send", "bob/cli", "--file", &path]);
+    assert!(ran.status == 0 && ran.stderr.contains("the relay cannot be reached"), "{ran:?}");
+    let spool = alice.home().join("files");
+    let spooled = spool.join(&names(&spool)[0]);
+    fs::hard_link(&spooled, house.path().join("spooled")).unwrap();
+    alice.kill();
+    house.relay.start_again().unwrap();
+    alice.start();
+    wait("the upload", || names(&spool).is_empty().then_some(()));
+    let id =
+        wait("the message", || bob.json(&["inbox"])["items"][0]["id"].as_str().map(str::to_owned));
+
+    // Back to the moment when half was uploaded.
+    alice.kill();
+    house.relay.kill().unwrap();
+    fs::rename(house.path().join("spooled"), &spooled).unwrap();
+    let folder = &at_relay(&house)[0];
+    ["2", "3"].iter().for_each(|segment| fs::remove_file(folder.join(segment)).unwrap());
+    house.relay.start_again().unwrap();
+    let into = house.path().join("into");
+    let save = command(bob.home(), &["read", &id, "--save", into.to_str().unwrap()]);
+    let saving = std::thread::spawn(|| run(save, b""));
+    wait("half the file", || {
+        (into.join(names(&into).first()?).metadata().ok()?.len() == 2 * SEGMENT as u64)
+            .then_some(())
+    });
+    bob.kill();
+    assert_eq!(saving.join().unwrap().failure().1, "daemon_unavailable");
+    assert!(!into.join("big").exists());
+
+    house.relay.kill().unwrap();
+    house.relay.start_again().unwrap();
+    alice.start();
+    bob.start();
+    bob.ok(&["read", &id, "--save", into.to_str().unwrap()]);
+    assert!(names(&into) == ["big"] && fs::read(into.join("big")).unwrap() == bytes);
+    let moved = ["in", "out"].map(|way| {
+        metric(&mut house, &format!("relay_file_transfer_bytes_total{{direction=\"{way}\"}}"))
+    });
+    assert_eq!(moved, [2 * (SEGMENT + 16); 2]);
+}
+
+#[test]
+fn every_altered_truncated_or_swapped_segment_is_refused() {
+    let house = House::new();
+    let (alice, bob) = two(&house);
+    let (path, bytes) = sample(house.path(), "big", 3 * SEGMENT);
+    send(&alice, "bob/cli", &path);
+    let other = at_relay(&house).remove(0);
+    let id = send(&alice, "bob/cli", &path);
+    let folder = at_relay(&house).into_iter().find(|folder| *folder != other).unwrap();
+    let (file, into) = (stored(&bob, &id), house.path().join("into"));
+    let read = |folder: &Path, segment: usize| fs::read(folder.join(segment.to_string())).unwrap();
+    for segment in 0..3 {
+        let right = read(&folder, segment);
+        let mut flipped = right.clone();
+        flipped[segment * 1_000] ^= 1;
+        for wrong in [
+            flipped,
+            right[1..].to_vec(),
+            [&right[..], &[0]].concat(),
+            Vec::new(),
+            read(&folder, (segment + 1) % 3),
+            read(&other, segment),
+        ] {
+            fs::write(folder.join(segment.to_string()), wrong).unwrap();
+            assert_eq!(
+                bob.fails(&["read", &id, "--save", into.to_str().unwrap()]).1,
+                "bad_signature"
+            );
+            assert!(names(&into).is_empty());
+        }
+        fs::write(folder.join(segment.to_string()), right).unwrap();
+    }
+    assert!(saved(&bob, &id, "big") == bytes);
+
+    // A sender may lie about the size or the hash, and choose any name.
+    let mut sender = alice.terminal("liar");
+    for (lie, code) in [
+        (StoredFile { size: 2 * SEGMENT as u64, ..file.clone() }, "bad_signature"),
+        (StoredFile { sha256: Hex([0; 32]), ..file.clone() }, "bad_signature"),
+        (StoredFile { id: Hex([0; 16]), ..file.clone() }, "not_found"),
+    ] {
+        let id =
+            sender.call("msg.send", json!({"to": "bob/cli", "parts": [lie.to_part()]}))["results"]
+                [0]["envelopeId"]
+                .clone();
+        arrived(&bob, id.as_str().unwrap());
+        assert_eq!(
+            bob.fails(&["read", id.as_str().unwrap(), "--save", into.to_str().unwrap()]).1,
+            code
+        );
+    }
+    let hidden = StoredFile { name: ".bashrc".to_owned().into(), ..file };
+    let id =
+        sender.call("msg.send", json!({"to": "bob/cli", "parts": [hidden.to_part()]}))["results"]
+            [0]["envelopeId"]
+            .clone();
+    assert!(saved(&bob, id.as_str().unwrap(), "part-1.bin") == bytes);
+}
+
+#[test]
+fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
+    let house = House::new();
+    let (alice, bob) = two(&house);
+    let (carol, eve) = (house.guest(&alice, "carol", "desk"), house.founder("eve", "desk"));
+    let (path, bytes) = sample(house.path(), "big", 400_000);
+    let sent = send(&alice, "bob/cli", &path);
+    let id = stored(&bob, &sent).id;
+    let json_of = |machine: &Machine, name: &str| {
+        serde_json::from_slice::<Value>(&fs::read(machine.home().join(name)).unwrap()).unwrap()
+    };
+    let ask = |machine: &Machine, team: &Machine, method: &str, target: &str, body: &str| {
+        let key = SigningKey::from_seed(
+            &b64::decode_array(json_of(machine, "identity.json")["signingKey"].as_str().unwrap())
+                .unwrap(),
+        );
+        let realm =
+            wait("a team id", || json_of(team, "config.json")["teamId"].as_str()?.parse().ok());
+        let ts = Ms(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap());
+        let token = Token {
+            relay: format!("ws://{}", house.relay.host()),
+            realm,
+            device: *key.machine(),
+            ts,
+            request: format!("{method} {target}"),
+        };
+        let header = format!("Authorization: Bearer {}\r\n", token.sign(&key).unwrap());
+        Http::connect(&house.relay.host())
+            .unwrap()
+            .ask(&format!("{method} /v1/files/{target}"), &header, body)
+            .unwrap()
+            .status
+    };
+    let (segment, new) = (format!("{id}/0"), format!("{}?size=1", Hex([7; 16])));
+    assert_eq!(ask(&carol, &alice, "GET", &segment, ""), 200);
+    alice.ok(&["team", "remove", "carol", "--yes"]);
+    for (machine, team, method, target, status) in [
+        (&carol, &alice, "GET", &segment, 403),
+        (&carol, &alice, "PUT", &new, 403),
+        (&eve, &alice, "GET", &segment, 403),
+        (&eve, &alice, "PUT", &new, 403),
+        (&eve, &eve, "GET", &segment, 404),
+        (&bob, &alice, "PUT", &segment, 404),
+        (&bob, &alice, "PUT", &format!("{id}?size=400000"), 404),
+        (&bob, &alice, "DELETE", &id.to_string(), 404),
+        (&alice, &alice, "PUT", &segment, 400),
+        (&alice, &alice, "GET", &format!("{id}/1"), 404),
+    ] {
+        assert_eq!(ask(machine, team, method, target, ""), status, "{method} {target}");
+    }
+    assert_eq!(
+        Http::connect(&house.relay.host())
+            .unwrap()
+            .ask(&format!("GET /v1/files/{segment}"), "", "")
+            .unwrap()
+            .status,
+        401
+    );
+    assert_eq!(ask(&alice, &alice, "PUT", &segment, &"x".repeat(400_016)), 204);
+    assert!(saved(&bob, &sent, "big") == bytes);
+}
+
+#[test]
+fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
+    let mut house = House::with(&[
+        "--max-file-bytes",
+        "3000000",
+        "--file-bytes-per-device",
+        "4000000",
+        "--metrics",
+        "127.0.0.1:0",
+    ]);
+    let (alice, bob) = two(&house);
+    let refusal =
+        |to: &str, text: &str, path: &str| alice.run(&["send", to, text, "--file", path]).stderr;
+    let (huge, credential) = (house.path().join("huge"), format!("AKIA{}", "Q7".repeat(8)));
+    fs::File::create(&huge).unwrap().set_len((2 << 30) + 1).unwrap();
+    let (fits, _) = sample(house.path(), "fits", 2_500_000);
+    fs::write(house.path().join("log"), format!("{} {credential}\n", "x".repeat(SEGMENT - 9)))
+        .unwrap();
+    for (said, words) in [
+        (
+            refusal("bob", "x", huge.to_str().unwrap()),
+            "too_large: huge: it has 2147483649 bytes (2.0 GiB), and this device's limit is 2147483648 bytes",
+        ),
+        (
+            refusal("bob", "x", &sample(house.path(), "large", 3_000_001).0),
+            "3000001 bytes (2.8 MiB), and the relay's limit is 3000000 bytes",
+        ),
+        (
+            refusal("bob", "x", house.path().join("log").to_str().unwrap()),
+            "secret_refused: log: it contains",
+        ),
+        (refusal("bob", &credential, &fits), "secret_refused"),
+        (refusal("bob/nobody", "x", &fits), "unknown_session"),
+    ] {
+        assert!(said.contains(words) && !said.contains(&credential), "{said}");
+    }
+    let file = Outgoing {
+        name: "fits".into(),
+        media_type: None,
+        source: Source::File(fs::File::open(&fits).unwrap()),
+    };
+    wait("a free quota", || (metric(&mut house, "relay_file_bytes") == 0).then_some(()));
+    let mut writer = fs::File::options().append(true).open(&fits).unwrap();
+    let changed = files::store(&Place::home(alice.home()), vec![file], true, &mut |_| {
+        writer.write_all(b"x").unwrap()
+    });
+    assert_eq!(changed.unwrap_err().code, Code::InvalidState);
+    wait("nothing stored", || {
+        (names(&alice.home().join("files")).is_empty()
+            && metric(&mut house, "relay_file_bytes") == 0)
+            .then_some(())
+    });
+
+    // Nothing is fetched for a message that waits for approval.
+    bob.ok(&["grant", "set", "alice", "--ask", "request", "--yes"]);
+    let held = send(&alice, "bob/cli", &fits);
+    wait("the request", || bob.ok(&["request", "list"]).contains("alice").then_some(()));
+    assert_eq!(
+        bob.fails(&["read", &held, "--save", house.path().join("into").to_str().unwrap()]).1,
+        "not_found"
+    );
+    assert_eq!(metric(&mut house, "relay_file_transfer_bytes_total{direction=\"out\"}"), 0);
+    assert!(refusal("bob", "x", &fits).contains("use 2.3 MiB of a quota of 3.8 MiB"));
+
+    let without = House::with(&["--files", "off"]);
+    let (alice, _bob) = without.two();
+    assert_eq!(alice.fails(&["send", "bob", "--file", &fits]).1, "refused");
+}
+
+#[test]
+fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
+    let outer = House::new();
+    let small = outer.path().join("small");
+    let Some(_disk) = Disk::in_memory(&small, "8m") else {
+        return skip("this user may not mount a disk");
+    };
+    let (path, _) = sample(outer.path(), "big", 5 * SEGMENT);
+    let (alice, bob) = two(&outer);
+    let id = send(&alice, "bob/cli", &path);
+    arrived(&bob, &id);
+    let ran = bob.run(&["read", &id, "--save", small.to_str().unwrap()]);
+    assert!(
+        ran.status != 0 && ran.stderr.contains("8.0 MiB free") && names(&small).is_empty(),
+        "{ran:?}"
+    );
+
+    let full = House::with(&["--files", small.to_str().unwrap()]);
+    let (carol, _bob) = full.two();
+    assert!(
+        carol
+            .run(&["send", "bob", "--file", &path])
+            .stderr
+            .contains("the relay's disk has room for 0 B")
+    );
+    fs::remove_dir_all(alice.home().join("files")).unwrap();
+    std::os::unix::fs::symlink(&small, alice.home().join("files")).unwrap();
+    assert_eq!(alice.fails(&["send", "bob", "--file", &path]).1, "too_large");
+    assert!(names(&small).is_empty());
+}

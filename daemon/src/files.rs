@@ -1,0 +1,88 @@
+//! Stored files: `files.sock`, the spool in the home, and transfers to and from the relay. No byte passes through a turn.
+//!
+//! Spec: §6.10, §8.2 "Files"
+//!
+//! `serve` answers clients, and does the cryptography on threads of their own. `spool` keeps ciphertext on disk. `upload` moves it
+//! to the relay, through `relay`, also after a restart.
+
+mod relay;
+mod serve;
+mod spool;
+mod upload;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use messaging_core::file::FileId;
+use messaging_ipc::files::Reply;
+use tokio::sync::{Semaphore, watch};
+
+use crate::daemon::raised;
+use crate::ipc::Listener;
+use crate::owner::WeakInbox;
+
+pub(crate) use relay::{Access, Relay};
+pub(crate) use spool::Spool;
+
+/// The most clients at once.
+const CLIENTS: usize = 32;
+
+/// What all transfers share.
+pub(crate) struct Files {
+    pub(crate) spool: Spool,
+    pub(crate) relay: Relay,
+    pub(crate) inbox: WeakInbox,
+    pub(crate) max_bytes: u64,
+    pub(crate) refuses_secrets: bool,
+    /// The state of each upload that runs or has failed.
+    pub(crate) uploads: Mutex<HashMap<FileId, watch::Receiver<Reply>>>,
+}
+
+impl Files {
+    /// Resumes the uploads, and serves clients until the daemon stops.
+    pub(crate) async fn serve(
+        self: Arc<Self>,
+        listener: Listener,
+        mut stopping: watch::Receiver<bool>,
+    ) {
+        for (id, is_whole) in self.spool.leftovers() {
+            match is_whole {
+                true => self.start_upload(id),
+                false => drop(tokio::spawn(Arc::clone(&self).discard(id))),
+            }
+        }
+        let (room, mut hours) =
+            (Arc::new(Semaphore::new(CLIENTS)), tokio::time::interval(Duration::from_secs(3_600)));
+        let accept = async || {
+            Some((
+                Arc::clone(&room).acquire_owned().await.ok()?,
+                listener.accept().await.ok()?.into_std().ok()?,
+            ))
+        };
+        loop {
+            tokio::select! {
+                () = raised(&mut stopping) => return,
+                _ = hours.tick() => self.spool.sweep(std::time::SystemTime::now()),
+                accepted = accept() => match accepted {
+                    Some((permit, stream)) => {
+                        let (files, runtime) = (Arc::clone(&self), tokio::runtime::Handle::current());
+                        // Not one of the runtime's threads, whose end a stop would wait for.
+                        let _ = std::thread::Builder::new().name("file".into()).spawn(move || {
+                            let _context = (runtime.enter(), permit);
+                            serve::client(&files, &stream);
+                        });
+                    }
+                    // Usually the process is out of file descriptors.
+                    None => tokio::time::sleep(Duration::from_millis(100)).await,
+                },
+            }
+        }
+    }
+
+    /// Deletes a file here and at the relay. A relay that cannot be told deletes it later by itself.
+    async fn discard(self: Arc<Self>, id: FileId) {
+        self.spool.remove(id);
+        self.relay.delete(id).await;
+    }
+}

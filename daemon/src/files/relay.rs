@@ -1,0 +1,235 @@
+//! Signed requests to the relay's files, and what their answers mean.
+//!
+//! Spec: §6.10
+
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::file::{FileId, Layout, Token, size_text};
+use messaging_core::ids::{Hash, RelayUrl};
+use messaging_core::keys::SigningKey;
+use messaging_core::url;
+use messaging_egress::{Reply, Request, Unanswered, WAIT};
+use messaging_ipc::files::Error;
+use messaging_runtime::clock;
+use serde_json::Value;
+use tokio::sync::{Semaphore, watch};
+
+use crate::connector::Connector;
+
+/// The segments that are on their way at once, in each direction.
+pub(super) const IN_FLIGHT: usize = 4;
+/// How long one segment may take.
+const SEGMENT_TIME: Duration = Duration::from_secs(300);
+
+/// What the engine lends for requests.
+#[derive(Clone, Debug)]
+pub(crate) struct Access {
+    pub(crate) url: RelayUrl,
+    pub(crate) realm: Hash,
+    pub(crate) key: SigningKey,
+    /// Whether the link is up. A change ends the pause of every upload.
+    pub(crate) is_connected: bool,
+}
+
+/// The relay's files.
+pub(crate) struct Relay {
+    connector: Connector,
+    pub(super) access: watch::Receiver<Option<Access>>,
+    /// Shared by all uploads, so that they take turns.
+    pub(super) uploads: Semaphore,
+    downloads: Semaphore,
+}
+
+/// Why a request did not succeed.
+#[derive(Clone, Debug)]
+pub(super) enum Setback {
+    /// A later try may succeed.
+    Later(&'static str),
+    /// The relay does not know the file.
+    Unknown,
+    /// No try will.
+    Final(Error),
+}
+
+impl Relay {
+    pub(crate) fn new(connector: Connector, access: watch::Receiver<Option<Access>>) -> Self {
+        Self {
+            connector,
+            access,
+            uploads: Semaphore::new(IN_FLIGHT),
+            downloads: Semaphore::new(IN_FLIGHT),
+        }
+    }
+
+    /// Reserves room for a file, unless that was done before. Returns the first segment that the relay lacks.
+    pub(super) async fn reserve(&self, id: FileId, size: u64) -> Result<u32, Setback> {
+        let reply =
+            self.ask("PUT", &format!("{id}?size={size}"), size, WAIT, |request| request).await?;
+        let next = serde_json::from_slice::<Value>(&reply.body)
+            .ok()
+            .and_then(|body| body["next"].as_u64()?.try_into().ok());
+        next.ok_or_else(unsupported)
+    }
+
+    pub(super) async fn put(
+        &self,
+        id: FileId,
+        segment: u32,
+        bytes: Vec<u8>,
+    ) -> Result<(), Setback> {
+        self.ask("PUT", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.bytes(bytes))
+            .await
+            .map(drop)
+    }
+
+    pub(super) async fn get(
+        &self,
+        id: FileId,
+        layout: Layout,
+        segment: u32,
+    ) -> Result<Vec<u8>, Setback> {
+        let (_turn, limit) =
+            (self.downloads.acquire().await, layout.sealed_length(segment).max(65_536));
+        Ok(self
+            .ask("GET", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.limit(limit))
+            .await?
+            .body)
+    }
+
+    pub(super) async fn delete(&self, id: FileId) {
+        let _ = self.ask("DELETE", &id.to_string(), 0, WAIT, |request| request).await;
+    }
+
+    async fn ask(
+        &self,
+        method: &str,
+        target: &str,
+        size: u64,
+        wait: Duration,
+        finish: impl FnOnce(Request) -> Request,
+    ) -> Result<Reply, Setback> {
+        let access = self.access.borrow().clone().ok_or(Setback::Unknown)?;
+        let request = finish(signed(&access, method, target).ok_or_else(unsupported)?);
+        let connecting = tokio::time::timeout(
+            WAIT,
+            self.connector.connect(request.host(), request.port(), request.is_secure()),
+        );
+        let stream =
+            async { connecting.await.ok().and_then(Result::ok).ok_or(Unanswered::Unreachable) };
+        match request.ask(stream, &self.connector.trust, wait).await {
+            Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
+            Ok(reply) => Err(setback(&reply, size)),
+            Err(Unanswered::TooLarge) => Err(Setback::Final(altered())),
+            Err(_) => Err(Setback::Later("the relay cannot be reached")),
+        }
+    }
+}
+
+/// The files lie beside the relay's `connect`, so a shard's path is kept.
+fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
+    let (connect, relay) =
+        (access.url.as_str().split('?').next()?, url::origin(access.url.as_str())?);
+    let base = connect.strip_suffix("/v1/connect").unwrap_or(&relay).strip_prefix("ws")?;
+    let request =
+        Request::to(method, &format!("http{base}{}{target}", messaging_core::file::PATH)).ok()?;
+    let token = Token {
+        relay,
+        realm: access.realm,
+        device: *access.key.machine(),
+        ts: clock::wall(),
+        request: format!("{method} {target}"),
+    };
+    request.bearer(&token.sign(&access.key).ok()?).ok()
+}
+
+/// Only numbers of the relay's answer are repeated.
+fn setback(reply: &Reply, size: u64) -> Setback {
+    let body: Value = serde_json::from_slice(&reply.body).unwrap_or_default();
+    let [limit, used] = ["limit", "used"].map(|name| body[name].as_u64().unwrap_or(0));
+    let refused =
+        |code, message: String, next: &str| Setback::Final(Error::new(code, message, next));
+    let over = |what: &str| {
+        format!(
+            "it has {}, and {what} {} of a quota of {}",
+            size_text(size),
+            size_text(used),
+            size_text(limit)
+        )
+    };
+    let until_expiry = "wait until older files expire, or ask the relay's operator.";
+    match (reply.status, body["error"].as_str().unwrap_or_default()) {
+        (_, "not_found") => Setback::Unknown,
+        (_, "incomplete") => Setback::Later("the sender has not finished the upload"),
+        (_, "expired") => Setback::Later("this device's clock differs from the relay's"),
+        (_, "storage") => Setback::Later("the relay's storage is failing or full"),
+        (_, "too_large") => Setback::Final(too_large(
+            size,
+            limit,
+            "the relay's",
+            "compress or split the file, or ask the relay's operator.",
+        )),
+        (_, "device_quota") => {
+            refused(Code::TooLarge, over("this device's files at the relay use"), until_expiry)
+        }
+        (_, "total_quota") => {
+            refused(Code::TooLarge, over("all files at the relay use"), until_expiry)
+        }
+        (_, "no_space") => refused(
+            Code::TooLarge,
+            format!(
+                "it has {}, and the relay's disk has room for {}",
+                size_text(size),
+                size_text(limit)
+            ),
+            until_expiry,
+        ),
+        (_, "disabled") => refused(
+            Code::Refused,
+            "the relay is set up to store no files".to_owned(),
+            "ask its operator to set --files.",
+        ),
+        (_, "not_member") => refused(
+            Code::NotMember,
+            "the relay does not know this device as a member".to_owned(),
+            "run `messaging doctor`.",
+        ),
+        (413, _) => refused(
+            Code::TooLarge,
+            "the relay's proxy refuses requests of 2 MiB".to_owned(),
+            "ask its operator to raise the proxy's limit.",
+        ),
+        (408 | 429 | 500.., _) => Setback::Later("the relay is busy or unavailable"),
+        _ => unsupported(),
+    }
+}
+
+fn unsupported() -> Setback {
+    let message =
+        "the relay does not store files: it is too old, or its proxy does not forward /v1/files/";
+    Setback::Final(Error::new(
+        Code::Refused,
+        message,
+        "ask its operator to upgrade it. Files of up to 383 KiB still reach agents.",
+    ))
+}
+
+pub(super) fn too_large(size: u64, limit: u64, whose: &str, next: &str) -> Error {
+    Error::new(
+        Code::TooLarge,
+        format!(
+            "it has {size} bytes ({}), and {whose} limit is {limit} bytes ({})",
+            size_text(size),
+            size_text(limit)
+        ),
+        next,
+    )
+}
+
+pub(super) fn altered() -> Error {
+    Error::new(
+        Code::BadSignature,
+        "the stored file was altered, so it was not saved",
+        "ask the sender to send it again.",
+    )
+}

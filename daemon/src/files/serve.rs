@@ -1,0 +1,292 @@
+//! Serves one client of `files.sock`, on a thread that may block.
+//!
+//! Spec: §8.2 "Files", §8.7
+
+use std::collections::VecDeque;
+use std::fs::File;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::sync::{Arc, PoisonError};
+use std::time::{Duration, Instant};
+
+use messaging_core::code::Code;
+use messaging_core::file::{FileCipher, FileId, Hex, Layout, MAX_BYTES};
+use messaging_core::{random, secrets};
+use messaging_ipc::files::{Error, LINE_BYTES, Reply, Request};
+use messaging_runtime::entropy::SystemRandom;
+use tokio::runtime::Handle;
+
+use super::Files;
+use super::relay::{self, IN_FLIGHT, Setback};
+use super::spool::{self, unwritable};
+
+/// How long a client may leave the socket idle.
+const IDLE: Duration = Duration::from_secs(300);
+/// How long a download waits without progress.
+const PATIENCE: Duration = Duration::from_secs(30);
+/// The same for a file that the relay does not know: its message may have overtaken it.
+const SHORT_PATIENCE: Duration = Duration::from_secs(1);
+/// The bytes that two scans share, so that a credential across their border is found.
+const OVERLAP: usize = 16 * 1_024;
+
+struct Client<'a> {
+    files: &'a Arc<Files>,
+    socket: BufReader<&'a UnixStream>,
+}
+
+pub(super) fn client(files: &Arc<Files>, stream: &UnixStream) {
+    let _ = stream
+        .set_nonblocking(false)
+        .and(stream.set_read_timeout(Some(IDLE)))
+        .and(stream.set_write_timeout(Some(IDLE)));
+    let mut client = Client { files, socket: BufReader::new(stream) };
+    let last = client.answer().unwrap_or_else(Reply::Error);
+    let _ = client.say(&last);
+}
+
+impl Client<'_> {
+    /// Returns the last reply.
+    fn answer(&mut self) -> Result<Reply, Error> {
+        let mut line = Vec::new();
+        self.socket.by_ref().take(LINE_BYTES).read_until(b'\n', &mut line).map_err(|_| gone())?;
+        match serde_json::from_slice(&line) {
+            Ok(Request::Put { size, upload }) => self.put(Layout(size), upload),
+            Ok(Request::Watch { id }) => self.watch(id),
+            Ok(Request::Get { id, key, size: size @ ..=MAX_BYTES, from }) => {
+                self.get(id, &key, Layout(size), from)
+            }
+            Ok(Request::Discard { id }) => {
+                wait(Arc::clone(self.files).discard(id)).map(|()| Reply::Done)
+            }
+            _ => Err(Error::new(
+                Code::InvalidRequest,
+                "this is not a request of files.sock",
+                "see docs/protocol/08-daemon.md.",
+            )),
+        }
+    }
+
+    fn put(&mut self, layout: Layout, upload: bool) -> Result<Reply, Error> {
+        let files = self.files;
+        if layout.0 > files.max_bytes {
+            return Err(relay::too_large(
+                layout.0,
+                files.max_bytes,
+                "this device's",
+                "compress or split the file, or raise `files.maxBytes`.",
+            ));
+        }
+        let (id, key) =
+            (Hex(random::bytes(&mut SystemRandom)), Hex(random::bytes(&mut SystemRandom)));
+        let mut file = files.spool.create(id, layout.0)?;
+        let mut store = || {
+            let reserving = Arc::clone(files);
+            // A relay that is away is asked again by the upload.
+            if upload
+                && let Err(Setback::Final(error)) =
+                    wait(async move { reserving.relay.reserve(id, layout.0).await })?
+            {
+                return Err(error);
+            }
+            self.say(&Reply::Ready)?;
+            self.encrypt(&mut file, &FileCipher::new(id, &key, layout), layout)?;
+            files.spool.keep(id, &file, upload).map_err(|why| unwritable(&why))
+        };
+        if let Err(error) = store() {
+            files.spool.remove(id);
+            if upload {
+                wait(Arc::clone(files).discard(id))?;
+            }
+            return Err(error);
+        }
+        if upload {
+            files.start_upload(id);
+        }
+        Ok(Reply::Stored { id, key })
+    }
+
+    fn encrypt(
+        &mut self,
+        file: &mut File,
+        cipher: &FileCipher,
+        layout: Layout,
+    ) -> Result<(), Error> {
+        let (mut bytes, mut scanner) =
+            (Vec::with_capacity(layout.sealed_length(0)), Scanner::default());
+        for segment in 0..layout.segments() {
+            bytes.resize(layout.length(segment), 0);
+            self.socket.read_exact(&mut bytes).map_err(|_| gone())?;
+            if let Some(kind) = self.files.refuses_secrets.then(|| scanner.scan(&bytes)).flatten() {
+                let message = format!("it contains {}; nothing was sent", kind.words());
+                return Err(Error::new(
+                    Code::SecretRefused,
+                    message,
+                    "remove the credential from the file.",
+                ));
+            }
+            cipher.seal(segment, &mut bytes).map_err(|_| gone())?;
+            file.write_all(&bytes).map_err(|why| unwritable(&why))?;
+            messaging_runtime::files::start_writeback(
+                file,
+                Layout::sealed_offset(segment),
+                bytes.len(),
+            );
+        }
+        Ok(())
+    }
+
+    /// Repeats the state each second, which also shows when the client has gone.
+    fn watch(&mut self, id: FileId) -> Result<Reply, Error> {
+        let found =
+            self.files.uploads.lock().unwrap_or_else(PoisonError::into_inner).get(&id).cloned();
+        let Some(mut state) = found else { return Ok(Reply::Done) };
+        loop {
+            let reply = state.borrow_and_update().clone();
+            if matches!(reply, Reply::Done | Reply::Error(_)) {
+                return Ok(reply);
+            }
+            self.say(&reply)?;
+            state = wait(async move {
+                tokio::time::timeout(Duration::from_secs(1), state.changed())
+                    .await
+                    .unwrap_or(Ok(()))
+                    .map(|()| state)
+            })?
+            .map_err(|_| gone())?;
+        }
+    }
+
+    fn get(
+        &mut self,
+        id: FileId,
+        key: &Hex<32>,
+        layout: Layout,
+        from: u32,
+    ) -> Result<Reply, Error> {
+        let (cipher, local) = (FileCipher::new(id, key, layout), self.files.spool.open(id));
+        let mut ahead = VecDeque::new();
+        for segment in from..layout.segments() {
+            let mut bytes = match &local {
+                Some(file) => {
+                    spool::read_segment(file, layout, segment).map_err(|why| unwritable(&why))?
+                }
+                None => self.download(id, layout, segment, &mut ahead)?,
+            };
+            if bytes.len() != layout.sealed_length(segment)
+                || cipher.open(segment, &mut bytes).is_err()
+            {
+                return Err(relay::altered());
+            }
+            self.say(&Reply::Segment { bytes: u32::try_from(bytes.len()).unwrap_or(0) })?;
+            self.socket.get_mut().write_all(&bytes).map_err(|_| gone())?;
+        }
+        Ok(Reply::Done)
+    }
+
+    /// Returns a segment from the relay. `ahead` holds the requests for it and the next ones.
+    fn download(
+        &mut self,
+        id: FileId,
+        layout: Layout,
+        segment: u32,
+        ahead: &mut VecDeque<Fetch>,
+    ) -> Result<Vec<u8>, Error> {
+        let files = self.files;
+        let fetch = |segment| {
+            let files = Arc::clone(files);
+            tokio::spawn(async move { files.relay.get(id, layout, segment).await })
+        };
+        let wanted = (segment..layout.segments()).take(IN_FLIGHT).skip(ahead.len());
+        ahead.extend(wanted.map(fetch));
+        let (mut request, mut failing_since) = (ahead.pop_front(), None);
+        loop {
+            // A request that was made ahead may have failed long ago, so it is repeated at once.
+            let is_fresh = request.is_none();
+            let setback = match Handle::current()
+                .block_on(request.take().unwrap_or_else(|| fetch(segment)))
+                .map_err(|_| gone())?
+            {
+                Ok(bytes) => return Ok(bytes),
+                Err(_) if !is_fresh => continue,
+                Err(setback) => setback,
+            };
+            let waited = failing_since.get_or_insert_with(Instant::now).elapsed();
+            match setback {
+                Setback::Final(error) => return Err(error),
+                Setback::Unknown if waited >= SHORT_PATIENCE => {
+                    let message = "the file is not available: files are kept for 7 days, and this one has expired or is not uploaded yet";
+                    return Err(Error::new(
+                        Code::NotFound,
+                        message,
+                        "try again later, or ask the sender to send it again.",
+                    ));
+                }
+                Setback::Unknown => {}
+                Setback::Later(why) if waited >= PATIENCE => {
+                    return Err(Error::new(
+                        Code::RelayUnavailable,
+                        why,
+                        "try again later; the download continues where it stopped.",
+                    ));
+                }
+                Setback::Later(why) => self.say(&Reply::Waiting { why: why.to_owned() })?,
+            }
+            std::thread::sleep(waited.clamp(Duration::from_millis(20), Duration::from_secs(1)));
+        }
+    }
+
+    fn say(&mut self, reply: &Reply) -> Result<(), Error> {
+        self.socket
+            .get_mut()
+            .write_all(format!("{}\n", serde_json::json!(reply)).as_bytes())
+            .map_err(|_| gone())
+    }
+}
+
+type Fetch = tokio::task::JoinHandle<Result<Vec<u8>, Setback>>;
+
+/// Runs a future as a task, so that a runtime which shuts down gives an error and not a panic.
+fn wait<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Result<T, Error> {
+    Handle::current().block_on(tokio::spawn(work)).map_err(|_| gone())
+}
+
+fn gone() -> Error {
+    Error::new(Code::DaemonUnavailable, "the transfer was interrupted", "run the command again.")
+}
+
+/// Finds credentials in a text file, segment by segment. As for git, a file is text if its first 8,000 bytes hold no NUL.
+#[derive(Default)]
+struct Scanner {
+    is_text: Option<bool>,
+    /// The end of the last segment.
+    tail: Vec<u8>,
+}
+
+impl Scanner {
+    fn scan(&mut self, bytes: &[u8]) -> Option<secrets::Kind> {
+        if !*self.is_text.get_or_insert_with(|| !bytes.iter().take(8_000).any(|byte| *byte == 0)) {
+            return None;
+        }
+        self.tail.extend(bytes.iter().take(OVERLAP));
+        let found = secrets::find_in_bytes(&self.tail).or_else(|| secrets::find_in_bytes(bytes));
+        self.tail = bytes[bytes.len().saturating_sub(OVERLAP)..].to_vec();
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_credential_is_found_wherever_a_segment_ends_but_only_in_text() {
+        let text =
+            format!("{} AKIA{} {}", "x".repeat(OVERLAP), "Q7".repeat(8), "y".repeat(OVERLAP));
+        let finds = |text: &str, at| {
+            let (mut scanner, (first, second)) = (Scanner::default(), text.as_bytes().split_at(at));
+            scanner.scan(first).or_else(|| scanner.scan(second)).is_some()
+        };
+        assert!((OVERLAP - 2..OVERLAP + 24).all(|at| finds(&text, at)));
+        assert!(!finds(&format!("\0{text}"), OVERLAP));
+    }
+}

@@ -1,0 +1,164 @@
+//! The folder `files/` of the home. `ID.part` is being written, `ID.up` waits for its upload, and `ID.local` is for this device.
+//!
+//! Spec: §8.2 "Files"
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
+
+use messaging_core::code::Code;
+use messaging_core::file::{FileId, Layout, size_text};
+use messaging_core::limits::TTL_MS;
+use messaging_ipc::files::Error;
+use messaging_runtime::files;
+
+use crate::os;
+
+const PART: &str = "part";
+const UP: &str = "up";
+const LOCAL: &str = "local";
+/// The disk space that files leave for the database.
+const RESERVE: u64 = 64 << 20;
+/// How long a file is kept: as long as its message may be on its way.
+pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
+
+/// The ciphertext that this device keeps.
+pub(crate) struct Spool {
+    pub(crate) folder: PathBuf,
+    /// `files.localBytes`.
+    pub(crate) limit: u64,
+}
+
+impl Spool {
+    /// Creates the file for `size` bytes of plaintext. Errors: `too_large` without room for it.
+    pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
+        if !self.folder.is_dir() {
+            os::make_private_dir(&self.folder)
+                .or_else(|why| if self.folder.is_dir() { Ok(()) } else { Err(unwritable(&why)) })?;
+        }
+        let used: u64 = self.entries().map(|(.., found)| found.len()).sum();
+        if used.saturating_add(size) > self.limit {
+            let message = format!(
+                "it has {}, and this device already keeps {} of at most {} of files",
+                size_text(size),
+                size_text(used),
+                size_text(self.limit)
+            );
+            return Err(Error::new(
+                Code::TooLarge,
+                message,
+                "raise `files.localBytes`, or delete old files from files/ in the home.",
+            ));
+        }
+        if let Some(free) =
+            files::free_bytes(&self.folder).filter(|free| *free < size.saturating_add(RESERVE))
+        {
+            let message = format!(
+                "it has {}, and the disk of the daemon's home has {} free",
+                size_text(size),
+                size_text(free)
+            );
+            return Err(Error::new(Code::TooLarge, message, "free some disk space."));
+        }
+        files::private()
+            .write(true)
+            .create_new(true)
+            .open(self.path(id, PART))
+            .map_err(|why| unwritable(&why))
+    }
+
+    /// Makes a written file durable under its final name.
+    pub(super) fn keep(&self, id: FileId, file: &File, upload: bool) -> io::Result<()> {
+        file.sync_all()?;
+        fs::rename(self.path(id, PART), self.path(id, if upload { UP } else { LOCAL }))?;
+        [&self.folder, &self.folder.join("..")]
+            .into_iter()
+            .try_for_each(|folder| File::open(folder)?.sync_all())
+    }
+
+    /// Opens a whole file.
+    pub(super) fn open(&self, id: FileId) -> Option<File> {
+        [UP, LOCAL].into_iter().find_map(|state| File::open(self.path(id, state)).ok())
+    }
+
+    /// Deletes a file in any state.
+    pub(super) fn remove(&self, id: FileId) {
+        for state in [PART, UP, LOCAL] {
+            let _ = fs::remove_file(self.path(id, state));
+        }
+    }
+
+    /// Lists the work that the last run left: whole files to upload, and others to discard.
+    pub(super) fn leftovers(&self) -> Vec<(FileId, bool)> {
+        self.entries()
+            .filter(|(_, state, _)| state != LOCAL)
+            .map(|(id, state, _)| (id, state == UP))
+            .collect()
+    }
+
+    /// Deletes the local files that have expired. An upload ends its own file.
+    pub(super) fn sweep(&self, now: SystemTime) {
+        for (id, state, found) in self.entries() {
+            if state == LOCAL && found.modified().is_ok_and(|at| at + KEPT < now) {
+                self.remove(id);
+            }
+        }
+    }
+
+    fn entries(&self) -> impl Iterator<Item = (FileId, String, fs::Metadata)> {
+        fs::read_dir(&self.folder).into_iter().flatten().flatten().filter_map(|entry| {
+            let name = entry.file_name();
+            let (id, state) = name.to_str()?.split_once('.')?;
+            Some((FileId::parse(id)?, state.to_owned(), entry.metadata().ok()?))
+        })
+    }
+
+    fn path(&self, id: FileId, state: &str) -> PathBuf {
+        self.folder.join(format!("{id}.{state}"))
+    }
+}
+
+/// Reads one segment of ciphertext, which is short if the file is.
+pub(super) fn read_segment(mut file: &File, layout: Layout, segment: u32) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(layout.sealed_length(segment));
+    file.seek(SeekFrom::Start(Layout::sealed_offset(segment)))?;
+    file.take(layout.sealed_length(segment) as u64).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+pub(super) fn unwritable(why: &io::Error) -> Error {
+    Error::new(
+        Code::Internal,
+        format!("the daemon cannot use files/ in its home: {}", why.kind()),
+        "check the free disk space.",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use messaging_core::file::Hex;
+
+    use super::*;
+
+    #[test]
+    fn a_local_file_counts_for_a_week_and_then_goes() {
+        let home = tempfile::tempdir().unwrap();
+        let spool = Spool { folder: home.path().join("files"), limit: 100 };
+        for (id, upload) in [(1, false), (2, true)] {
+            let mut file = spool.create(Hex([id; 16]), 40).unwrap();
+            file.write_all(&[0; 40]).unwrap();
+            spool.keep(Hex([id; 16]), &file, upload).unwrap();
+        }
+        spool.sweep(SystemTime::now() + KEPT / 2);
+        assert_eq!(spool.create(Hex([3; 16]), 21).unwrap_err().code, Code::TooLarge);
+        spool.sweep(SystemTime::now() + KEPT * 2);
+        assert_eq!(
+            (spool.leftovers(), spool.open(Hex([1; 16])).is_some()),
+            (vec![(Hex([2; 16]), true)], false)
+        );
+        spool.create(Hex([3; 16]), 60).unwrap();
+    }
+}

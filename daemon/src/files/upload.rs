@@ -1,0 +1,106 @@
+//! Uploads a spooled file, for as long as its message may be on its way.
+//!
+//! Spec: §6.10
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use messaging_core::code::Code;
+use messaging_core::file::{FileId, Layout};
+use messaging_daemon_engine::In;
+use messaging_ipc::files::{Error, Reply};
+use tokio::sync::watch;
+
+use super::Files;
+use super::relay::{IN_FLIGHT, Setback};
+use super::spool::{self, KEPT};
+
+const FIRST_PAUSE: Duration = Duration::from_millis(100);
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+
+impl Files {
+    /// Starts the upload of a whole file. The file leaves the spool when that ends, however it ends.
+    pub(super) fn start_upload(self: &Arc<Self>, id: FileId) {
+        let ((state, watcher), files) =
+            (watch::channel(Reply::Progress { bytes: 0 }), Arc::clone(self));
+        self.uploads.lock().unwrap_or_else(PoisonError::into_inner).insert(id, watcher);
+        tokio::spawn(async move {
+            let ended = files.upload(id, &state).await;
+            match ended {
+                // A file that is gone was discarded.
+                Err(error) if files.spool.open(id).is_some() => {
+                    if let Some(inbox) = files.inbox.upgrade() {
+                        let _ =
+                            inbox.put(In::UploadFailed { id, why: error.message.clone() }).await;
+                    }
+                    state.send_replace(Reply::Error(error));
+                    files.discard(id).await;
+                }
+                _ => {
+                    files.uploads.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
+                    state.send_replace(Reply::Done);
+                    let _ = tokio::task::spawn_blocking(move || files.spool.remove(id)).await;
+                }
+            }
+        });
+    }
+
+    async fn upload(
+        self: &Arc<Self>,
+        id: FileId,
+        state: &watch::Sender<Reply>,
+    ) -> Result<(), Error> {
+        let (mut pause, mut access) = (FIRST_PAUSE, self.relay.access.clone());
+        loop {
+            let found = self.spool.open(id).and_then(|file| file.metadata().ok());
+            let found = found.filter(|found| {
+                found.modified().is_ok_and(|at| at.elapsed().unwrap_or_default() < KEPT)
+            });
+            let found = found.ok_or_else(|| {
+                Error::new(Code::Expired, "the relay did not take it for 7 days", "send it again.")
+            })?;
+            access.mark_unchanged();
+            let moved = |bytes| {
+                pause = FIRST_PAUSE;
+                state.send_replace(Reply::Progress { bytes });
+            };
+            let why = match self.try_upload(id, Layout::of_sealed(found.len()), moved).await {
+                Ok(()) => return Ok(()),
+                Err(Setback::Final(error)) => return Err(error),
+                Err(Setback::Later(why)) => why,
+                Err(Setback::Unknown) => "the relay has not accepted the upload",
+            };
+            state.send_replace(Reply::Waiting { why: why.to_owned() });
+            tokio::select! {
+                () = tokio::time::sleep(pause) => pause = (pause * 2).min(LONGEST_PAUSE),
+                Ok(()) = access.changed() => {}
+            }
+        }
+    }
+
+    /// Sends the segments that the relay lacks.
+    async fn try_upload(
+        self: &Arc<Self>,
+        id: FileId,
+        layout: Layout,
+        mut moved: impl FnMut(u64),
+    ) -> Result<(), Setback> {
+        let next = self.relay.reserve(id, layout.0).await?;
+        let put = |segment| async move {
+            let (_turn, files) = (self.relay.uploads.acquire().await, Arc::clone(self));
+            let read = move || spool::read_segment(&files.spool.open(id)?, layout, segment).ok();
+            let bytes = tokio::task::spawn_blocking(read)
+                .await
+                .ok()
+                .flatten()
+                .ok_or(Setback::Later("the file cannot be read from the home"))?;
+            self.relay.put(id, segment, bytes).await.map(|()| segment)
+        };
+        let mut sent = stream::iter(next..layout.segments()).map(put).buffered(IN_FLIGHT);
+        while let Some(segment) = sent.try_next().await? {
+            moved(layout.offset(segment + 1));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,113 @@
+//! Stores and saves an agent's files, within the limits of its working folder.
+//! Spec: §11 "send", §6.10
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use messaging_client::Place;
+use messaging_client::files::{self, Error, Outgoing, Source};
+use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
+use messaging_core::ids::Ulid;
+use messaging_harness::attach::{Attachable, Refusal};
+use messaging_harness::save::{Folder, plan};
+use messaging_ipc::shapes::A2aObject;
+use messaging_tools::link::{Attachment, LinkError};
+
+/// The folder of saved files, below the working folder.
+const SAVED: &str = "messaging-files";
+/// Harnesses load a file of such a name as instructions, from any folder that the agent looks into.
+const INSTRUCTIONS: [&str; 6] =
+    ["agents.md", "agents.override.md", "claude.md", "claude.local.md", "context.md", "gemini.md"];
+/// How long a tool call waits for an upload. Harnesses give up on a call after a minute.
+const UPLOAD_WAIT: Duration = Duration::from_secs(20);
+
+pub(crate) async fn store(
+    place: Place,
+    allowed: &Attachable,
+    files: Vec<Attachment>,
+    upload: bool,
+) -> Result<Vec<StoredFile>, LinkError> {
+    let open = |Attachment { name, media_type, content }| {
+        let source = content
+            .map(Source::Bytes)
+            .or_else(|path| allowed.open(Path::new(&path)).map(Source::File).map_err(refused))?;
+        Ok(Outgoing { name, media_type, source })
+    };
+    let files = files.into_iter().map(open).collect::<Result<_, LinkError>>()?;
+    blocking(move || files::store(&place, files, upload, &mut |_| {})).await
+}
+
+pub(crate) async fn discard(place: Place, files: Vec<StoredFile>) {
+    let _ = tokio::task::spawn_blocking(move || files::discard(&place, &files)).await;
+}
+
+pub(crate) async fn await_uploads(
+    place: Place,
+    files: Vec<StoredFile>,
+) -> Result<Option<String>, LinkError> {
+    blocking(move || {
+        files::await_uploads(&place, &files, Some(Instant::now() + UPLOAD_WAIT), &mut |_| {})
+    })
+    .await
+}
+
+/// Saves a message's files in `messaging-files/ID/`, and returns their paths from the working folder.
+pub(crate) async fn save(
+    place: Place,
+    allowed: &Attachable,
+    id: Ulid,
+    parts: A2aObject,
+) -> Result<Vec<String>, LinkError> {
+    let no_folder = "files cannot be saved: the agent's working folder is unknown, or is the home folder or above it";
+    let root = allowed.folder().map_err(|_| LinkError::new(Code::Forbidden, no_folder))?.to_owned();
+    blocking(move || {
+        let mut entries = plan(&parts)?;
+        entries.retain(|entry| entry.is_file);
+        if entries.is_empty() {
+            return Err(Error::new(Code::NotFound, "this item has no files", ""));
+        }
+        for entry in
+            entries.iter_mut().filter(|entry| INSTRUCTIONS.contains(&&*entry.name.to_lowercase()))
+        {
+            entry.name += ".txt";
+        }
+        let saved = Folder::open(&root)?.child(SAVED)?.child(id.as_str())?.save(
+            &entries,
+            &place,
+            &mut |_| {},
+        );
+        // An error is shown outside any fence, so it must not hold the sender's names.
+        let unnamed = |error: Error| {
+            let names =
+                entries.iter().map(|entry| messaging_core::peer_text::one_line(&entry.name, 80));
+            let rest = names
+                .filter_map(|name| error.message.strip_prefix(&name))
+                .min_by_key(|rest| rest.len());
+            Error {
+                message: rest.map_or_else(
+                    || error.message.clone(),
+                    |rest| format!("a file in {SAVED}/{id}/{rest}"),
+                ),
+                ..error.clone()
+            }
+        };
+        saved
+            .map_err(unnamed)
+            .map(|()| entries.iter().map(|entry| format!("{SAVED}/{id}/{}", entry.name)).collect())
+    })
+    .await
+}
+
+fn refused(refusal: Refusal) -> LinkError {
+    LinkError::new(refusal.code(), refusal.message())
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
+) -> Result<T, LinkError> {
+    let ended = tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|_| LinkError::new(Code::Internal, "the transfer ended without a result"))?;
+    ended.map_err(|error| LinkError::new(error.code, &error.message))
+}

@@ -1,0 +1,153 @@
+//! Stores encrypted files for the devices of a realm. Their bytes pass through neither a turn nor the database.
+//! Spec: §6.10
+//!
+//! Each segment is one object, whose name says whose file it is part of. So the store is the only record: `index` is rebuilt from
+//! a listing at each start. `routes` is the HTTP side, and `objects` the store.
+
+mod index;
+mod objects;
+mod routes;
+mod s3;
+mod settings;
+
+use std::convert::Infallible;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use messaging_core::file::FileId;
+use messaging_relay_engine::Standing;
+use messaging_runtime::clock;
+use messaging_runtime::log::{Level, Logger};
+use tokio::sync::watch;
+
+use crate::inbox::Inbox;
+use crate::throttle::Throttle;
+use index::{Index, Name};
+
+pub(crate) use index::Owner;
+pub(crate) use objects::Objects;
+pub(crate) use routes::{SEGMENT_TIME, Transferring};
+pub(crate) use settings::FileFlags;
+pub use settings::{FileSettings, FileStore};
+
+/// How often expired files are deleted.
+const SWEEP: Duration = Duration::from_secs(60);
+
+/// A relay's files.
+pub(crate) struct Files {
+    /// `None` if the relay stores no files.
+    objects: Option<Objects>,
+    index: Mutex<Index>,
+    /// Whether the index has been read from the store.
+    is_loaded: watch::Sender<bool>,
+    /// Whether the files of erased persons still have to be found.
+    must_check_owners: AtomicBool,
+    relay_id: Arc<str>,
+    inbox: Inbox,
+    log: Logger,
+    failures: Throttle,
+    pub(crate) counts: Counts,
+}
+
+/// What the metrics count.
+#[derive(Debug, Default)]
+pub(crate) struct Counts {
+    pub(crate) bytes_in: AtomicU64,
+    pub(crate) bytes_out: AtomicU64,
+    pub(crate) over_limit: AtomicU64,
+    pub(crate) unauthorized: AtomicU64,
+    pub(crate) storage_errors: AtomicU64,
+}
+
+impl Files {
+    pub(crate) fn new(
+        objects: Option<Objects>,
+        settings: &FileSettings,
+        relay_id: &str,
+        inbox: Inbox,
+        log: Logger,
+    ) -> Self {
+        Self {
+            objects,
+            index: Mutex::new(Index::new(settings)),
+            is_loaded: watch::Sender::new(false),
+            must_check_owners: AtomicBool::new(true),
+            relay_id: relay_id.into(),
+            inbox,
+            log,
+            failures: Throttle::default(),
+            counts: Counts::default(),
+        }
+    }
+
+    /// Returns the number of files, and the bytes that count against the quota.
+    pub(crate) fn usage(&self) -> (usize, u64) {
+        self.index().usage()
+    }
+
+    /// Loads the index, then deletes files when they expire or their person is erased. Mail does not wait for any of it.
+    pub(crate) async fn maintain(&self, mut erasures: watch::Receiver<u64>) -> Infallible {
+        let Some(objects) = &self.objects else { return std::future::pending().await };
+        while self
+            .checked(
+                objects.list(|name, segment, at| self.index().restore(name, segment, at)).await,
+            )
+            .is_none()
+        {
+            tokio::time::sleep(Duration::from_secs(5)).await;
+        }
+        self.is_loaded.send_replace(true);
+        loop {
+            if self.must_check_owners.swap(false, Ordering::Relaxed)
+                && self.expire_erased().await.is_none()
+            {
+                self.must_check_owners.store(true, Ordering::Relaxed);
+            }
+            let expired = self.index().expired(clock::wall());
+            for (id, name) in expired {
+                self.delete(objects, id, &name).await;
+            }
+            tokio::select! {
+                () = tokio::time::sleep(SWEEP) => {}
+                Ok(()) = erasures.changed() => self.must_check_owners.store(true, Ordering::Relaxed),
+            }
+        }
+    }
+
+    async fn expire_erased(&self) -> Option<()> {
+        let owners = self.index().owners();
+        // In pieces, so that mail does not wait for the answer.
+        for owners in owners.chunks(256) {
+            let standings = self.inbox.standing(owners.to_vec()).await?;
+            for (owner, _) in
+                owners.iter().zip(standings).filter(|(_, standing)| *standing == Standing::Erased)
+            {
+                self.index().expire(|name| name.owner == *owner);
+            }
+        }
+        Some(())
+    }
+
+    /// Deletes an expired file. It stays in the index if that fails, and the next sweep tries again.
+    async fn delete(&self, objects: &Objects, id: FileId, name: &Name) {
+        if self.checked(objects.delete(name).await).is_some() {
+            self.index().remove(id);
+        }
+    }
+
+    /// Counts and logs a failure of the store.
+    fn checked<T>(&self, result: Result<T, &'static str>) -> Option<T> {
+        let failed = |error: &&'static str| {
+            self.counts.storage_errors.fetch_add(1, Ordering::Relaxed);
+            if self.failures.passes(std::time::Instant::now()) {
+                self.log.write(Level::Error, "files.failed", &[("error", (*error).into())]);
+            }
+        };
+        result.inspect_err(failed).ok()
+    }
+
+    fn index(&self) -> MutexGuard<'_, Index> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

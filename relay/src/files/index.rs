@@ -1,0 +1,274 @@
+//! Which files exist, whose they are, and how much of each quota they use.
+//! Spec: §6.10
+
+use std::collections::{BTreeSet, HashMap};
+use std::fmt;
+
+use messaging_core::file::{FileId, Layout};
+use messaging_core::ids::{Hash, MachineId};
+use messaging_core::limits::TTL_MS;
+use messaging_core::time::Ms;
+
+use super::FileSettings;
+
+/// How long an unfinished upload may rest.
+const UNFINISHED_MS: u64 = 24 * 3_600_000;
+/// A file outlives its upload by a message's lifetime and this, because the message is sent after it.
+const GRACE_MS: u64 = 3_600_000;
+/// The least that a file counts, which limits their number.
+const LEAST_BYTES: u64 = 64 * 1_024;
+/// The most segments in memory: of one device, and of all.
+const TRANSFERS: (usize, usize) = (12, 128);
+
+/// A device in its realm.
+pub(crate) type Owner = (Hash, MachineId);
+
+/// All that is fixed about a file. Its text is the folder of the file's objects.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Name {
+    pub(super) id: FileId,
+    pub(super) layout: Layout,
+    pub(super) owner: Owner,
+}
+
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) name: Name,
+    pub(super) segments: BTreeSet<u32>,
+    /// When it was last written to; `None` once it is only waiting to be deleted.
+    written_at: Option<Ms>,
+}
+
+/// A limit that a file would pass.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Over {
+    pub(super) which: &'static str,
+    pub(super) limit: u64,
+    pub(super) used: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct Index {
+    settings: FileSettings,
+    files: HashMap<FileId, Entry>,
+    used: HashMap<Owner, u64>,
+    total: u64,
+    transfers: Vec<Owner>,
+}
+
+impl Name {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        let [id, size, realm, device] = text.split('.').collect::<Vec<_>>()[..] else {
+            return None;
+        };
+        Some(Self {
+            id: FileId::parse(id)?,
+            layout: Layout(size.parse().ok()?),
+            owner: (realm.parse().ok()?, device.parse().ok()?),
+        })
+    }
+
+    fn cost(&self) -> u64 {
+        self.layout.0.max(LEAST_BYTES)
+    }
+}
+
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}.{}.{}", self.id, self.layout.0, self.owner.0, self.owner.1)
+    }
+}
+
+impl Entry {
+    /// Returns the first missing segment, or their number if none is missing.
+    pub(super) fn next(&self) -> u32 {
+        (0..).find(|segment| !self.segments.contains(segment)).unwrap_or(0)
+    }
+
+    fn is_whole(&self) -> bool {
+        self.segments.len() as u64 == u64::from(self.name.layout.segments())
+    }
+
+    fn is_live(&self, now: Ms) -> bool {
+        self.written_at.is_some_and(|at| {
+            now.since(at) < if self.is_whole() { TTL_MS + GRACE_MS } else { UNFINISHED_MS }
+        })
+    }
+}
+
+impl Index {
+    pub(super) fn new(settings: &FileSettings) -> Self {
+        Self {
+            settings: settings.clone(),
+            files: HashMap::new(),
+            used: HashMap::new(),
+            total: 0,
+            transfers: Vec::new(),
+        }
+    }
+
+    pub(super) fn usage(&self) -> (usize, u64) {
+        (self.files.len(), self.total)
+    }
+
+    /// Finds a file that has not expired.
+    pub(super) fn get(&self, id: FileId, now: Ms) -> Option<&Entry> {
+        self.files.get(&id).filter(|entry| entry.is_live(now))
+    }
+
+    /// Reserves room for a new file, unless its id is taken. `free` is the room on the disk, if that is known.
+    pub(super) fn reserve(&mut self, name: Name, free: Option<u64>, now: Ms) -> Result<(), Over> {
+        if self.files.contains_key(&name.id) {
+            return Ok(());
+        }
+        let unfinished = self.files.values().filter(|entry| !entry.is_whole());
+        let promised: u64 = unfinished
+            .map(|entry| entry.name.layout.0 - entry.name.layout.offset(entry.next()))
+            .sum();
+        for (which, limit, used, more) in [
+            ("too_large", self.settings.max_bytes, 0, name.layout.0),
+            (
+                "device_quota",
+                self.settings.device_bytes,
+                self.used.get(&name.owner).copied().unwrap_or(0),
+                name.cost(),
+            ),
+            ("total_quota", self.settings.total_bytes, self.total, name.cost()),
+            (
+                "no_space",
+                free.map_or(u64::MAX, |free| free.saturating_sub(promised)),
+                0,
+                name.cost(),
+            ),
+        ] {
+            if used.saturating_add(more) > limit {
+                return Err(Over { which, limit, used });
+            }
+        }
+        self.insert(name).written_at = Some(now);
+        Ok(())
+    }
+
+    /// Records a segment that the store has. A file that was deleted meanwhile comes back as expired.
+    pub(super) fn stored(&mut self, name: Name, segment: u32, now: Ms) {
+        let entry = self.insert(name);
+        entry.segments.insert(segment);
+        entry.written_at = entry.written_at.map(|_| now);
+    }
+
+    /// Records a segment of the store's listing.
+    pub(super) fn restore(&mut self, name: Name, segment: u32, at: Ms) {
+        let entry = self.insert(name);
+        entry.segments.insert(segment);
+        entry.written_at = entry.written_at.max(Some(at));
+    }
+
+    /// Lets files expire now.
+    pub(super) fn expire(&mut self, which: impl Fn(&Name) -> bool) {
+        self.files
+            .values_mut()
+            .filter(|entry| which(&entry.name))
+            .for_each(|entry| entry.written_at = None);
+    }
+
+    pub(super) fn expired(&self, now: Ms) -> Vec<(FileId, Name)> {
+        self.files
+            .iter()
+            .filter(|(_, entry)| !entry.is_live(now))
+            .map(|(id, entry)| (*id, entry.name))
+            .collect()
+    }
+
+    pub(super) fn owners(&self) -> Vec<Owner> {
+        self.used.keys().copied().collect()
+    }
+
+    pub(super) fn remove(&mut self, id: FileId) {
+        let Some(Entry { name, .. }) = self.files.remove(&id) else { return };
+        self.total -= name.cost();
+        if let Some(left) =
+            self.used.remove(&name.owner).map(|used| used - name.cost()).filter(|left| *left > 0)
+        {
+            self.used.insert(name.owner, left);
+        }
+    }
+
+    /// Counts a segment in memory, unless there are too many.
+    pub(super) fn begin_transfer(&mut self, by: Owner) -> bool {
+        let has_room = self.transfers.iter().filter(|other| **other == by).count() < TRANSFERS.0
+            && self.transfers.len() < TRANSFERS.1;
+        self.transfers.extend(has_room.then_some(by));
+        has_room
+    }
+
+    pub(super) fn end_transfer(&mut self, by: Owner) {
+        if let Some(at) = self.transfers.iter().position(|other| *other == by) {
+            self.transfers.swap_remove(at);
+        }
+    }
+
+    fn insert(&mut self, name: Name) -> &mut Entry {
+        self.files.entry(name.id).or_insert_with(|| {
+            self.total += name.cost();
+            *self.used.entry(name.owner).or_default() += name.cost();
+            Entry { name, segments: BTreeSet::new(), written_at: None }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::file::{Hex, SEGMENT_BYTES};
+
+    use super::*;
+
+    fn name(id: u8, segments: u64, device: u8) -> Name {
+        Name {
+            id: Hex([id; 16]),
+            layout: Layout(segments * SEGMENT_BYTES),
+            owner: (Hash::from_bytes(&[0; 32]), MachineId::from_bytes(&[device; 32])),
+        }
+    }
+
+    #[test]
+    fn each_limit_refuses_until_older_files_expire() {
+        let [max_bytes, device_bytes, total_bytes] =
+            [2, 3, 5].map(|segments| segments * SEGMENT_BYTES);
+        let mut index = Index::new(&FileSettings {
+            max_bytes,
+            device_bytes,
+            total_bytes,
+            ..FileSettings::beside("x".as_ref())
+        });
+        let names = [
+            name(1, 3, 1),
+            name(1, 2, 1),
+            name(1, 2, 1),
+            name(2, 2, 1),
+            name(2, 2, 2),
+            name(3, 2, 3),
+            name(3, 1, 3),
+        ];
+        let refusals = names.map(|name| {
+            index.reserve(name, Some(4 * SEGMENT_BYTES), Ms(0)).err().map_or("", |over| over.which)
+        });
+        assert_eq!(refusals, ["too_large", "", "", "device_quota", "", "total_quota", "no_space"]);
+
+        let (whole, unfinished) = (name(1, 2, 1), name(2, 2, 2));
+        [(whole, 1), (whole, 0), (unfinished, 1)]
+            .into_iter()
+            .for_each(|(name, segment)| index.stored(name, segment, Ms(5)));
+        assert_eq!(index.expired(Ms(UNFINISHED_MS + 4)), []);
+        assert_eq!(index.expired(Ms(TTL_MS + 5)), [(unfinished.id, unfinished)]);
+        assert!(index.get(whole.id, Ms(TTL_MS + GRACE_MS + 5)).is_none());
+        [whole.id, unfinished.id].into_iter().for_each(|id| index.remove(id));
+        assert_eq!((index.usage(), index.owners()), ((0, 0), vec![]));
+
+        // A segment that lands after the deletion is not served, and is swept.
+        index.stored(whole, 0, Ms(9));
+        assert_eq!(
+            (index.expired(Ms(9)), Name::parse(&whole.to_string())),
+            (vec![(whole.id, whole)], Some(whole))
+        );
+    }
+}

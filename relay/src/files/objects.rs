@@ -1,0 +1,141 @@
+//! The object store. An error is a word for the log: the library's own text may hold a URL.
+//! Spec: §6.10
+
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use messaging_core::time::Ms;
+use object_store::local::LocalFileSystem;
+use object_store::path::Path;
+use object_store::{Error, ObjectStore, ObjectStoreExt as _};
+
+use super::index::Name;
+use super::{FileStore, s3};
+
+/// The disk space that files leave for the database.
+const RESERVE: u64 = 256 << 20;
+
+/// The objects below one prefix.
+pub(crate) struct Objects {
+    store: Box<dyn ObjectStore>,
+    prefix: Path,
+    /// The folder, if the store is one.
+    folder: Option<PathBuf>,
+}
+
+impl Objects {
+    /// Checks the settings, and touches nothing. `None` for no store.
+    pub(crate) fn open(store: &FileStore) -> Result<Option<Self>, &'static str> {
+        Ok(Some(match store {
+            FileStore::Off => return Ok(None),
+            FileStore::Folder(folder) => {
+                let folder = std::path::absolute(folder).map_err(|_| "invalid folder")?;
+                // The library takes no `..`.
+                let real = |path: &std::path::Path| {
+                    Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
+                };
+                let folder = folder.canonicalize().ok().or_else(|| real(&folder)).unwrap_or(folder);
+                let prefix = Path::from_absolute_path(&folder).map_err(|_| "invalid folder")?;
+                Self {
+                    store: Box::new(LocalFileSystem::new().with_fsync(true)),
+                    prefix,
+                    folder: Some(folder),
+                }
+            }
+            FileStore::S3 { bucket, prefix } => Self {
+                store: Box::new(s3::open(bucket).map_err(|_| "invalid AWS_* variables")?),
+                prefix: Path::from(prefix.as_str()),
+                folder: None,
+            },
+        }))
+    }
+
+    /// Creates the folder, and returns the room in it. `None` if the store does not say.
+    pub(super) fn room(&self) -> Result<Option<u64>, &'static str> {
+        let Some(folder) = &self.folder else { return Ok(None) };
+        std::fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)
+            .map_err(|_| "cannot create the folder")?;
+        Ok(messaging_runtime::files::free_bytes(folder).map(|free| free.saturating_sub(RESERVE)))
+    }
+
+    /// Visits every segment, with the time when it was written. Other objects are left alone.
+    pub(super) async fn list(
+        &self,
+        mut visit: impl FnMut(Name, u32, Ms),
+    ) -> Result<(), &'static str> {
+        let mut objects = self.store.list(Some(&self.prefix));
+        while let Some(object) = objects.try_next().await.map_err(word)? {
+            let parts: Vec<_> =
+                object.location.prefix_match(&self.prefix).into_iter().flatten().collect();
+            if let [name, segment] = &parts[..]
+                && let (Some(name), Ok(segment)) =
+                    (Name::parse(name.as_ref()), segment.as_ref().parse())
+            {
+                visit(name, segment, Ms::from_i64(object.last_modified.timestamp_millis()));
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a segment durably.
+    pub(super) async fn put(
+        &self,
+        name: &Name,
+        segment: u32,
+        bytes: Vec<u8>,
+    ) -> Result<(), &'static str> {
+        self.store
+            .put(&self.path(name).join(segment.to_string()), bytes.into())
+            .await
+            .map(drop)
+            .map_err(word)
+    }
+
+    /// Reads a segment. `None` if the store has lost it.
+    pub(super) async fn get(
+        &self,
+        name: &Name,
+        segment: u32,
+    ) -> Result<Option<Bytes>, &'static str> {
+        match self.store.get(&self.path(name).join(segment.to_string())).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            found => found.map_err(word)?.bytes().await.map(Some).map_err(word),
+        }
+    }
+
+    pub(super) async fn delete(&self, name: &Name) -> Result<(), &'static str> {
+        let Some(folder) = &self.folder else {
+            let paths =
+                self.store.list(Some(&self.path(name))).map_ok(|object| object.location).boxed();
+            return self
+                .store
+                .delete_stream(paths)
+                .try_for_each(async |_| Ok(()))
+                .await
+                .map_err(word);
+        };
+        // This also deletes what a crash left half written, which the library does not list.
+        match tokio::fs::remove_dir_all(folder.join(name.to_string())).await {
+            Err(error) if error.kind() != ErrorKind::NotFound => Err("cannot delete"),
+            _ => Ok(()),
+        }
+    }
+
+    fn path(&self, name: &Name) -> Path {
+        self.prefix.clone().join(name.to_string())
+    }
+}
+
+fn word(error: Error) -> &'static str {
+    match error {
+        Error::NotFound { .. } => "no such bucket",
+        Error::PermissionDenied { .. } | Error::Unauthenticated { .. } => "access denied",
+        _ => "the store is unreachable, full, or refuses access",
+    }
+}

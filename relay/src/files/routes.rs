@@ -1,0 +1,218 @@
+//! The routes below `/v1/files/`. No body is read before its sender is known as a current device.
+//! Spec: §6.10
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
+use hyper::header::{AUTHORIZATION, CACHE_CONTROL, HeaderValue};
+use hyper::{Method, Request, StatusCode};
+use messaging_core::code::Code;
+use messaging_core::file::{FileId, Layout, PATH, Token};
+use messaging_relay_engine::Standing;
+use messaging_runtime::clock::wall;
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::index::{Name, Over};
+use super::{Files, Objects, Owner};
+use crate::http::{self, Reply};
+
+/// How long a segment may take to arrive or leave.
+pub(crate) const SEGMENT_TIME: Duration = Duration::from_secs(300);
+
+/// An extension of each request, which is set when its socket has earned [`SEGMENT_TIME`].
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Transferring(pub(crate) Arc<AtomicBool>);
+
+/// A status, and the word in `error`.
+struct Refusal(StatusCode, &'static str);
+
+const NOT_FOUND: Refusal = Refusal(StatusCode::NOT_FOUND, "not_found");
+const INVALID: Refusal = Refusal(StatusCode::BAD_REQUEST, "invalid_request");
+const BUSY: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "busy");
+const STORAGE: Refusal = Refusal(StatusCode::SERVICE_UNAVAILABLE, "storage");
+
+/// A segment in memory, which counts until it is dropped.
+struct Transfer {
+    files: Arc<Files>,
+    by: Owner,
+    bytes: Bytes,
+}
+
+impl Files {
+    /// Answers a request whose path starts with [`PATH`].
+    pub(crate) async fn answer(self: &Arc<Self>, request: Request<Incoming>) -> Reply {
+        let mut reply = self.route(request).await.unwrap_or_else(|Refusal(status, error)| {
+            http::json(status, json!({"error": error}).to_string())
+        });
+        reply.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        reply
+    }
+
+    async fn route(self: &Arc<Self>, request: Request<Incoming>) -> Result<Reply, Refusal> {
+        let (head, body) = request.into_parts();
+        let target = head
+            .uri
+            .path_and_query()
+            .and_then(|whole| whole.as_str().strip_prefix(PATH))
+            .ok_or(INVALID)?;
+        let token = head
+            .headers
+            .get(AUTHORIZATION)
+            .and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+        let by = self
+            .authenticate(token.unwrap_or_default(), &format!("{} {target}", head.method))
+            .await?;
+        let objects =
+            self.objects.as_ref().ok_or(Refusal(StatusCode::NOT_IMPLEMENTED, "disabled"))?;
+        if let Some(Transferring(flag)) = head.extensions.get() {
+            flag.store(true, Ordering::Relaxed);
+        }
+        timeout(
+            Duration::from_secs(2),
+            self.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded),
+        )
+        .await
+        .map(drop)
+        .map_err(|_| STORAGE)?;
+        let (id, rest) = target
+            .split_at_checked(32)
+            .and_then(|(id, rest)| Some((FileId::parse(id)?, rest)))
+            .ok_or(INVALID)?;
+        let (size, segment) = (
+            rest.strip_prefix("?size=").and_then(|it| it.parse().ok()),
+            rest.strip_prefix('/').and_then(|it| it.parse().ok()),
+        );
+        match (head.method, size, segment) {
+            (Method::PUT, Some(size), _) => {
+                self.reserve(objects, Name { id, layout: Layout(size), owner: by })
+            }
+            (Method::PUT, _, Some(segment)) => self.put(objects, by, id, segment, body).await,
+            (Method::GET, _, Some(segment)) => self.get(objects, by, id, segment).await,
+            (Method::DELETE, ..) if rest.is_empty() => {
+                let (name, _) = self.find(id, 0, |name| name.owner == by)?;
+                self.index().expire(|other| other.id == id);
+                self.delete(objects, id, &name).await;
+                Ok(http::empty(StatusCode::NO_CONTENT))
+            }
+            _ => Err(INVALID),
+        }
+    }
+
+    async fn authenticate(&self, token: &str, request: &str) -> Result<Owner, Refusal> {
+        let refused = |status, error| {
+            self.counts.unauthorized.fetch_add(1, Ordering::Relaxed);
+            Refusal(status, error)
+        };
+        let token = Token::verify(token, &self.relay_id, request, wall())
+            .map_err(|failure| refused(StatusCode::UNAUTHORIZED, failure.code.as_str()))?;
+        let by = (token.realm, token.device);
+        match self.inbox.standing(vec![by]).await.ok_or(BUSY)?[..] {
+            [Standing::Current] => Ok(by),
+            _ => Err(refused(StatusCode::FORBIDDEN, Code::NotMember.as_str())),
+        }
+    }
+
+    fn reserve(&self, objects: &Objects, name: Name) -> Result<Reply, Refusal> {
+        let (room, now) = (self.checked(objects.room()).ok_or(STORAGE)?, wall());
+        let mut index = self.index();
+        if let Err(Over { which, limit, used }) = index.reserve(name, room, now) {
+            self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
+            return Ok(http::json(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                json!({"error": which, "limit": limit, "used": used}).to_string(),
+            ));
+        }
+        let entry = index.get(name.id, now).filter(|entry| entry.name == name).ok_or(NOT_FOUND)?;
+        Ok(http::json(StatusCode::OK, json!({"next": entry.next()}).to_string()))
+    }
+
+    /// A stored segment is never replaced, so a captured token cannot alter a file.
+    async fn put(
+        self: &Arc<Self>,
+        objects: &Objects,
+        by: Owner,
+        id: FileId,
+        segment: u32,
+        body: Incoming,
+    ) -> Result<Reply, Refusal> {
+        let (name, is_stored) = self.find(id, segment, |name| name.owner == by)?;
+        let _transfer = self.begin_transfer(by)?;
+        let bytes = timeout(SEGMENT_TIME, read_exactly(body, name.layout.sealed_length(segment)))
+            .await
+            .map_err(|_| BUSY)?
+            .ok_or(INVALID)?;
+        self.counts.bytes_in.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        if !is_stored {
+            self.checked(objects.put(&name, segment, bytes).await).ok_or(STORAGE)?;
+            self.index().stored(name, segment, wall());
+            // A file that was deleted meanwhile must not use the quota until the next sweep.
+            if self.index().get(id, wall()).is_none() {
+                self.delete(objects, id, &name).await;
+                return Err(NOT_FOUND);
+            }
+        }
+        Ok(http::empty(StatusCode::NO_CONTENT))
+    }
+
+    async fn get(
+        self: &Arc<Self>,
+        objects: &Objects,
+        by: Owner,
+        id: FileId,
+        segment: u32,
+    ) -> Result<Reply, Refusal> {
+        let (name, true) = self.find(id, segment, |name| name.owner.0 == by.0)? else {
+            return Err(Refusal(StatusCode::CONFLICT, "incomplete"));
+        };
+        let mut transfer = self.begin_transfer(by)?;
+        transfer.bytes =
+            self.checked(objects.get(&name, segment).await).ok_or(STORAGE)?.ok_or(NOT_FOUND)?;
+        self.counts.bytes_out.fetch_add(transfer.bytes.len() as u64, Ordering::Relaxed);
+        Ok(Reply::new(Bytes::from_owner(transfer).into()))
+    }
+
+    /// Returns a file that the caller may know of, and whether a segment of it is stored.
+    fn find(
+        &self,
+        id: FileId,
+        segment: u32,
+        may_know: impl Fn(&Name) -> bool,
+    ) -> Result<(Name, bool), Refusal> {
+        let index = self.index();
+        let entry = index
+            .get(id, wall())
+            .filter(|entry| may_know(&entry.name) && segment < entry.name.layout.segments());
+        entry.map(|entry| (entry.name, entry.segments.contains(&segment))).ok_or(NOT_FOUND)
+    }
+
+    fn begin_transfer(self: &Arc<Self>, by: Owner) -> Result<Transfer, Refusal> {
+        let has_room = self.index().begin_transfer(by);
+        has_room.then(|| Transfer { files: Arc::clone(self), by, bytes: Bytes::new() }).ok_or(BUSY)
+    }
+}
+
+async fn read_exactly(mut body: Incoming, length: usize) -> Option<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(length);
+    while let Some(frame) = body.frame().await {
+        let data = frame.ok()?.into_data().unwrap_or_default();
+        bytes.extend_from_slice(Some(&data).filter(|data| data.len() <= length - bytes.len())?);
+    }
+    (bytes.len() == length).then_some(bytes)
+}
+
+impl AsRef<[u8]> for Transfer {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
+impl Drop for Transfer {
+    fn drop(&mut self) {
+        self.files.index().end_transfer(self.by);
+    }
+}

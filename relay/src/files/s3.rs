@@ -1,0 +1,71 @@
+//! S3-compatible storage, over the same HTTP client and TLS roots as every other request.
+//! Spec: §6.10
+
+use std::time::Duration;
+
+use http_body_util::BodyExt as _;
+use messaging_egress::{Request, Trust, Unanswered, connect};
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+};
+use object_store::{ClientOptions, RetryConfig};
+
+const WAIT: Duration = Duration::from_secs(60);
+/// The largest answer: a segment, or a page of a listing.
+const ANSWER_BYTES: usize = 8 << 20;
+
+/// Reads the `AWS_*` variables. Devices repeat their requests, so the library hardly does.
+pub(super) fn open(bucket: &str) -> object_store::Result<AmazonS3> {
+    let retry = RetryConfig { max_retries: 2, ..RetryConfig::default() };
+    AmazonS3Builder::from_env()
+        .with_bucket_name(bucket)
+        .with_retry(retry)
+        .with_http_connector(Egress::default())
+        .build()
+}
+
+#[derive(Clone, Default)]
+struct Egress(Trust);
+
+impl std::fmt::Debug for Egress {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Egress")
+    }
+}
+
+impl HttpConnector for Egress {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait::async_trait]
+impl HttpService for Egress {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let failed = |why: Unanswered| {
+            HttpError::new(
+                if why == Unanswered::Unreachable {
+                    HttpErrorKind::Connect
+                } else {
+                    HttpErrorKind::Interrupted
+                },
+                why,
+            )
+        };
+        let (head, body) = request.into_parts();
+        let request = Request::to(head.method.as_str(), &head.uri.to_string()).map_err(failed)?;
+        let request = request
+            .headers(head.headers)
+            .bytes(body.collect().await?.to_bytes())
+            .limit(ANSWER_BYTES);
+        let stream = async {
+            connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
+        };
+        let reply = request.ask(stream, &self.0, WAIT).await.map_err(failed)?;
+        let mut response = HttpResponse::new(reply.body.into());
+        *response.status_mut() = reply.status.try_into().map_err(|_| failed(Unanswered::Broken))?;
+        *response.headers_mut() = reply.headers;
+        Ok(response)
+    }
+}

@@ -1,0 +1,119 @@
+//! Where files are stored, and their limits.
+//! Spec: §6.10
+
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use clap::Args;
+use messaging_core::file::DEFAULT_MAX_BYTES;
+use messaging_core::input;
+
+use crate::config::Wrong;
+use crate::config::readers::at_least_1;
+
+const DEVICE_BYTES: u64 = 20 << 30;
+const TOTAL_BYTES: u64 = 200 << 30;
+
+/// The settings of stored files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileSettings {
+    /// Where they are.
+    pub store: FileStore,
+    /// The largest file.
+    pub max_bytes: u64,
+    /// The quota of one device.
+    pub device_bytes: u64,
+    /// The quota of all devices together.
+    pub total_bytes: u64,
+}
+
+/// Where files are stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FileStore {
+    /// Nowhere: files are refused.
+    Off,
+    /// In a folder, which is created for the first file.
+    Folder(PathBuf),
+    /// In S3-compatible storage, which the `AWS_*` variables describe.
+    S3 {
+        /// The bucket.
+        bucket: String,
+        /// The start of every object's name.
+        prefix: String,
+    },
+}
+
+impl FileSettings {
+    /// The default limits, and the folder `<db>-files`.
+    #[must_use]
+    pub fn beside(db: &Path) -> Self {
+        let mut folder = db.as_os_str().to_owned();
+        folder.push("-files");
+        Self {
+            store: FileStore::Folder(folder.into()),
+            max_bytes: DEFAULT_MAX_BYTES,
+            device_bytes: DEVICE_BYTES,
+            total_bytes: TOTAL_BYTES,
+        }
+    }
+}
+
+impl FromStr for FileStore {
+    type Err = Wrong;
+
+    fn from_str(text: &str) -> Result<Self, Wrong> {
+        const RULE: Wrong =
+            Wrong("give a folder, s3://BUCKET/PREFIX without credentials, or `off`");
+        let folder = |path: &str| Self::Folder(messaging_runtime::variables::path(path.into()));
+        match (input::value(text), input::value(text).split_once("://")) {
+            ("", _) => Err(RULE),
+            (word, None) if ["off", "none"].contains(&&*word.to_lowercase()) => Ok(Self::Off),
+            (path, None) | (_, Some(("file", path))) => Ok(folder(path)),
+            (_, Some((scheme, rest)))
+                if scheme.eq_ignore_ascii_case("s3") && !rest.contains(['@', '?', '#']) =>
+            {
+                let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
+                if bucket.is_empty() {
+                    Err(RULE)
+                } else {
+                    Ok(Self::S3 {
+                        bucket: bucket.to_owned(),
+                        prefix: prefix.trim_matches('/').to_owned(),
+                    })
+                }
+            }
+            _ => Err(RULE),
+        }
+    }
+}
+
+/// The flags for stored files.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct FileFlags {
+    /// Store encrypted files in this folder or at s3://BUCKET/PREFIX, or refuse them with `off` [default: <db>-files]
+    #[arg(long, value_name = "FOLDER|URL|off", env = "MESSAGING_RELAY_FILES")]
+    files: Option<FileStore>,
+
+    /// Limit the size of one file
+    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_MAX_FILE_BYTES", default_value_t = DEFAULT_MAX_BYTES, value_parser = at_least_1)]
+    max_file_bytes: u64,
+
+    /// Limit the bytes of stored files per sending device
+    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES_PER_DEVICE", default_value_t = DEVICE_BYTES, value_parser = at_least_1)]
+    file_bytes_per_device: u64,
+
+    /// Limit the total bytes of stored files
+    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES", default_value_t = TOTAL_BYTES, value_parser = at_least_1)]
+    file_bytes: u64,
+}
+
+impl FileFlags {
+    pub(crate) fn settings(self, db: &Path) -> FileSettings {
+        FileSettings {
+            store: self.files.unwrap_or_else(|| FileSettings::beside(db).store),
+            max_bytes: self.max_file_bytes.min(messaging_core::file::MAX_BYTES),
+            device_bytes: self.file_bytes_per_device,
+            total_bytes: self.file_bytes,
+        }
+    }
+}

@@ -14,12 +14,28 @@ groups:
           runbook: docs/runbook.md#relaydown
 
       - alert: RelayNotReady
-        expr: relay_unready{why!="store_failing"} == 1
+        expr: relay_unready{why!="store_failing", why!="standby"} == 1
         for: 2m
         labels: {severity: page}
         annotations:
           summary: The relay at {{ $labels.instance }} cannot serve, {{ $labels.why }}
           runbook: docs/runbook.md#relaynotready
+
+      # With several shards, give each target a `shard` label.
+      - alert: RelayLeaseFree
+        expr: min by (job, shard) (relay_unready{why="standby"}) == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: No relay holds the lease on PostgreSQL
+          runbook: docs/runbook.md#relayleasefree
+
+      - alert: RelayLeaseFlaps
+        expr: changes(relay_unready{why="standby"}[30m]) > 4
+        labels: {severity: ticket}
+        annotations:
+          summary: The relay at {{ $labels.instance }} keeps losing its lease on PostgreSQL
+          runbook: docs/runbook.md#relayleaseflaps
 
       - alert: RelayStoreFailing
         expr: relay_store_failing == 1

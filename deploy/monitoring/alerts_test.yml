@@ -28,6 +28,29 @@ tests:
               runbook: docs/runbook.md#relaynotready
   - interval: 1m
     input_series:
+      - series: 'relay_unready{instance="a", why="standby"}'
+        values: 0 0 0 1x10
+      - series: 'relay_unready{instance="b", why="standby"}'
+        values: 1x10 0 1 0 1 0
+    alert_rule_test:
+      - {alertname: RelayLeaseFree, eval_time: 2m, exp_alerts: []}
+      - {alertname: RelayNotReady, eval_time: 8m, exp_alerts: []}
+      - alertname: RelayLeaseFree
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page}
+            exp_annotations:
+              summary: No relay holds the lease on PostgreSQL
+              runbook: docs/runbook.md#relayleasefree
+      - alertname: RelayLeaseFlaps
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {instance: b, why: standby, severity: ticket}
+            exp_annotations:
+              summary: The relay at b keeps losing its lease on PostgreSQL
+              runbook: docs/runbook.md#relayleaseflaps
+  - interval: 1m
+    input_series:
       - series: 'relay_store_failing{instance="r"}'
         values: 1x10
     alert_rule_test:

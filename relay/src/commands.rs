@@ -11,7 +11,9 @@ mod check_config;
 mod dev_directory;
 mod health;
 mod http_get;
+mod issuer;
 mod keygen;
+mod migrate;
 mod quantity;
 mod samples;
 mod sources;
@@ -45,7 +47,9 @@ pub(crate) enum Command {
     Health(health::Health),
     Stats(stats::Stats),
     Backup(backup::Backup),
+    Migrate(Box<migrate::Migrate>),
     Keygen(keygen::Keygen),
+    Issuer(Box<issuer::Issuer>),
     // Hidden: the help stays the same in every build.
     #[cfg(feature = "dev")]
     #[command(hide = true)]
@@ -61,7 +65,9 @@ impl Command {
             Self::Health(command) => command.run(),
             Self::Stats(command) => command.run(),
             Self::Backup(command) => command.run(),
+            Self::Migrate(command) => command.run(),
             Self::Keygen(command) => command.run(),
+            Self::Issuer(command) => command.run(),
             #[cfg(feature = "dev")]
             Self::DevDirectory(command) => command.run(),
             Self::Version(command) => command.run(),
@@ -121,6 +127,10 @@ impl Call {
             ),
         }
     }
+}
+
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
 }
 
 /// The flags of serving, by their ids.

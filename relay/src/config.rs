@@ -9,13 +9,14 @@ pub(crate) mod readers;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
 use messaging_core::ids::MachineId;
 use messaging_core::{input, limits, url};
+use messaging_postgres::{Database, Shard};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
 
@@ -30,8 +31,10 @@ use readers::{Listed, at_least_1, bytes, count, level};
 pub struct Config {
     /// Where it listens. Port 0 takes a free one.
     pub listen: Listen,
-    /// The database file.
+    /// The database file, unless there is `postgres`.
     pub db: PathBuf,
+    /// The PostgreSQL shard that this relay shares with others.
+    pub postgres: Option<Database>,
     /// The public origin; `None` is `ws://<listen>`, which only a loopback address may have, or `wss://<listen>` with TLS.
     pub relay_id: Option<RelayId>,
     /// The certificate and key, when the relay terminates TLS itself.
@@ -46,6 +49,8 @@ pub struct Config {
     pub preauth_per_address: usize,
     /// The key directory that it serves instead of teams.
     pub directory: Option<DirectorySettings>,
+    /// Devices that may sign in to a directory from one address in an hour.
+    pub sign_ins_per_hour: u64,
     /// The other bounds on what the process holds. Those without a flag are the protocol's numbers.
     pub limits: RelayLimits,
     /// Where encrypted files are stored, and their limits.
@@ -198,6 +203,8 @@ impl Config {
             listen: Listen { host: "127.0.0.1".to_owned(), port: 0 },
             files: FileSettings::beside(&db),
             db,
+            postgres: None,
+            sign_ins_per_hour: SIGN_INS_PER_HOUR,
             relay_id: None,
             tls: None,
             genesis: nobody(),
@@ -224,10 +231,20 @@ impl Config {
         if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
             return Err(Wrong("with --tls-cert, --relay-id must start with wss://"));
         }
+        let postgres = flags.postgres.database(&flags.db)?;
+        if postgres.is_none() && flags.postgres.shard.is_some() {
+            return Err(Wrong(
+                "--shard needs --db postgres://…; with SQLite each shard has its own file",
+            ));
+        }
+        let place = postgres
+            .as_ref()
+            .map_or(Place::Beside(&flags.db), |database| Place::Shared(database.shard()));
         let config = Self {
+            sign_ins_per_hour: flags.directory.sign_ins_per_hour,
             tls,
             listen: flags.listen,
-            directory: flags.directory.settings(&flags.db)?,
+            directory: flags.directory.settings(place)?,
             relay_id: flags.relay_id,
             genesis: founders(&flags.genesis_allow)?,
             trusted_proxies: Listed::all(flags.trusted_proxy),
@@ -243,10 +260,12 @@ impl Config {
                 max_teams: flags.max_teams,
                 ..RelayLimits::default()
             },
-            files: flags.file.settings(&flags.db),
+            files: flags.file.settings(place),
             metrics: flags.metrics,
             log_level: flags.log_level,
-            ..Self::loopback(flags.db)
+            db: if postgres.is_some() { Database::REDACTED.into() } else { flags.db },
+            postgres,
+            timings: Timings::default(),
         };
         config.origin(config.listen.port)?;
         Ok(config)
@@ -260,6 +279,51 @@ impl Config {
             (None, None) => RelayId::of_loopback(&self.listen.with_port(port)),
         }
     }
+}
+
+/// Where a relay keeps its files and its witness.
+#[derive(Clone, Copy)]
+pub(crate) enum Place<'a> {
+    /// Beside this database file, unless flags say otherwise.
+    Beside(&'a Path),
+    /// Only where flags say, below the shard's name.
+    Shared(&'a Shard),
+}
+
+/// The flags that go with a PostgreSQL URL.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct PostgresFlags {
+    /// Use this shard of a PostgreSQL database [default: default]
+    #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD")]
+    shard: Option<Shard>,
+    /// Read PostgreSQL's password from this file [default: the variable PGPASSWORD]
+    #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_DB_PASSWORD_FILE")]
+    db_password_file: Option<PathBuf>,
+}
+
+impl PostgresFlags {
+    /// Returns the shard that `db` names; `None` for a file.
+    pub(crate) fn database(&self, db: &Path) -> Result<Option<Database>, Wrong> {
+        let text = db.to_string_lossy();
+        if Database::is_url(&text) {
+            Database::new(
+                &text,
+                self.shard.clone().unwrap_or_default(),
+                self.db_password_file.clone(),
+            )
+            .map(Some)
+            .map_err(Wrong)
+        } else if may_hold_password(&text) {
+            Err(Wrong("a database is a file, or postgres://USER@HOST/DATABASE"))
+        } else {
+            Ok(None)
+        }
+    }
+}
+
+/// Whether a database is given as a URL or as libpq's keywords.
+pub(crate) fn may_hold_password(db: &str) -> bool {
+    db.contains("://") || db.contains("password=")
 }
 
 fn nobody() -> GenesisPolicy {
@@ -282,6 +346,7 @@ fn founders(lists: &[String]) -> Result<GenesisPolicy, Wrong> {
     }
 }
 
+pub(crate) const SIGN_INS_PER_HOUR: u64 = 20;
 const PREAUTH_CONNECTIONS: usize = 1024;
 const PREAUTH_PER_ADDRESS: usize = 128;
 
@@ -297,9 +362,17 @@ pub(crate) struct Flags {
     )]
     listen: Listen,
 
-    /// Use this database file, creating it if needed
-    #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_DB", default_value = "./relay.db")]
+    /// Use this database file, creating it if needed, or postgres://USER@HOST/DATABASE
+    #[arg(
+        long,
+        value_name = "PATH|URL",
+        env = "MESSAGING_RELAY_DB",
+        hide_env_values = true,
+        default_value = "./relay.db"
+    )]
     db: PathBuf,
+    #[command(flatten)]
+    postgres: PostgresFlags,
 
     /// Set the public origin that clients connect to [default: wss://<listen> with TLS, else ws://<listen> on loopback]
     #[arg(long, value_name = "ORIGIN", env = "MESSAGING_RELAY_RELAY_ID")]

@@ -11,8 +11,9 @@
 
 mod egress;
 mod errands;
-mod flags;
+pub(crate) mod flags;
 mod key_file;
+mod shared_witness;
 mod witness;
 
 pub use errands::TwoThreads;
@@ -20,5 +21,5 @@ pub(crate) use errands::{Errands, Outside};
 pub(crate) use flags::DirectoryFlags;
 pub use flags::DirectorySettings;
 pub use key_file::KeyFile;
+pub(crate) use shared_witness::Witness;
 pub use witness::WitnessError;
-pub(crate) use witness::WitnessFile;

@@ -12,6 +12,8 @@ pub(crate) struct Health {
     told: AtomicU32,
     store_closed: AtomicBool,
     stopping: AtomicBool,
+    /// The relay does not hold the lease on PostgreSQL.
+    standby: AtomicBool,
 }
 
 impl Health {
@@ -32,27 +34,43 @@ impl Health {
         self.stopping.store(true, Ordering::Relaxed);
     }
 
+    /// The relay does not hold the lease. `store_closed` then says whether anything but another holder is in the way.
+    pub(crate) fn set_standby(&self, is_failing: bool) {
+        self.standby.store(true, Ordering::Relaxed);
+        self.store_closed.store(is_failing, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_standby(&self) -> bool {
+        self.standby.load(Ordering::Relaxed)
+    }
+
+    /// Whether new connections are taken.
+    pub(crate) fn is_active(&self) -> bool {
+        !self.is_standby() && !self.is_stopping()
+    }
+
     pub(crate) fn is_stopping(&self) -> bool {
         self.stopping.load(Ordering::Relaxed)
     }
 
     /// Every condition in the order of the protocol, and whether it holds. A store that does not answer a read is as good as
     /// closed.
-    pub(crate) fn conditions(
-        &self,
-        store_answers: bool,
-    ) -> [(&'static str, bool); Unready::ALL.len()] {
+    pub(crate) fn conditions(&self, store_answers: bool) -> Vec<(&'static str, bool)> {
         let mut told = self.told.load(Ordering::Relaxed);
-        Unready::ALL.map(|condition| {
+        let conditions = Unready::ALL.map(|condition| {
             let was_told = told & 1 == 1;
             told >>= 1;
             let is_seen = match condition {
-                Unready::StoreClosed => !store_answers || self.store_closed.load(Ordering::Relaxed),
+                Unready::StoreClosed => {
+                    !(store_answers || self.is_standby())
+                        || self.store_closed.load(Ordering::Relaxed)
+                }
                 Unready::Stopping => self.is_stopping(),
                 _ => false,
             };
             (condition.name(), was_told || is_seen)
-        })
+        });
+        [&conditions[..], &[("standby", self.is_standby())]].concat()
     }
 
     /// The words of the conditions that hold; none when the relay is ready.

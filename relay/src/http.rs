@@ -1,4 +1,4 @@
-//! The relay's HTTP: two questions about its health, a directory's two documents, one upgrade, files, and 404 for the rest.
+//! The relay's HTTP: three questions about its health, a directory's two documents, one upgrade, files, and 404 for the rest.
 //! Spec: §7 "HTTP"
 //!
 //! This module reads requests and writes responses; what an upgrade leads to is its caller's business.
@@ -23,6 +23,8 @@ pub(crate) enum Route {
     Health,
     /// Whether the relay can serve.
     Ready,
+    /// Whether this is the relay that takes connections.
+    Active,
     /// What a home must know of the directory's realm.
     Realm,
     /// The public keys that the relay speaks to the account service with.
@@ -50,6 +52,7 @@ pub(crate) fn route<B>(request: &Request<B>) -> Route {
     match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/healthz") => Route::Health,
         (&Method::GET | &Method::HEAD, "/readyz") => Route::Ready,
+        (&Method::GET | &Method::HEAD, "/activez") => Route::Active,
         (&Method::GET | &Method::HEAD, "/.well-known/messaging.json") => Route::Realm,
         (&Method::GET | &Method::HEAD, "/.well-known/jwks.json") => Route::Keys,
         (&Method::GET, CONNECT_PATH) => match handshake(request.version(), request.headers()) {

@@ -114,6 +114,18 @@ impl Inbox {
 pub(crate) struct WayBack(Weak<Sender<Job>>);
 
 impl WayBack {
+    /// Whether anybody can still tell the owner something.
+    pub(crate) fn is_open(&self) -> bool {
+        self.0.strong_count() > 0
+    }
+
+    /// Ends the owner.
+    pub(crate) fn stop(&self) {
+        if let Some(jobs) = self.0.upgrade() {
+            let _ = jobs.send(Job::Stop);
+        }
+    }
+
     /// Brings the answer of an errand. An owner that is gone needs none.
     pub(crate) fn answer(&self, answer: Answer) {
         if let Some(jobs) = self.0.upgrade() {

@@ -68,7 +68,16 @@ impl Watch {
         tally: Arc<Tally>,
         files: Arc<Files>,
     ) -> Self {
-        Self { surveyor, health, tally, files, lag: Lag::default(), started: clock::wall() }
+        // A relay on PostgreSQL has a new watch for each lease.
+        static STARTED: std::sync::OnceLock<Ms> = std::sync::OnceLock::new();
+        Self {
+            surveyor,
+            health,
+            tally,
+            files,
+            lag: Lag::default(),
+            started: *STARTED.get_or_init(clock::wall),
+        }
     }
 
     /// The page as it is now.
@@ -107,7 +116,7 @@ impl Watch {
             Kind::Gauge,
             "1 for each condition that keeps the relay from serving.",
             "why",
-            conditions.map(|(why, holds)| (why, u8::from(holds))),
+            conditions.into_iter().map(|(why, holds)| (why, u8::from(holds))),
         );
     }
 

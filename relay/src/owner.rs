@@ -11,20 +11,21 @@ use std::time::{Duration, Instant};
 
 use messaging_core::time::Now;
 use messaging_relay_engine::{
-    self as engine, ConnId, DIRECTORY_RELAY, Documents, Event, Field, In, Level as Loudness, Out,
-    RelayEngine, TEAM_RELAY, WITNESS_LINES, directory_records, first_records,
+    ConnId, DIRECTORY_RELAY, Documents, Event, Field, In, Level as Loudness, Out, RelayEngine,
+    TEAM_RELAY,
 };
 use messaging_runtime::clock::{self, SystemClock};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
-use messaging_store::{Layout, Loop, MAX_BATCH, OpenError, Released, Store, StoreError};
+use messaging_store::{Layout, Loop, MAX_BATCH, Released, Remote, StoreError};
 use messaging_wire::CloseCode;
 use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 
 use crate::config::{Config, RelayId};
-use crate::directory::{DirectorySettings, Errands, Outside, WitnessFile};
+use crate::directory::{Errands, Outside};
 use crate::health::Health;
 use crate::inbox::{Inbox, Job, Jobs};
+use crate::load::{Loaded, load};
 use crate::lock::Lock;
 use crate::mailbox::{Mailbox, Verdict};
 use crate::start::StartError;
@@ -53,27 +54,18 @@ pub(crate) fn start(
 ) -> Result<Started, StartError> {
     // A directory compares it with the wall clock, and signs nothing while they disagree.
     let clock = SystemClock::start_sleepless();
-    let engine = engine_config(config, relay_id);
-    // Before the store is touched: it may be another relay's, and of another release.
-    let lock = Lock::take(&config.db)?;
+    let Loaded { store, mut engine, witness, lock } = load(config, relay_id, &clock)?;
     let (inbox, jobs) = Inbox::new();
-    let (store, mut engine, errands) = match &config.directory {
-        None => {
-            let store = open(config, &TEAM_RELAY, &first_records(relay_id.as_str()))?;
-            let engine = RelayEngine::load(engine, store.view(), clock.now());
-            (store, engine.map_err(StartError::Load)?, None)
-        }
-        Some(settings) => {
-            let (store, engine, witness) =
-                load_directory(config, settings, (relay_id, engine), &clock)?;
-            let outside = Outside::new(&settings.issuer, witness, log);
-            (store, engine, Some(Errands::new(outside, inbox.way_back())))
-        }
-    };
+    let outside = config
+        .directory
+        .as_ref()
+        .zip(witness)
+        .map(|(settings, witness)| Outside::new(&settings.issuer, witness, log));
+    let errands = outside.map(|outside| Errands::new(outside, inbox.way_back()));
     if store.is_alone() {
         engine.suspect_store(clock.now());
     }
-    if let Some(kind) = lock.missing {
+    if let Some(kind) = lock.as_ref().and_then(|lock| lock.missing) {
         log.write(Level::Warn, "store.unlocked", &[("error", kind.to_string().into())]);
     }
     let documents = engine.documents().cloned();
@@ -102,92 +94,6 @@ pub(crate) fn start(
         Ok(_) => Ok(Started { inbox, documents, erasures, ended: when_ended }),
         Err(error) => Err(StartError::Thread(error.kind())),
     }
-}
-
-/// Whether a directory's store, its keys and its witness agree. Nothing is written, and the relay may run.
-///
-/// Errors: as [`start`].
-pub(crate) fn check_directory(
-    config: &Config,
-    settings: &DirectorySettings,
-    relay_id: &RelayId,
-) -> Result<(), StartError> {
-    let directory = settings.for_relay(relay_id);
-    // Read before the store: a relay that runs stores each head before it writes the line.
-    let last = WitnessFile::look(&settings.witness).map_err(StartError::Witness)?;
-    let store = if config.db.exists() {
-        match Store::open_to_read(&config.db, &DIRECTORY_RELAY).map_err(StartError::Store)? {
-            Some(store) => store,
-            // A start would write to it first, and then look.
-            None => return Ok(()),
-        }
-    } else {
-        with_records(relay_id, &directory, |records| {
-            Store::memory(&DIRECTORY_RELAY, records).map_err(StartError::Store)
-        })?
-    };
-    let (engine, now) = (engine_config(config, relay_id), SystemClock::start_sleepless().now());
-    RelayEngine::check_directory(&engine, directory, store.view(), last.as_ref(), now)
-        .map_err(StartError::Directory)
-}
-
-fn engine_config(config: &Config, relay_id: &RelayId) -> engine::Config {
-    engine::Config {
-        relay: relay_id.as_str().to_owned(),
-        genesis: config.genesis.clone(),
-        limits: config.limits.clone(),
-    }
-}
-
-/// Opens the store. A disk without room does not stop the start: what is there can be read, and room may come.
-fn open(config: &Config, layout: &Layout, records: &[(&str, &str)]) -> Result<Store, StartError> {
-    match Store::open(&config.db, layout, records) {
-        Ok(mut store) => {
-            store.hold_place().map_err(StartError::Load)?;
-            Ok(store)
-        }
-        Err(error @ OpenError::Failed(StoreError::Io | StoreError::Full)) => {
-            Store::open_alone(&config.db, layout).map_err(|_| StartError::Store(error))
-        }
-        Err(error) => Err(StartError::Store(error)),
-    }
-}
-
-/// Opens a directory's store and its witness, and makes them agree.
-fn load_directory(
-    config: &Config,
-    settings: &DirectorySettings,
-    (relay_id, engine): (&RelayId, engine::Config),
-    clock: &SystemClock,
-) -> Result<(Store, RelayEngine, WitnessFile), StartError> {
-    let directory = settings.for_relay(relay_id);
-    // Before the store: a new one is of its realm for good, also when the start is then refused.
-    let (mut witness, last) = WitnessFile::open(&settings.witness).map_err(StartError::Witness)?;
-    let store =
-        with_records(relay_id, &directory, |records| open(config, &DIRECTORY_RELAY, records))?;
-    let (mut engine, mut missing) =
-        RelayEngine::load_directory(engine, directory, &store, last.as_ref(), clock.now())
-            .map_err(StartError::Directory)?;
-    engine.pace_same_org(settings.pace_same_org);
-    while let Some(last) = missing.last().copied() {
-        witness.append(&missing).map_err(|error| StartError::Witness(error.into()))?;
-        missing = engine
-            .unwitnessed(&store.view(), Some(&last), WITNESS_LINES)
-            .map_err(StartError::Directory)?;
-    }
-    Ok((store, engine, witness))
-}
-
-/// Opens a directory's store with the records that a new one gets.
-fn with_records(
-    relay_id: &RelayId,
-    directory: &engine::DirectoryConfig,
-    open: impl FnOnce(&[(&str, &str)]) -> Result<Store, StartError>,
-) -> Result<Store, StartError> {
-    let records =
-        directory_records(relay_id.as_str(), directory).map_err(|_| StartError::NoRelayId)?;
-    let records: Vec<_> = records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    open(&records)
 }
 
 /// Frames that make a commit worth its price: twice as many save little more.
@@ -220,7 +126,7 @@ struct Owner {
     errands: Option<Errands>,
     erasures: watch::Sender<u64>,
     /// Nobody else serves the store. Freed behind the last write, before the end is told.
-    _lock: Lock,
+    _lock: Option<Lock>,
 }
 
 struct Link {
@@ -238,6 +144,11 @@ impl Owner {
         let mut stopping = false;
         while !stopping && let Some(first) = self.wait() {
             stopping = self.gather(first, &mut inputs, &mut rooms);
+            // Before the turn, so that a relay that was frozen learns that its lease is gone before it answers anybody.
+            if !self.keep_lease() {
+                inputs.insert(0, In::Stop);
+                stopping = true;
+            }
             let now = self.clock.now();
             self.look(now, &mut inputs);
             let released = self.turns.turn(now, inputs.drain(..));
@@ -266,14 +177,34 @@ impl Owner {
         if std::mem::take(&mut self.must_look) {
             return Some(Some(Job::Look));
         }
-        match self.turns.deadline() {
-            Some(deadline) => match self.jobs.waiting.recv_timeout(self.clock.until(deadline)) {
+        let renewal = self.turns.store().remote().map(|session| {
+            if session.is_lost() { Duration::ZERO } else { messaging_postgres::RENEW }
+        });
+        match self
+            .turns
+            .deadline()
+            .map(|deadline| self.clock.until(deadline))
+            .into_iter()
+            .chain(renewal)
+            .min()
+        {
+            Some(wait) => match self.jobs.waiting.recv_timeout(wait) {
                 Ok(job) => Some(Some(job)),
                 Err(RecvTimeoutError::Timeout) => Some(None),
                 Err(RecvTimeoutError::Disconnected) => None,
             },
             None => self.jobs.waiting.recv().ok().map(Some),
         }
+    }
+
+    /// Renews the lease on PostgreSQL. Returns `false` once it is lost.
+    fn keep_lease(&mut self) -> bool {
+        let Some(renewed) = self.turns.store().remote().map(Remote::renew) else { return true };
+        // A renewal is a write, so an idle relay also notices a full disk.
+        if renewed.is_err() && !self.turns.machine().gauges().store_failing {
+            self.turns.machine_mut().suspect_store(self.clock.now());
+        }
+        !self.turns.store().remote().is_some_and(Remote::is_lost)
     }
 
     /// Takes what waits, and what is about to come while that is worth its time; says whether the last job was among it.

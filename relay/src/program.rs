@@ -5,11 +5,9 @@ use std::ffi::OsString;
 use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
-use messaging_relay_engine::DirectoryRefused;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
-use messaging_store::OpenError;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::commands::Call;
@@ -79,40 +77,7 @@ async fn run(config: Config, log: Logger) -> ExitCode {
 
 /// Says why the relay does not start: to the log, and in words where a person reads.
 fn refuse(log: &Logger, config: &Config, error: StartError) -> ExitCode {
-    match error {
-        StartError::Store(OpenError::Refused(refusal)) => {
-            let db = config.db.display().to_string();
-            let fields = [("db", db.into()), ("reason", refusal.name().into())];
-            log.write(Level::Error, "relay.store_refused", &fields);
-        }
-        StartError::Directory(DirectoryRefused::BehindWitness {
-            held,
-            witnessed,
-            witnessed_at,
-            fork,
-        }) => {
-            let fields = [
-                ("held", held.into()),
-                ("witnessed", witnessed.into()),
-                ("witnessedAt", witnessed_at.0.into()),
-                ("fork", fork.into()),
-            ];
-            log.write(Level::Error, "directory.behind_witness", &fields);
-        }
-        StartError::Tls(error) => {
-            if let Some(files) = &config.tls {
-                files.log(log, "tls.refused", error);
-            }
-        }
-        error => {
-            let fields = [
-                ("origin", "start".into()),
-                ("error", error.name().into()),
-                ("at", error.place().into()),
-            ];
-            log.write(Level::Error, "relay.fatal", &fields);
-        }
-    }
+    error.tell(log, config);
     let mut stderr = std::io::stderr();
     if stderr.is_terminal() {
         let _ = writeln!(stderr, "messaging-relay: {error}\nNext: {}", error.next());

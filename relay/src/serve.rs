@@ -8,6 +8,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -15,34 +16,48 @@ use messaging_runtime::files;
 use messaging_runtime::log::{Level, Logger};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::accept::{Access, Door};
 use crate::config::{Config, Listen, RelayId};
 use crate::files::{Objects, SEGMENT_TIME, Transferring};
 use crate::health::Health;
+use crate::inbox::Inbox;
 use crate::metrics::Listener;
-use crate::owner::{self, Started};
+use crate::owner::Started;
+use crate::standby;
 use crate::start::StartError;
 use crate::tls::{self, Certificate};
 use messaging_egress::ClientAddress;
 
-/// A relay that listens: its store is open, its address taken.
+/// A relay that listens: its address is taken, and its store is open unless another relay holds the lease on PostgreSQL.
 pub struct Relay {
-    listener: TcpListener,
+    front: Front,
     address: SocketAddr,
-    relay_id: RelayId,
-    door: Arc<Door>,
-    sockets: Arc<Semaphore>,
+    metrics_address: Option<SocketAddr>,
+    term: Term,
     /// Set when the relay terminates TLS.
     pub(crate) certificate: Option<Arc<Certificate>>,
-    /// Where the metrics are served, when they are.
-    metrics: Option<(Listener, SocketAddr)>,
+}
+
+/// What lasts as long as the process.
+struct Front {
+    config: Config,
+    relay_id: RelayId,
+    log: Logger,
+    listener: TcpListener,
+    metrics: Option<TcpListener>,
+    sockets: Arc<Semaphore>,
+}
+
+/// The time in which a relay has the store, or waits for it. A relay on SQLite has only one.
+struct Term {
+    door: Arc<Door>,
     /// Changes when a person is erased.
-    erasures: tokio::sync::watch::Receiver<u64>,
-    /// Told when the owner has ended.
-    owner: oneshot::Receiver<()>,
+    erasures: watch::Receiver<u64>,
+    /// Told when the owner has ended; `None` on standby.
+    owner: Option<oneshot::Receiver<()>>,
 }
 
 /// A relay that ended by itself: a bug.
@@ -83,27 +98,23 @@ impl Relay {
             None => None,
         };
         let relay_id = config.origin(address.port()).map_err(|_| StartError::NoRelayId)?;
-        let objects = Objects::open(&config.files.store).map_err(StartError::Files)?;
-        let health = Arc::new(Health::default());
-        let Started { inbox, documents, erasures, ended: owner } =
-            owner::start(&config, &relay_id, &health, &log)?;
-        let listener = listen_on(socket)?;
-        let sockets = sockets_for(&config);
+        Objects::open(&config.files.store).map_err(StartError::Files)?;
+        let started = match standby::attempt(&config, &relay_id, &log).await {
+            Err(error) if config.postgres.is_some() && error.is_temporary() => None,
+            started => Some(started?),
+        };
         let files = files::allow(files_for(&config));
-        let door = Arc::new(Door::new(
-            &config,
-            &relay_id,
-            (inbox, documents, objects),
-            health,
-            log,
-            sockets,
-        ));
-        let metrics = match metrics {
-            Some((socket, address)) => {
-                let listener = listen_on(socket).map_err(StartError::of_metrics)?;
-                Some((Listener::new(listener, door.watch()), address))
-            }
-            None => None,
+        let metrics_address = metrics.as_ref().map(|(_, address)| *address);
+        let front = Front {
+            listener: listen_on(socket)?,
+            metrics: metrics
+                .map(|(socket, _)| listen_on(socket))
+                .transpose()
+                .map_err(StartError::of_metrics)?,
+            sockets: Arc::new(Semaphore::new(sockets_for(&config))),
+            config,
+            relay_id: relay_id.clone(),
+            log: log.clone(),
         };
         let mut fields = vec![
             ("address", address.to_string().into()),
@@ -111,29 +122,18 @@ impl Relay {
             ("files", files.into()),
             ("version", env!("CARGO_PKG_VERSION").into()),
         ];
-        if let Some((_, address)) = &metrics {
+        if let Some(address) = metrics_address {
             fields.push(("metrics", address.to_string().into()));
         }
-        door.log().write(Level::Info, "relay.listening", &fields);
-        if let Some((_, address)) = &metrics
+        log.write(Level::Info, "relay.listening", &fields);
+        if let Some(address) = metrics_address
             && !address.ip().to_canonical().is_loopback()
         {
             // Whoever reaches it may read: an operator is to know that it is not this machine alone.
             let fields = [("metrics", address.to_string().into())];
-            door.log().write(Level::Warn, "relay.insecure", &fields);
+            log.write(Level::Warn, "relay.insecure", &fields);
         }
-        let sockets = Arc::new(Semaphore::new(sockets));
-        Ok(Self {
-            listener,
-            address,
-            relay_id,
-            door,
-            sockets,
-            certificate,
-            metrics,
-            erasures,
-            owner,
-        })
+        Ok(Self { term: front.term(started), front, address, metrics_address, certificate })
     }
 
     /// Where it listens; the port is a real one.
@@ -145,13 +145,13 @@ impl Relay {
     /// Where its metrics are served, when they are; the port is a real one.
     #[must_use]
     pub fn metrics_address(&self) -> Option<SocketAddr> {
-        self.metrics.as_ref().map(|(_, address)| *address)
+        self.metrics_address
     }
 
     /// Its public origin.
     #[must_use]
     pub fn relay_id(&self) -> &str {
-        self.relay_id.as_str()
+        self.front.relay_id.as_str()
     }
 
     /// Serves until `stop` is there, then ends in order within 10 s: no new connections, what is taken is committed, every
@@ -159,37 +159,85 @@ impl Relay {
     ///
     /// Errors: [`Broken`] when the relay ended before it was asked to.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
-        let Self { listener, door, sockets, certificate, metrics, erasures, mut owner, .. } = self;
-        let accept = accept(&listener, &door, &sockets, certificate);
-        let end = async {
-            tokio::select! {
-                biased;
-                () = stop => {}
-                _ = &mut owner => return Err(Broken),
-            }
-            door.stop();
-            // An owner that hangs in a commit is left behind: the process ends, the store is as its last commit left it.
-            let committed = timeout(LAST_COMMIT, &mut owner).await;
-            let _ = timeout(GOODBYES, door.empty()).await;
-            door.log().write(Level::Info, "relay.stopped", &[]);
-            match committed {
-                Ok(Err(_)) => Err(Broken),
-                Ok(Ok(())) | Err(_) => Ok(()),
-            }
-        };
-        let watch = async {
-            match &metrics {
-                Some((metrics, _)) => metrics.serve().await,
-                None => std::future::pending().await,
-            }
-        };
-        // Health checks are answered to the end.
-        tokio::select! {
-            never = accept => match never {},
-            never = watch => match never {},
-            never = door.files.maintain(erasures) => match never {},
-            end = end => end,
+        let (Self { front, mut term, certificate, .. }, mut stop) = (self, pin!(stop));
+        loop {
+            let Term { door, erasures, owner } = term;
+            let metrics = async {
+                match &front.metrics {
+                    Some(listener) => Listener::new(listener, door.watch()).serve().await,
+                    None => std::future::pending().await,
+                }
+            };
+            // Health checks are answered to the end.
+            let next = tokio::select! {
+                never = accept(&front.listener, &door, &front.sockets, certificate.clone()) => match never {},
+                never = metrics => match never {},
+                never = door.files.maintain(erasures) => match never {},
+                next = front.next_term(&door, owner, stop.as_mut()) => next?,
+            };
+            let Some(next) = next else { return Ok(()) };
+            term = next;
         }
+    }
+}
+
+impl Front {
+    /// Begins a term with this owner, or on standby.
+    fn term(&self, started: Option<(Started, Arc<Health>)>) -> Term {
+        let Self { config, relay_id, log, .. } = self;
+        let door = |parts, health| {
+            Arc::new(Door::new(config, relay_id, parts, health, log.clone(), sockets_for(config)))
+        };
+        let Some((Started { inbox, documents, erasures, ended }, health)) = started else {
+            let health = Arc::new(Health::default());
+            health.set_standby(false);
+            return Term {
+                door: door((Inbox::new().0, None, None), health),
+                erasures: watch::channel(0).1,
+                owner: None,
+            };
+        };
+        if let Some(database) = &config.postgres {
+            log.write(Level::Info, "lease.taken", &[("shard", database.shard().as_str().into())]);
+        }
+        let objects = Objects::open(&config.files.store).ok().flatten();
+        Term { door: door((inbox, documents, objects), health), erasures, owner: Some(ended) }
+    }
+
+    /// Waits for the end of a term. Returns the next one, or `None` after a stop.
+    async fn next_term(
+        &self,
+        door: &Door,
+        mut owner: Option<oneshot::Receiver<()>>,
+        stop: impl Future<Output = ()>,
+    ) -> Result<Option<Term>, Broken> {
+        let change = async {
+            let Some(owner) = &mut owner else {
+                return Ok(self.term(Some(
+                    standby::take_over(&self.config, &self.relay_id, &door.health, &self.log).await,
+                )));
+            };
+            if owner.await.is_err() || self.config.postgres.is_none() {
+                return Err(Broken);
+            }
+            self.log.write(Level::Warn, "lease.lost", &[]);
+            door.health.set_standby(true);
+            Ok(self.term(None))
+        };
+        tokio::select! {
+            biased;
+            () = stop => {}
+            next = change => return next.map(Some),
+        }
+        door.stop();
+        // An owner that hangs in a commit is left behind: the process ends, the store is as its last commit left it.
+        let is_broken = match owner {
+            Some(owner) => matches!(timeout(LAST_COMMIT, owner).await, Ok(Err(_))),
+            None => false,
+        };
+        let _ = timeout(GOODBYES, door.empty()).await;
+        door.log().write(Level::Info, "relay.stopped", &[]);
+        if is_broken { Err(Broken) } else { Ok(None) }
     }
 }
 
@@ -299,7 +347,15 @@ async fn serve_http(
     let service = service_fn(|mut request: hyper::Request<_>| {
         request.extensions_mut().insert(transferring.clone());
         let reply = Arc::clone(&door).answer(request, peer.ip(), access, Arc::clone(&permit));
-        async move { Ok::<_, Infallible>(reply.await) }
+        let is_standby = door.health.is_standby();
+        async move {
+            let mut reply = reply.await;
+            // A socket keeps its door, so a proxy has to dial again to reach the next term.
+            if is_standby {
+                reply.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(reply)
+        }
     });
     let mut requests = pin!(
         http1::Builder::new()

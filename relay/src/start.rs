@@ -5,8 +5,10 @@ use std::fmt;
 use std::io::ErrorKind;
 
 use messaging_relay_engine::DirectoryRefused;
+use messaging_runtime::log::{Level, Logger};
 use messaging_store::{OpenError, StoreError};
 
+use crate::config::Config;
 use crate::directory::WitnessError;
 use crate::tls::TlsError;
 
@@ -35,6 +37,8 @@ pub enum StartError {
     Tls(TlsError),
     /// The store for files cannot be used, for this reason.
     Files(&'static str),
+    /// PostgreSQL gives no session.
+    Postgres(messaging_postgres::Error),
 }
 
 impl StartError {
@@ -43,6 +47,55 @@ impl StartError {
         match self {
             Self::Listen(kind) => Self::Metrics(kind),
             other => other,
+        }
+    }
+
+    /// Whether a relay on PostgreSQL waits for it to pass, instead of refusing to start.
+    pub(crate) fn is_temporary(self) -> bool {
+        match self {
+            Self::Postgres(error) => error.is_temporary(),
+            Self::Store(OpenError::Failed(_))
+            | Self::Load(_)
+            | Self::Directory(DirectoryRefused::Store(_)) => true,
+            error => matches!(error, Self::Witness(WitnessError::Store(_))),
+        }
+    }
+
+    /// Writes it to the log.
+    pub(crate) fn tell(self, log: &Logger, config: &Config) {
+        match self {
+            Self::Store(OpenError::Refused(refusal)) => {
+                let db = config.db.display().to_string();
+                let fields = [("db", db.into()), ("reason", refusal.name().into())];
+                log.write(Level::Error, "relay.store_refused", &fields);
+            }
+            Self::Directory(DirectoryRefused::BehindWitness {
+                held,
+                witnessed,
+                witnessed_at,
+                fork,
+            }) => {
+                let fields = [
+                    ("held", held.into()),
+                    ("witnessed", witnessed.into()),
+                    ("witnessedAt", witnessed_at.0.into()),
+                    ("fork", fork.into()),
+                ];
+                log.write(Level::Error, "directory.behind_witness", &fields);
+            }
+            Self::Tls(error) => {
+                if let Some(files) = &config.tls {
+                    files.log(log, "tls.refused", error);
+                }
+            }
+            error => {
+                let fields = [
+                    ("origin", "start".into()),
+                    ("error", error.name().into()),
+                    ("at", error.place().into()),
+                ];
+                log.write(Level::Error, "relay.fatal", &fields);
+            }
         }
     }
 
@@ -60,6 +113,7 @@ impl StartError {
             Self::Thread(_) => "thread",
             Self::Tls(_) => "tls",
             Self::Files(_) => "files",
+            Self::Postgres(_) => "postgres",
         }
     }
 
@@ -77,7 +131,9 @@ impl StartError {
             Self::Witness(WitnessError::Mixed { .. }) => "mixed_realms".to_owned(),
             Self::Directory(refused) => refused.name().to_owned(),
             Self::Tls(error) => error.name().to_owned(),
-            Self::Files(why) => (*why).to_owned(),
+            Self::Files(why) | Self::Witness(WitnessError::Store(why)) => (*why).to_owned(),
+            Self::Witness(WitnessError::Taken { .. }) => "taken".to_owned(),
+            Self::Postgres(error) => error.name().to_owned(),
         }
     }
 
@@ -107,6 +163,8 @@ impl StartError {
             Self::Witness(WitnessError::Io(_)) => {
                 "check that the --sth-witness file and its folder are writable"
             }
+            Self::Witness(WitnessError::Store(_)) => "check --sth-witness and its storage",
+            Self::Witness(WitnessError::Taken { .. }) => "restore a newer backup of the database",
             Self::Witness(_) => "restore the --sth-witness file from a backup",
             Self::Directory(DirectoryRefused::Store(_)) => {
                 "check that the --db file and its folder are writable"
@@ -129,6 +187,7 @@ impl StartError {
             Self::Thread(_) => "raise this user's thread limit",
             Self::Tls(error) => error.next(),
             Self::Files(_) => "check --files",
+            Self::Postgres(error) => error.next(),
         }
     }
 }
@@ -146,6 +205,7 @@ impl fmt::Display for StartError {
             Self::Directory(refused) => refused.fmt(f),
             Self::Thread(kind) => write!(f, "cannot start a thread: {kind}"),
             Self::Tls(error) => error.fmt(f),
+            Self::Postgres(error) => error.fmt(f),
             Self::Files(why) => write!(f, "cannot store files: {why}"),
         }
     }

@@ -22,19 +22,14 @@
 //! ```
 #![forbid(unsafe_code)]
 
-mod answer;
-mod assertion;
 mod faults;
-mod feed;
-mod keys;
 mod pages;
 mod serve;
 mod service;
-mod sign_in;
 mod wake;
 
-pub use answer::{Answer, Ask, Body};
 pub use faults::{Faults, SignsWith};
+pub use messaging_issuer::{Answer, Ask, Body};
 pub use serve::DevIssuer;
 pub use service::{AccountService, Denied, Settings};
 pub use wake::Presented;

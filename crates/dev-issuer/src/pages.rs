@@ -4,10 +4,10 @@ use std::fmt::Write as _;
 
 use messaging_core::json;
 use messaging_core::keys::fingerprint;
+use messaging_issuer::SignIn;
 
 use crate::faults::{Faults, SignsWith};
 use crate::service::{Account, Settings};
-use crate::sign_in::SignIn;
 
 fn page(title: &str, body: &str) -> String {
     format!(

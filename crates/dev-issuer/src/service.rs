@@ -3,20 +3,16 @@
 use std::collections::BTreeMap;
 
 use messaging_core::directory::person_id;
-use messaging_core::directory::testing::host_claims;
 use messaging_core::ids::{AccountId, HostId, HostedPerson, MachineId};
+use messaging_core::keys::SigningKey;
 use messaging_core::random;
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::Ms;
+use messaging_issuer::{Answer, Ask, KeyChain, Outcome, Service, Signer};
 use serde_json::{Value, json};
 
-use crate::answer::{Answer, Ask};
-use crate::assertion::Clients;
 use crate::faults::{Faults, SignsWith};
-use crate::feed::Feed;
-use crate::keys::KeyChain;
 use crate::pages;
-use crate::sign_in::{LIFE_S, Poll, SignIns};
 use crate::wake::{self, Presented, Wakes};
 
 /// What a service is told at its start.
@@ -60,11 +56,12 @@ pub struct AccountService {
     /// What is wrong with it.
     pub faults: Faults,
     settings: Settings,
-    keys: KeyChain,
-    clients: Clients,
+    service: Service,
+    /// Signs what nobody can verify.
+    unknown: SigningKey,
+    /// The key that was revoked last.
+    revoked: Option<Signer>,
     accounts: BTreeMap<String, Account>,
-    sign_ins: SignIns,
-    feed: Feed,
     wakes: Wakes,
     random: SeededRandom,
 }
@@ -93,13 +90,18 @@ impl AccountService {
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let mut random = SeededRandom::new(settings.seed);
+        let keys = KeyChain::new(signer(1, &mut random));
         Self {
             faults: Faults::default(),
-            keys: KeyChain::new(&mut random),
-            clients: Clients::default(),
+            service: Service {
+                client: settings.client.clone(),
+                poll_interval_s: settings.poll_interval_s,
+                events_per_page: settings.events_per_page,
+                ..Service::new(&settings.issuer, &settings.resource, keys)
+            },
+            unknown: SigningKey::from_seed(&random::bytes(&mut random)),
+            revoked: None,
             accounts: BTreeMap::new(),
-            sign_ins: SignIns::default(),
-            feed: Feed::default(),
             wakes: Wakes::new(&mut random),
             random,
             settings,
@@ -144,6 +146,7 @@ impl AccountService {
         now: Ms,
     ) -> Result<String, Denied> {
         let mut claims = self.claims(account, device, now)?;
+        claims.as_object_mut().and_then(|claims| claims.remove("src"));
         claims["hst"] = json!(self.host_of(device));
         Ok(self.sign(&claims, now))
     }
@@ -157,11 +160,7 @@ impl AccountService {
         device: &MachineId,
         now: Ms,
     ) -> Result<String, Denied> {
-        let mut claims = self.claims(account, device, now)?;
-        if let Some(claims) = claims.as_object_mut() {
-            claims.remove("hst");
-            claims.insert("src".to_owned(), json!("device"));
-        }
+        let claims = self.claims(account, device, now)?;
         Ok(self.sign(&claims, now))
     }
 
@@ -181,23 +180,31 @@ impl AccountService {
     /// Errors: a name that is none.
     pub fn event(&mut self, kind: &'static str, account: &str, now: Ms) -> Result<(), Denied> {
         let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| Denied)?;
-        self.feed.add(kind, &id, now);
+        self.service.feed.add(kind, &id, now);
         Ok(())
     }
 
     /// Every cursor of the feed is too old from now on: 410.
     pub fn forget_cursors(&mut self) {
-        self.feed.forget_cursors();
+        self.service.feed.forget_cursors();
     }
 
     /// Signs with a new key from now on; the old one is retired, or revoked.
     pub fn replace_key(&mut self, revoke: bool, now: Ms) {
-        self.keys.replace(revoke, now.0 / 1_000, &mut self.random);
+        let keys = &mut self.service.keys;
+        // The old key may have signed within this very second.
+        let old = keys.replace(
+            signer(keys.records().len().saturating_add(1), &mut self.random),
+            revoke,
+            now.0 / 1_000,
+            1,
+        );
+        self.revoked = revoke.then_some(old).or(self.revoked.take());
     }
 
     /// Takes the key set that the feed's reader publishes; says whether it is one.
     pub fn trust_client(&mut self, key_set: &Value) -> bool {
-        self.clients.trust(key_set)
+        self.service.clients.trust(key_set)
     }
 
     /// A ticket that wakes a device's host once, within `life_s` seconds.
@@ -220,7 +227,7 @@ impl AccountService {
 
     /// Decides the sign-in of a code as its account's person does, or denies it; says whether the code was waiting.
     pub fn decide(&mut self, user_code: &str, account: Option<&str>, now: Ms) -> bool {
-        self.sign_ins.decide(user_code, account, now)
+        self.service.sign_ins.decide(user_code, account, now)
     }
 
     /// Answers a request.
@@ -236,86 +243,19 @@ impl AccountService {
 
     /// What programs ask. A fault hits all of it.
     fn service(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
-        match (ask.post, ask.path) {
-            (false, "/.well-known/jwks.json") => Answer::json(200, self.keys.key_set()),
-            (false, "/.well-known/jwks-history.json") => Answer::json(200, self.keys.history()),
-            (false, "/.well-known/oauth-authorization-server") => {
-                Answer::json(200, self.metadata())
+        let host = ask
+            .path
+            .strip_prefix("/hosts/")
+            .and_then(|path| path.strip_suffix("/wake"))
+            .filter(|_| ask.post);
+        match (self.service.answer(ask, now, &mut self.random), host) {
+            (Outcome::Answer(answer), _) => answer,
+            (Outcome::Approved(account, device), _) => {
+                Service::collected(self.sign_in_token(&account, &device, now).ok())
             }
-            (true, "/device/authorize") => self.authorize(ask, now),
-            (true, "/device/token") => self.collect(ask, now),
-            (true, "/account-events") => self.events(ask, now),
-            (true, path) => {
-                match path.strip_prefix("/hosts/").and_then(|p| p.strip_suffix("/wake")) {
-                    Some(host) => self.wake(host, ask, now),
-                    None => Answer::refusal(404, "not_found"),
-                }
-            }
-            _ => Answer::refusal(404, "not_found"),
+            (Outcome::Unknown, Some(host)) => self.wake(host, ask, now),
+            (Outcome::Unknown, None) => Answer::refusal(404, "not_found"),
         }
-    }
-
-    fn metadata(&self) -> Value {
-        let Settings { issuer, resource, client, .. } = &self.settings;
-        json!({
-            "issuer": issuer,
-            "jelly_account_events": format!("{issuer}/account-events"),
-            "jelly_resources": [{"name": client, "resource": resource, "url": resource}],
-            "jelly_resource_device_authorization_endpoint": format!("{issuer}/device/authorize"),
-            "jelly_resource_device_token_endpoint": format!("{issuer}/device/token"),
-        })
-    }
-
-    fn authorize(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
-        if ask.field("client_id") != self.settings.client {
-            return Answer::refusal(400, "invalid_client");
-        }
-        let about = (ask.field("cnf_jwk"), ask.field("device_label"), ask.field("device_kind"));
-        let interval = self.settings.poll_interval_s;
-        let begun =
-            self.sign_ins.begin(about, interval.saturating_mul(1_000), now, &mut self.random);
-        match begun {
-            Ok(one) => Answer::json(
-                200,
-                json!({
-                    "device_code": one.device_code, "user_code": one.user_code,
-                    "verification_uri": format!("{}/link", self.settings.issuer),
-                    "expires_in": LIFE_S, "interval": interval,
-                }),
-            ),
-            Err((error, None)) => Answer::refusal(400, error),
-            Err((error, Some(detail))) => {
-                Answer::json(400, json!({"error": error, "detail": detail}))
-            }
-        }
-    }
-
-    fn collect(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
-        if ask.field("grant_type") != "urn:ietf:params:oauth:grant-type:device_code" {
-            return Answer::refusal(400, "unsupported_grant_type");
-        }
-        if ask.field("client_id") != self.settings.client {
-            return Answer::refusal(400, "invalid_client");
-        }
-        match self.sign_ins.poll(ask.field("device_code"), now) {
-            Poll::Refused(error) => Answer::refusal(400, error),
-            Poll::Approved(account, device) => match self.sign_in_token(&account, &device, now) {
-                Ok(token) => Answer::json(
-                    200,
-                    json!({"access_token": token, "token_type": "Bearer", "expires_in": 900}),
-                ),
-                Err(Denied) => Answer::refusal(400, "access_denied"),
-            },
-        }
-    }
-
-    fn events(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
-        let assertion = (ask.field("client_assertion_type"), ask.field("client_assertion"));
-        let Settings { issuer, client, events_per_page, .. } = &self.settings;
-        if !self.clients.admits(assertion, (issuer, client), now) {
-            return Answer::refusal(401, "invalid_client");
-        }
-        self.feed.page(ask.field("cursor"), issuer, *events_per_page)
     }
 
     fn wake(&mut self, host: &str, ask: &Ask<'_>, now: Ms) -> Answer {
@@ -337,7 +277,7 @@ impl AccountService {
                 Answer::page(pages::home(&self.settings, &self.faults, accounts))
             }
             (false, "/link") => Answer::page(pages::link(None)),
-            (true, "/link") => match self.sign_ins.find(ask.field("user_code"), now) {
+            (true, "/link") => match self.service.sign_ins.find(ask.field("user_code"), now) {
                 Some(one) => Answer::page(pages::confirm(one)),
                 None => Answer::page(pages::link(Some("This code is not waiting."))),
             },
@@ -347,7 +287,7 @@ impl AccountService {
                     return Some(Answer::page(pages::link(Some("That is no account's name."))));
                 }
                 let by = approves.then_some(account);
-                let decided = self.sign_ins.decide(ask.field("user_code"), by, now);
+                let decided = self.service.sign_ins.decide(ask.field("user_code"), by, now);
                 Answer::page(pages::decided(decided, approves))
             }
             (true, "/dev/faults") => {
@@ -389,22 +329,28 @@ impl AccountService {
             0.. => now.plus(ahead_ms),
             _ => now.minus(ahead_ms),
         };
-        let mut claims = host_claims(account, device, at);
-        let Settings { issuer, resource, domain, .. } = &self.settings;
-        claims["iss"] = json!(issuer);
-        claims["aud"] = json!(resource);
-        claims["email"] = json!(held.email.unwrap_or_else(|| format!("{account}@{domain}")));
-        claims["jti"] = json!(messaging_core::b64::encode(&random::bytes::<16>(&mut self.random)));
-        Ok(claims)
+        let id = AccountId::parse(&format!("acc_{account}")).map_err(|_| Denied)?;
+        let email = held.email.unwrap_or_else(|| format!("{account}@{}", self.settings.domain));
+        Ok(self.service.claims(&id, (&email, Some(account)), device, at, &mut self.random))
     }
 
     fn sign(&mut self, claims: &Value, now: Ms) -> String {
-        let with = self.faults.signs_with;
-        if with == SignsWith::Revoked && !self.keys.has_revoked() {
+        if self.faults.signs_with == SignsWith::Revoked && self.revoked.is_none() {
             self.replace_key(true, now);
         }
-        self.keys.sign(with, claims)
+        let current = self.service.keys.signer();
+        match self.faults.signs_with {
+            SignsWith::Current => current.sign(claims),
+            SignsWith::Unknown => {
+                Signer { kid: current.kid.clone(), key: self.unknown.clone() }.sign(claims)
+            }
+            SignsWith::Revoked => self.revoked.as_ref().unwrap_or(current).sign(claims),
+        }
     }
+}
+
+fn signer(number: usize, random: &mut SeededRandom) -> Signer {
+    Signer { kid: format!("dev-{number}"), key: SigningKey::from_seed(&random::bytes(random)) }
 }
 
 fn read_faults(ask: &Ask<'_>) -> Faults {

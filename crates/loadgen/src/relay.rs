@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitCode, Stdio};
 
 use messaging_core::keys::SigningKey;
-use messaging_relay::{Config, DirectorySettings, GenesisPolicy, KeyFile, Listen, Relay};
+use messaging_relay::{Config, Database, DirectorySettings, GenesisPolicy, KeyFile, Listen, Relay};
 use messaging_runtime::log::{Level, Logger};
 use tempfile::TempDir;
 use tokio::io::AsyncReadExt as _;
@@ -110,6 +110,10 @@ fn run(db: &Path, issuer: Option<&str>) -> Result<(), Problem> {
     let served = runtime.block_on(async {
         let mut config = Config::loopback(db.to_owned());
         config.genesis = GenesisPolicy::Any;
+        if let Ok(url) = std::env::var("MESSAGING_LOADGEN_POSTGRES") {
+            config.postgres =
+                Some(Database::new(&url, format!("load-{}", std::process::id()).parse()?, None)?);
+        }
         config.metrics = Some(Listen { host: "127.0.0.1".to_owned(), port: 0 });
         // What bounds one machine is a budget, not what is measured here.
         config.limits.frames_per_minute = 1 << 40;

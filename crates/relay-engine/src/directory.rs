@@ -42,7 +42,7 @@ mod watches;
 pub use config::{DirectoryConfig, DirectoryRefused, ServiceKey};
 pub use epochs::{EpochPlan, PlannedEpoch};
 pub use errand::{Answer, Errand, FeedAnswer, FeedAsk, WakeAnswer, WakeAsk};
-pub use start::{Documents, WITNESS_LINES, directory_records};
+pub use start::{Documents, WITNESS_LINES, directory_records, witness_lines};
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -29,6 +29,7 @@ use crate::prepare::{Kind, Prepared};
 use crate::quota::Quotas;
 use crate::realms::Realms;
 use crate::staged::Staged;
+use crate::store::prefetch::Prefetched;
 use crate::store::queue::Pos;
 use crate::store::{self, Party};
 
@@ -47,6 +48,7 @@ pub struct RelayEngine {
     pub(crate) staging: bool,
     /// The place of the next envelope in the queue.
     pub(crate) next_pos: Pos,
+    pub(crate) prefetched: Prefetched,
     /// Frames that wait for a window.
     pub(crate) shelf: FrameCache,
     /// Links with something to send.
@@ -98,6 +100,7 @@ impl RelayEngine {
             mark: 0,
             staging: false,
             next_pos: store::queue::end(&rows)?,
+            prefetched: Prefetched::default(),
             shelf: FrameCache::default(),
             dirty: BTreeSet::new(),
             pump_again: None,
@@ -412,6 +415,20 @@ impl Machine for RelayEngine {
     fn guarded(input: &In) -> bool {
         // A frame writes once, takes back what it wrote, or is alone in its batch.
         matches!(input, In::Tick)
+    }
+
+    fn prefetch(&mut self, rows: View<'_>, inputs: &[In]) {
+        let (mut ids, mut places) = (BTreeSet::new(), Vec::new());
+        for input in inputs {
+            let In::Frame { conn, frame, .. } = input else { continue };
+            match &frame.kind {
+                Kind::Send(Ok(env)) => ids.extend([env.id]),
+                Kind::RecvAck(ack) => places.extend(self.in_flight(*conn, ack)),
+                _ => {}
+            }
+        }
+        // After a failure each frame asks for itself, and is refused if that fails too.
+        self.prefetched = Prefetched::read(&rows, ids, &places).unwrap_or_default();
     }
 
     fn ticket(&self, input: &In) -> Ticket {

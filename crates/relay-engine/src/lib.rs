@@ -46,7 +46,7 @@ pub use config::{Config, GenesisPolicy, RelayLimits};
 pub use directory::{
     Answer, DirectoryConfig, DirectoryRefused, Documents, EpochPlan, ErasedBy, Errand, FeedAnswer,
     FeedAsk, PlannedEpoch, Polled, ServiceKey, WITNESS_LINES, WakeAnswer, WakeAsk, WakeOutcome,
-    Why, directory_records,
+    Why, directory_records, witness_lines,
 };
 pub use engine::{RelayEngine, Ticket};
 pub use events::{Event, Field, Level, Place, Slow};

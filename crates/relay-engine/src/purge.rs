@@ -24,16 +24,14 @@ impl RelayEngine {
         let now = turn.now.wall;
         let rows = queue::expired(&turn.tx, now, PIECE)?;
         for (recipient, place) in &rows {
-            if queue::delete(&mut turn.tx, place.pos)? {
-                self.leave(*recipient, place);
-            }
+            queue::delete_known(&mut turn.tx, place.pos)?;
+            self.leave(*recipient, place);
         }
         let ids = seen::expired(&turn.tx, now, PIECE)?;
         for (sender, id) in &ids {
-            if seen::delete(&mut turn.tx, sender, id)? {
-                self.quotas.unremember(sender);
-                self.staged.push(Staged::Forgotten { sender: *sender, id: *id });
-            }
+            seen::delete(&mut turn.tx, sender, id)?;
+            self.quotas.unremember(sender);
+            self.staged.push(Staged::Forgotten { sender: *sender, id: *id });
         }
         let any = presence::any_expired(&turn.tx, now)?;
         let presences = if any { presence::purge(&mut turn.tx, now)? } else { 0 };
@@ -83,9 +81,8 @@ impl RelayEngine {
         recipient: &Party,
     ) -> Result<(), StoreError> {
         for place in queue::expired_of(&turn.tx, recipient, turn.now.wall)? {
-            if queue::delete(&mut turn.tx, place.pos)? {
-                self.leave(*recipient, &place);
-            }
+            queue::delete_known(&mut turn.tx, place.pos)?;
+            self.leave(*recipient, &place);
         }
         // Counted anew, with the time of the next expiry.
         self.quotas.forget_inbox(recipient);
@@ -94,6 +91,7 @@ impl RelayEngine {
 
     /// Counts an envelope that was deleted.
     pub(crate) fn leave(&mut self, recipient: Party, place: &QueueEntry) {
+        self.prefetched.queued.remove(&place.pos);
         self.quotas.take(&recipient, &place.sender, place.bytes);
         self.staged.push(Staged::Left { recipient, place: *place });
     }

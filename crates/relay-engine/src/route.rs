@@ -77,7 +77,8 @@ impl RelayEngine {
         self.queue_full = false;
         let made_room = self.staged.len() > staged_before;
         let remembered = Seen { digest: env.digest, until: exp.plus(CLOCK_SKEW_MS) };
-        let is_new = seen::insert(&mut turn.tx, sender, id, &remembered)?;
+        let is_known_new = self.prefetched.new_ids.remove(id);
+        let is_new = seen::insert(&mut turn.tx, sender, id, &remembered, is_known_new)?;
         if is_new {
             self.quotas.remember(sender);
             self.staged.push(Staged::Remembered { sender: *sender, id: *id });
@@ -127,6 +128,9 @@ impl RelayEngine {
         id: &Ulid,
         digest: &[u8; 32],
     ) -> Result<bool, Halt> {
+        if self.prefetched.new_ids.contains(id) {
+            return Ok(false);
+        }
         match seen::get(&turn.tx, sender, id)? {
             Some(seen) if seen.until <= turn.now.wall => Ok(false),
             Some(seen) if seen.digest == *digest => Ok(true),

@@ -1,5 +1,7 @@
 //! The relay's rows: the only SQL of this crate.
 //! Spec: §8.8, §7
+//!
+//! Every statement has to work in SQLite and in PostgreSQL. `.ci/run postgres` runs this crate's tests on the latter.
 
 pub(crate) mod devices;
 pub(crate) mod epochs;
@@ -9,6 +11,7 @@ pub(crate) mod jelly_keys;
 pub(crate) mod logs;
 pub(crate) mod pairs;
 pub(crate) mod persons;
+pub(crate) mod prefetch;
 pub(crate) mod presence;
 pub(crate) mod queue;
 pub(crate) mod seen;
@@ -124,7 +127,7 @@ pub fn first_records(relay: &str) -> [(&str, &str); 2] {
 pub(crate) fn probe(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO meta(key, value) VALUES ('write_probe', '1')
-         ON CONFLICT(key) DO UPDATE SET value = value + 1",
+         ON CONFLICT(key) DO UPDATE SET value = CAST(CAST(meta.value AS BIGINT) + 1 AS TEXT)",
         (),
     )?;
     Ok(())

@@ -110,6 +110,22 @@ fn stranger() -> Peer {
     Peer::new(99, "mallory", "desk", Role::Member)
 }
 
+/// A new store: in memory, or in the PostgreSQL database that `MESSAGING_TEST_POSTGRES` names.
+#[expect(clippy::disallowed_methods, reason = "the test run chooses the back end")]
+pub(crate) fn empty_store(layout: &messaging_store::Layout, records: &[(&str, &str)]) -> Store {
+    static SHARDS: std::sync::atomic::AtomicU32 = std::sync::atomic::AtomicU32::new(0);
+    let Ok(url) = std::env::var("MESSAGING_TEST_POSTGRES") else {
+        return Store::memory(layout, records).unwrap();
+    };
+    let shard = format!(
+        "{}-{}",
+        std::process::id(),
+        SHARDS.fetch_add(1, std::sync::atomic::Ordering::Relaxed)
+    );
+    let database = messaging_postgres::Database::new(&url, shard.parse().unwrap(), None).unwrap();
+    Store::over(Box::new(database.lease(Some((layout, records))).unwrap()), layout).unwrap()
+}
+
 impl Rig {
     fn new() -> Self {
         Self::with(|_| {})
@@ -120,7 +136,7 @@ impl Rig {
         config.genesis = GenesisPolicy::Any;
         config.limits.frames_per_minute = 100_000;
         change(&mut config);
-        let store = Store::memory(&TEAM_RELAY, &first_records(RELAY)).unwrap();
+        let store = empty_store(&TEAM_RELAY, &first_records(RELAY));
         Self::over(store, config, START)
     }
 

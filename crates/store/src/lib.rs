@@ -1,7 +1,7 @@
 //! SQLite plumbing of both servers: how a store is opened, and how one turn of a machine becomes one commit.
 //!
-//! There is one store, SQLite, in a file or in memory: no trait hides it. This crate knows no table of the protocol; the
-//! engines own their SQL.
+//! A store is SQLite, in a file or in memory, unless it has a [`Remote`] session. This crate knows no table of the protocol;
+//! the engines own their SQL.
 //!
 //! # Opening
 //! [`Layout`] says what a store of ours looks like, [`Store::open`] opens it or refuses it unchanged.
@@ -21,9 +21,11 @@ mod file_identity;
 mod layout;
 mod log;
 mod open;
+mod remote;
 mod salvage;
 mod size;
 mod stat;
+mod transfer;
 mod turn;
 mod tx;
 mod wal_reserve;
@@ -33,6 +35,7 @@ pub use error::{OpenError, Refusal, StoreError};
 pub use fault::{Fault, FaultPlan, How};
 pub use layout::{Growth, Layout, Pages, SchemaAt, Step};
 pub use open::Store;
+pub use remote::Remote;
 pub use rusqlite::{Row, params, types};
 pub use salvage::Salvaged;
 pub use size::FileBytes;

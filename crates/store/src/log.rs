@@ -24,6 +24,9 @@ impl View<'_> {
 
     /// Moves the log into the file and empties it, without waiting. `false`: somebody reads from it.
     pub fn fold_log(&self) -> Result<bool, StoreError> {
+        if self.is_remote() {
+            return Ok(true);
+        }
         self.conn().busy_timeout(Duration::ZERO)?;
         let folded = self.row("PRAGMA wal_checkpoint(TRUNCATE)", (), |row| row.get::<_, i64>(0));
         self.conn().busy_timeout(BUSY_TIMEOUT)?;

@@ -13,11 +13,14 @@ use rusqlite::{Connection, OpenFlags, OptionalExtension as _};
 use crate::error::{OpenError, Refusal, StoreError};
 use crate::file_identity::FileIdentity;
 use crate::layout::{Growth, Layout, SchemaAt, Step};
+use crate::remote::Remote;
 use crate::tx::{Ledger, Tx, View};
 
 /// An open store of ours, brought up to this release's schema.
 pub struct Store {
     pub(crate) conn: Connection,
+    /// The server that has the rows. `conn` is then empty.
+    pub(crate) remote: Option<Box<dyn Remote>>,
     /// Its path, while nobody else can read it.
     pub(crate) alone: Option<PathBuf>,
     /// Where its files must stand, when it is held to that.
@@ -57,7 +60,7 @@ impl Store {
         // Its owner may go on writing between two statements.
         conn.execute_batch("BEGIN")?;
         let is_whole = verdict(&conn, layout)?.schema().is_some_and(|held| held >= layout.schema);
-        Ok(is_whole.then_some(Self { conn, alone: None, place: None }))
+        Ok(is_whole.then_some(Self { conn, remote: None, alone: None, place: None }))
     }
 
     /// Whether every page of the store at `path` is as SQLite left it, without touching it. Cost: reads all of it.
@@ -79,7 +82,7 @@ impl Store {
 
     /// The committed rows.
     pub fn view(&self) -> View<'_> {
-        View::new(&self.conn)
+        View::new(&self.conn, self.remote())
     }
 
     /// The tables, columns, indexes and triggers, one statement a line, sorted: what a snapshot holds to.
@@ -112,10 +115,10 @@ impl Store {
     ) -> Result<T, StoreError> {
         let mut ledger = Ledger::default();
         ledger.begin_input(true, false);
-        match act(&mut Tx::new(&self.conn, &mut ledger)) {
-            Ok(value) => ledger.commit(&self.conn).map(|()| value),
+        match act(&mut Tx::new(self.view(), &mut ledger)) {
+            Ok(value) => ledger.commit(self.view()).map(|()| value),
             Err(error) => {
-                ledger.abandon(&self.conn);
+                ledger.abandon(self.view());
                 Err(error)
             }
         }
@@ -123,10 +126,11 @@ impl Store {
 
     /// Writes a consistent copy to `path`, which must not exist; mode 0600.
     pub fn copy_to(&self, path: &Path) -> Result<(), StoreError> {
+        let source = self.view().local()?;
         create_new_private(path)?;
         let mut copy = Connection::open_with_flags(path, READ_WRITE)?;
         copy.pragma_update(None, "fullfsync", "ON")?;
-        let backup = rusqlite::backup::Backup::new(&self.conn, &mut copy)?;
+        let backup = rusqlite::backup::Backup::new(source, &mut copy)?;
         backup.run_to_completion(COPY_PAGES, Duration::ZERO, None)?;
         Ok(())
     }
@@ -135,6 +139,10 @@ impl Store {
     ///
     /// Errors: as [`Store::open`].
     pub fn copy_of(view: &View<'_>, layout: &Layout) -> Result<Self, OpenError> {
+        if view.is_remote() {
+            let copy = Self::memory(layout, &[])?;
+            return copy.replace_rows(*view, layout).map(|_| copy);
+        }
         let mut conn = Connection::open_in_memory()?;
         rusqlite::backup::Backup::new(view.conn(), &mut conn)?.run_to_completion(
             COPY_PAGES,
@@ -179,7 +187,7 @@ impl Store {
             Verdict::New => found(&mut conn, layout, records)?,
             Verdict::Ours { schema } => grow(&mut conn, layout, schema)?,
         }
-        Ok(Self { conn, alone: None, place: None })
+        Ok(Self { conn, remote: None, alone: None, place: None })
     }
 }
 
@@ -263,22 +271,7 @@ pub(crate) fn verdict(conn: &Connection, layout: &Layout) -> Result<Verdict, Ope
     if !tables.iter().any(|table| table == layout.records) {
         return Err(Refusal::NoGeneration.into());
     }
-    match record_number(conn, layout, "generation")? {
-        None => return Err(Refusal::NoGeneration.into()),
-        Some(generation) if generation != layout.generation => {
-            return Err(Refusal::Generation.into());
-        }
-        Some(_) => {}
-    }
-    for (name, value) in layout.marks {
-        if record(conn, layout, name)?.as_deref() != Some(value) {
-            return Err(Refusal::Record(name).into());
-        }
-    }
-    match record_number(conn, layout, "min_reader")? {
-        Some(least) if least <= layout.schema => {}
-        _ => return Err(Refusal::MinReader.into()),
-    }
+    check_records(layout, |key| record(conn, layout, key))?;
     let schema = match layout.schema_at {
         SchemaAt::UserVersion => {
             Some(conn.pragma_query_value(None, "user_version", |row| row.get::<_, i64>(0))?)
@@ -287,6 +280,30 @@ pub(crate) fn verdict(conn: &Connection, layout: &Layout) -> Result<Verdict, Ope
         SchemaAt::Record => record_number(conn, layout, "schema")?,
     };
     Ok(Verdict::Ours { schema: schema.unwrap_or(0) })
+}
+
+/// Refuses a store whose records are not those of `layout`.
+pub(crate) fn check_records(
+    layout: &Layout,
+    record: impl Fn(&str) -> Result<Option<String>, OpenError>,
+) -> Result<(), OpenError> {
+    let number = |key| record(key).map(|text| text.and_then(|text| text.parse::<u32>().ok()));
+    match number("generation")? {
+        None => return Err(Refusal::NoGeneration.into()),
+        Some(generation) if generation != layout.generation => {
+            return Err(Refusal::Generation.into());
+        }
+        Some(_) => {}
+    }
+    for (name, value) in layout.marks {
+        if record(name)?.as_deref() != Some(value) {
+            return Err(Refusal::Record(name).into());
+        }
+    }
+    match number("min_reader")? {
+        Some(least) if least <= layout.schema => Ok(()),
+        _ => Err(Refusal::MinReader.into()),
+    }
 }
 
 fn tables(conn: &Connection, layout: &Layout) -> Result<Vec<String>, OpenError> {

@@ -16,6 +16,9 @@ pub struct FileBytes {
 impl View<'_> {
     /// What the file holds. Cost: its first page is read.
     pub fn file_bytes(&self) -> Result<FileBytes, StoreError> {
+        if let Some(server) = self.remote {
+            return Ok(FileBytes { used: server.bytes()?, free: 0 });
+        }
         let number = |sql| {
             let found = self.row(sql, (), |row| row.get::<_, i64>(0))?;
             Ok::<_, StoreError>(found.and_then(|n| u64::try_from(n).ok()).unwrap_or(0))

@@ -53,6 +53,9 @@ pub trait Machine {
         true
     }
 
+    /// Reads in one round trip what the inputs of a turn will ask one by one. Only a remote store calls it.
+    fn prefetch(&mut self, _rows: View<'_>, _inputs: &[Self::In]) {}
+
     /// What [`refused`](Machine::refused) will need to answer this input.
     fn ticket(&self, input: &Self::In) -> Self::Ticket;
 
@@ -151,6 +154,15 @@ impl<M: Machine> Loop<M> {
     ///
     /// A batch holds at most [`MAX_BATCH`] inputs. Cost: one sync for each batch that wrote.
     pub fn turn(&mut self, now: Now, inputs: impl IntoIterator<Item = M::In>) -> Released<M::Out> {
+        if self.store.remote().is_none() {
+            return self.run(now, inputs);
+        }
+        let inputs: Vec<M::In> = inputs.into_iter().collect();
+        self.machine.prefetch(self.store.view(), &inputs);
+        self.run(now, inputs)
+    }
+
+    fn run(&mut self, now: Now, inputs: impl IntoIterator<Item = M::In>) -> Released<M::Out> {
         let mut out = Effects::new();
         let mut batch = Open { start: 0, inputs: Vec::new() };
         for input in inputs {
@@ -251,16 +263,16 @@ impl<M: Machine> Loop<M> {
         let ticket = self.machine.ticket(&input);
         let start = out.len();
         self.ledger.begin_input(how != Batch::Free, M::guarded(&input));
-        let conn = self.store.conn();
-        let mut turn = Turn { now, rng: &mut *self.rng, tx: Tx::new(conn, &mut self.ledger) };
+        let mut turn =
+            Turn { now, rng: &mut *self.rng, tx: Tx::new(self.store.view(), &mut self.ledger) };
         let result = self.machine.handle(&mut turn, input, out);
-        let result = result.and_then(|()| self.ledger.end_input(self.store.conn()));
+        let result = result.and_then(|()| self.ledger.end_input(self.store.view()));
         let Err(error) = result else {
             batch.inputs.push(Input { ticket: Some(ticket), how, effects: out.len() - start });
             return None;
         };
         out.truncate(start);
-        if !self.ledger.undo_input(self.store.conn()) {
+        if !self.ledger.undo_input(self.store.view()) {
             batch.inputs.push(Input { ticket: Some(ticket), how: Batch::Shared, effects: 0 });
             return Some(error);
         }
@@ -274,7 +286,7 @@ impl<M: Machine> Loop<M> {
     fn close(&mut self, now: Now, batch: &mut Open<M::Ticket>, out: &mut Effects<M::Out>) {
         let before = self.stopwatch.map(|watch| watch());
         let placed = if self.ledger.writes > 0 { self.store.is_in_place() } else { Ok(()) };
-        if let Err(error) = placed.and_then(|()| self.ledger.commit(self.store.conn())) {
+        if let Err(error) = placed.and_then(|()| self.ledger.commit(self.store.view())) {
             self.lose(now, error, batch, out);
             return;
         }
@@ -294,7 +306,7 @@ impl<M: Machine> Loop<M> {
         batch: &mut Open<M::Ticket>,
         out: &mut Effects<M::Out>,
     ) {
-        self.ledger.abandon(self.store.conn());
+        self.ledger.abandon(self.store.view());
         let mut held = out.split_off(batch.start).into_iter();
         for input in batch.inputs.drain(..) {
             let effects = held.by_ref().take(input.effects);
@@ -317,8 +329,7 @@ impl<M: Machine> Loop<M> {
         out: &mut Effects<M::Out>,
     ) {
         self.ledger.reset();
-        let mut settled =
-            Settled { now, rng: &mut *self.rng, rows: View::new(self.store.conn()), outcome };
+        let mut settled = Settled { now, rng: &mut *self.rng, rows: self.store.view(), outcome };
         self.machine.settle(&mut settled, out);
         batch.inputs.clear();
         batch.start = out.len();

@@ -7,16 +7,33 @@ use rusqlite::{Connection, Params, Row};
 
 use crate::error::StoreError;
 use crate::fault::{FaultPlan, How};
+use crate::remote::{self, Remote};
 
 /// A way to read rows.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
     conn: &'a Connection,
+    pub(crate) remote: Option<&'a dyn Remote>,
 }
 
 impl<'a> View<'a> {
-    pub(crate) fn new(conn: &'a Connection) -> Self {
-        Self { conn }
+    pub(crate) fn new(conn: &'a Connection, remote: Option<&'a dyn Remote>) -> Self {
+        Self { conn, remote }
+    }
+
+    /// Whether the rows are in a server, where each read costs a round trip.
+    #[must_use]
+    pub fn is_remote(&self) -> bool {
+        self.remote.is_some()
+    }
+
+    /// Returns the connection that has the rows. Errors: the store is remote.
+    pub(crate) fn local(&self) -> Result<&'a Connection, StoreError> {
+        if self.is_remote() { Err(StoreError::Other) } else { Ok(self.conn) }
+    }
+
+    fn in_transaction(&self) -> bool {
+        self.remote.map_or_else(|| !self.conn.is_autocommit(), Remote::in_transaction)
     }
 
     pub(crate) fn conn(&self) -> &'a Connection {
@@ -36,12 +53,12 @@ impl<'a> View<'a> {
         params: impl Params,
         read: impl FnOnce(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Option<T>, StoreError> {
-        let mut statement = self.conn.prepare_cached(sql)?;
-        let mut rows = statement.query(params)?;
-        match rows.next()? {
-            Some(row) => Ok(Some(read(row)?)),
-            None => Ok(None),
-        }
+        let (mut read, mut first) = (Some(read), None);
+        self.each(sql, params, |row| {
+            first = read.take().map(|read| read(row)).transpose()?;
+            Ok(false)
+        })?;
+        Ok(first)
     }
 
     /// Every row that `sql` gives, in its order.
@@ -66,6 +83,10 @@ impl<'a> View<'a> {
         params: impl Params,
         mut see: impl FnMut(&Row<'_>) -> rusqlite::Result<bool>,
     ) -> Result<(), StoreError> {
+        if let Some(server) = self.remote {
+            let rows = server.query(sql, remote::values(self.conn, sql, params)?)?;
+            return remote::show(self.conn, &rows, see);
+        }
         let mut statement = self.conn.prepare_cached(sql)?;
         let mut rows = statement.query(params)?;
         while let Some(row) = rows.next()? {
@@ -86,8 +107,8 @@ pub struct Tx<'a> {
 }
 
 impl<'a> Tx<'a> {
-    pub(crate) fn new(conn: &'a Connection, ledger: &'a mut Ledger) -> Self {
-        Self { view: View::new(conn), ledger }
+    pub(crate) fn new(view: View<'a>, ledger: &'a mut Ledger) -> Self {
+        Self { view, ledger }
     }
 
     /// Runs one writing statement and returns how many rows it changed.
@@ -95,13 +116,24 @@ impl<'a> Tx<'a> {
     /// Errors: the kind of failure. The caller hands it on (`?`): the loop then undoes every write of this input and has the
     /// machine answer it as refused.
     pub fn execute(&mut self, sql: &str, params: impl Params) -> Result<usize, StoreError> {
-        self.ledger.before_write(self.view.conn)?;
+        self.write(sql, params, false)
+    }
+
+    /// Writes one row that is known to change. A remote store sends such writes together, and a failure then loses the batch.
+    ///
+    /// Deferred writes keep their order within a table, but not between tables.
+    pub fn defer(&mut self, sql: &str, params: impl Params) -> Result<(), StoreError> {
+        self.write(sql, params, true).map(drop)
+    }
+
+    fn write(&mut self, sql: &str, params: impl Params, defers: bool) -> Result<usize, StoreError> {
+        self.ledger.before_write(self.view)?;
         let fault = self.ledger.step();
         if let Some((How::Lost, error)) = fault {
             return Err(error);
         }
         if let Some((How::EndsTransaction, error)) = fault {
-            run(self.view.conn, "ROLLBACK")?;
+            run(self.view, "ROLLBACK")?;
             return Err(error);
         }
         if let Some((How::AppliedButReportedLost, error)) = fault
@@ -110,7 +142,14 @@ impl<'a> Tx<'a> {
             // Unguarded, nothing undoes it: a statement that fails in earnest has undone itself.
             return Err(error);
         }
-        let changed = self.view.conn.prepare_cached(sql)?.execute(params)?;
+        let conn = self.view.conn;
+        let changed = match self.view.remote {
+            None => conn.prepare_cached(sql)?.execute(params)?,
+            Some(server) if defers => {
+                server.defer(sql, remote::values(conn, sql, params)?).map(|()| 1)?
+            }
+            Some(server) => server.execute(sql, remote::values(conn, sql, params)?)?,
+        };
         if let Some((How::AppliedButReportedLost, error)) = fault {
             return Err(error);
         }
@@ -181,32 +220,32 @@ impl Ledger {
     }
 
     /// An input is through: its writes join the batch.
-    pub(crate) fn end_input(&mut self, conn: &Connection) -> Result<(), StoreError> {
+    pub(crate) fn end_input(&mut self, view: View<'_>) -> Result<(), StoreError> {
         if self.undo == Undo::Savepoint {
-            run(conn, "RELEASE input")?;
+            run(view, "RELEASE input")?;
         }
         self.undo = Undo::Nothing;
         Ok(())
     }
 
     /// Undoes the writes of the present input. `false`: the transaction is gone, and with it the whole batch.
-    pub(crate) fn undo_input(&mut self, conn: &Connection) -> bool {
+    pub(crate) fn undo_input(&mut self, view: View<'_>) -> bool {
         let wrote = self.writes > self.mark.0;
         self.undone();
         if !self.open {
             return true;
         }
-        if conn.is_autocommit() {
+        if !view.in_transaction() {
             return false;
         }
         match std::mem::take(&mut self.undo) {
             Undo::Nothing => !wrote,
             Undo::Transaction => {
                 self.open = false;
-                run(conn, "ROLLBACK").is_ok()
+                run(view, "ROLLBACK").is_ok()
             }
             Undo::Savepoint => {
-                run(conn, "ROLLBACK TO input").and_then(|()| run(conn, "RELEASE input")).is_ok()
+                run(view, "ROLLBACK TO input").and_then(|()| run(view, "RELEASE input")).is_ok()
             }
         }
     }
@@ -217,27 +256,27 @@ impl Ledger {
     }
 
     /// Ends the transaction. After an error nothing of the batch counts as written.
-    pub(crate) fn commit(&mut self, conn: &Connection) -> Result<(), StoreError> {
+    pub(crate) fn commit(&mut self, view: View<'_>) -> Result<(), StoreError> {
         if !self.open {
             return Ok(());
         }
         let done = match self.step() {
             Some((How::Lost | How::EndsTransaction, error)) => Err(error),
-            Some((How::AppliedButReportedLost, error)) => run(conn, "COMMIT").and(Err(error)),
-            None => run(conn, "COMMIT"),
+            Some((How::AppliedButReportedLost, error)) => run(view, "COMMIT").and(Err(error)),
+            None => run(view, "COMMIT"),
         };
         if done.is_err() {
-            self.abandon(conn);
+            self.abandon(view);
         }
         self.open = false;
         done
     }
 
     /// Gives the transaction up.
-    pub(crate) fn abandon(&mut self, conn: &Connection) {
-        if !conn.is_autocommit() {
+    pub(crate) fn abandon(&mut self, view: View<'_>) {
+        if view.in_transaction() || view.is_remote() {
             // It can only fail when there is no transaction any more, which is what is wanted.
-            let _ = run(conn, "ROLLBACK");
+            let _ = run(view, "ROLLBACK");
         }
         self.open = false;
         self.undo = Undo::Nothing;
@@ -251,18 +290,18 @@ impl Ledger {
         self.undo = Undo::Nothing;
     }
 
-    fn before_write(&mut self, conn: &Connection) -> Result<(), StoreError> {
+    fn before_write(&mut self, view: View<'_>) -> Result<(), StoreError> {
         if !self.may_write {
             return Err(StoreError::Other);
         }
         if !self.open {
-            run(conn, "BEGIN IMMEDIATE")?;
+            run(view, "BEGIN IMMEDIATE")?;
             self.open = true;
             if self.guarded {
                 self.undo = Undo::Transaction;
             }
         } else if self.guarded && self.undo == Undo::Nothing {
-            run(conn, "SAVEPOINT input")?;
+            run(view, "SAVEPOINT input")?;
             self.undo = Undo::Savepoint;
         }
         Ok(())
@@ -280,8 +319,11 @@ impl Ledger {
     }
 }
 
-fn run(conn: &Connection, sql: &str) -> Result<(), StoreError> {
-    conn.prepare_cached(sql)?.execute(())?;
+fn run(view: View<'_>, sql: &str) -> Result<(), StoreError> {
+    if let Some(server) = view.remote {
+        return server.control(sql);
+    }
+    view.conn.prepare_cached(sql)?.execute(())?;
     Ok(())
 }
 
@@ -300,21 +342,21 @@ mod tests {
             inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),
         ) {
             let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
-            let (conn, mut ledger, mut kept) = (store.conn(), Ledger::default(), Vec::new());
+            let (view, mut ledger, mut kept) = (store.view(), Ledger::default(), Vec::new());
             for (n, (writes, fails)) in (0_i64..).zip(inputs) {
                 ledger.begin_input(true, true);
                 for _ in 0..writes {
-                    Tx::new(conn, &mut ledger).execute("INSERT INTO t VALUES (?1)", [n]).unwrap();
+                    Tx::new(view, &mut ledger).execute("INSERT INTO t VALUES (?1)", [n]).unwrap();
                 }
                 if fails {
-                    prop_assert!(ledger.undo_input(conn));
+                    prop_assert!(ledger.undo_input(view));
                 } else {
-                    ledger.end_input(conn).unwrap();
+                    ledger.end_input(view).unwrap();
                     kept.extend(vec![n; writes]);
                 }
             }
-            ledger.commit(conn).unwrap();
-            prop_assert!(conn.is_autocommit());
+            ledger.commit(view).unwrap();
+            prop_assert!(!view.in_transaction());
             prop_assert_eq!(store.view().rows("SELECT x FROM t", (), |row| row.get(0)), Ok(kept));
         }
     }

@@ -21,7 +21,13 @@ pub(crate) struct Backup {
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
     /// Back up this database file
-    #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_DB", default_value = "./relay.db")]
+    #[arg(
+        long,
+        value_name = "PATH",
+        env = "MESSAGING_RELAY_DB",
+        hide_env_values = true,
+        default_value = "./relay.db"
+    )]
     db: PathBuf,
     /// Print the result as JSON
     #[arg(long)]
@@ -61,6 +67,12 @@ impl Backup {
     /// Errors: it is of none; or it cannot be read, and nobody can say.
     fn layout(&self) -> Result<&'static Layout, Refusal> {
         let db = shown(self.db.as_os_str());
+        if crate::config::may_hold_password(&db) {
+            return Err(Refusal::usage(
+                "this command backs up only a database file",
+                "use PostgreSQL's own backups; see docs/postgres.md",
+            ));
+        }
         if !self.db.is_file() {
             return Err(Refusal::usage(
                 format!("{db} is not a file"),

@@ -16,7 +16,7 @@ use super::answer::table;
 use super::sources::{Setting, Source, Sourced};
 use super::{Refusal, shown};
 use crate::config::{Config, Listen};
-use crate::owner::check_directory;
+use crate::load::{check_directory, snapshot};
 use crate::serve::files_for;
 use crate::start::StartError;
 use messaging_egress::Network;
@@ -79,7 +79,19 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         }
     }
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
-    check_store(&config.db, layout)?;
+    // A shared witness is read through a runtime.
+    let runtime = super::runtime().map_err(|error| StartError::Thread(error.kind()))?;
+    let _context = runtime.enter();
+    if config.postgres.is_none() {
+        check_store(&config.db, layout)?;
+    } else if snapshot(config, layout)?.is_none() {
+        notes.push("the shard does not exist yet, and the first start creates it".to_owned());
+    }
+    if config.postgres.is_some() && config.files.store == crate::FileStore::Off {
+        notes.push(
+            "large files are refused: give storage that all relays share with --files".to_owned(),
+        );
+    }
     if let Some(settings) = &config.directory {
         let relay_id = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
         check_directory(config, settings, &relay_id)?;

@@ -5,7 +5,8 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
 use super::{settings, shown};
-use crate::config::Flags;
+use crate::Database;
+use crate::config::{Flags, may_hold_password};
 
 /// Where a setting's value came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +86,9 @@ fn setting(matches: &ArgMatches, id: &str) -> Setting {
     let read =
         |raw: &std::ffi::OsStr| shown(messaging_runtime::variables::path(raw.into()).as_os_str());
     let values = values.map(|values| values.map(read).collect::<Vec<_>>().join(","));
+    let values = values.map(|text| {
+        if id == "db" && may_hold_password(&text) { Database::REDACTED.to_owned() } else { text }
+    });
     let source = match matches.value_source(id) {
         Some(ValueSource::CommandLine) => Source::Flag,
         Some(ValueSource::EnvVariable) => Source::Environment,

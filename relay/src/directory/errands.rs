@@ -15,7 +15,7 @@ use serde_json::Value;
 use tokio::runtime::Handle;
 
 use super::egress::Egress;
-use super::witness::WitnessFile;
+use super::{Witness, WitnessError};
 use crate::inbox::WayBack;
 
 /// Sends for what the brain needs.
@@ -29,7 +29,7 @@ pub(crate) struct Errands {
 pub(crate) struct Outside {
     issuer: String,
     egress: Egress,
-    witness: Mutex<WitnessFile>,
+    witness: Mutex<Witness>,
     /// Where the deletions are read, once the account service has said so.
     feed: Mutex<Option<String>>,
     log: Logger,
@@ -52,9 +52,7 @@ impl Errands {
                 });
             }
             Errand::Witness(lines) => {
-                self.runtime.spawn_blocking(move || {
-                    way_back.answer(Answer::Witness(outside.remember(&lines)));
-                });
+                self.runtime.spawn_blocking(move || outside.remember(&lines, &way_back));
             }
             Errand::Keys(document) => {
                 self.runtime.spawn(async move {
@@ -77,7 +75,7 @@ impl Errands {
 }
 
 impl Outside {
-    pub(crate) fn new(issuer: &str, witness: WitnessFile, log: &Logger) -> Self {
+    pub(crate) fn new(issuer: &str, witness: Witness, log: &Logger) -> Self {
         Self {
             issuer: issuer.to_owned(),
             egress: Egress::default(),
@@ -87,10 +85,21 @@ impl Outside {
         }
     }
 
-    fn remember(&self, lines: &[WitnessLine]) -> bool {
+    /// Writes the witness. Any answer lets the head be served, so a shared witness gives none until it has the head.
+    fn remember(&self, lines: &[WitnessLine], way_back: &WayBack) {
         let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
-        // The brain tells of a failure.
-        witness.append(lines).is_ok()
+        while way_back.is_open() {
+            match witness.append(lines) {
+                Ok(()) => return way_back.answer(Answer::Witness(true)),
+                Err(WitnessError::Store(why)) => self.tell("witness", why),
+                Err(_) if matches!(*witness, Witness::File(_)) => {
+                    return way_back.answer(Answer::Witness(false));
+                }
+                // The next load finds that the database contradicts the witness.
+                Err(_) => return way_back.stop(),
+            }
+            std::thread::sleep(Duration::from_secs(2));
+        }
     }
 
     async fn keys(&self, document: KeyDocument) -> Option<Vec<u8>> {

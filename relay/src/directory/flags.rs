@@ -11,8 +11,9 @@ use messaging_relay_engine::{DirectoryConfig, ServiceKey};
 use messaging_wire::CONNECT_PATH;
 
 use super::key_file::KeyFile;
-use crate::config::readers::Listed;
-use crate::config::{RelayId, Wrong};
+use crate::FileStore;
+use crate::config::readers::{Listed, at_least_1};
+use crate::config::{Place, RelayId, SIGN_INS_PER_HOUR, Wrong};
 
 /// What an operator decides for a directory.
 #[derive(Clone, Debug)]
@@ -33,7 +34,7 @@ pub struct DirectorySettings {
     pub service_keys: Vec<KeyFile>,
     /// Whether the account service's deletions are followed.
     pub deletion_feed: bool,
-    /// The file that remembers every tree head.
+    /// The file that remembers every tree head. With PostgreSQL it is a shared folder or an `s3://` URL.
     pub witness: PathBuf,
 }
 
@@ -115,8 +116,11 @@ pub(crate) struct DirectoryFlags {
     )]
     pace_same_org: bool,
 
-    /// Record every tree head in this file; keep it out of database backups [default: <db>.sth-witness]
-    #[arg(long, value_name = "PATH", env = "MESSAGING_RELAY_STH_WITNESS")]
+    /// Limit the devices that sign in from one address in an hour
+    #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SIGN_INS_PER_HOUR", default_value_t = SIGN_INS_PER_HOUR, value_parser = at_least_1)]
+    pub(crate) sign_ins_per_hour: u64,
+    /// Record every tree head in this file, or with PostgreSQL in this shared folder or s3:// URL; keep it out of database backups [default: <db>.sth-witness]
+    #[arg(long, value_name = "PATH|URL", env = "MESSAGING_RELAY_STH_WITNESS")]
     sth_witness: Option<PathBuf>,
 }
 
@@ -124,7 +128,7 @@ impl DirectoryFlags {
     /// What the flags mean together; `None` for a relay of teams.
     ///
     /// Errors: the first rule that they break.
-    pub(crate) fn settings(self, db: &Path) -> Result<Option<DirectorySettings>, Wrong> {
+    pub(crate) fn settings(self, place: Place<'_>) -> Result<Option<DirectorySettings>, Wrong> {
         if !self.directory {
             let is_meant = self.issuer.is_some() || self.epoch_key.is_some();
             return if is_meant {
@@ -179,8 +183,27 @@ impl DirectoryFlags {
             previous_epoch_key: self.previous_epoch_key,
             service_keys: self.service_key,
             deletion_feed,
-            witness: self.sth_witness.unwrap_or_else(|| beside(db)),
+            witness: witness(self.sth_witness, place)?,
         }))
+    }
+}
+
+/// Returns where the witness is.
+pub(crate) fn witness(given: Option<PathBuf>, place: Place<'_>) -> Result<PathBuf, Wrong> {
+    const RULE: Wrong = Wrong(
+        "a directory on PostgreSQL needs a witness that all relays share: a folder, or s3://BUCKET/PREFIX",
+    );
+    match (given, place) {
+        (given, Place::Beside(db)) => Ok(given.unwrap_or_else(|| beside(db))),
+        (Some(given), Place::Shared(shard))
+            if given
+                .to_string_lossy()
+                .parse()
+                .is_ok_and(|store: FileStore| store != FileStore::Off) =>
+        {
+            Ok(given.join(shard.as_str()))
+        }
+        _ => Err(RULE),
     }
 }
 
@@ -195,7 +218,7 @@ fn switch(text: &str) -> Result<bool, Wrong> {
     input::switch(text).ok_or(Wrong("give on or off"))
 }
 
-fn issuer(text: &str) -> Result<String, Wrong> {
+pub(crate) fn issuer(text: &str) -> Result<String, Wrong> {
     let text = input::value(text);
     if url::is_issuer_url(text) {
         Ok(text.to_owned())
@@ -204,7 +227,7 @@ fn issuer(text: &str) -> Result<String, Wrong> {
     }
 }
 
-fn resource(text: &str) -> Result<String, Wrong> {
+pub(crate) fn resource(text: &str) -> Result<String, Wrong> {
     let text = input::value(text);
     if text.is_empty() {
         Err(Wrong("give the `aud` claim of the tokens"))
@@ -213,7 +236,7 @@ fn resource(text: &str) -> Result<String, Wrong> {
     }
 }
 
-fn domain(text: &str) -> Result<String, Wrong> {
+pub(crate) fn domain(text: &str) -> Result<String, Wrong> {
     let text = &input::address(text);
     let label = |label: &str| {
         !label.is_empty()
@@ -252,15 +275,18 @@ mod tests {
     fn settings(change: impl FnOnce(&mut DirectoryFlags)) -> Result<DirectorySettings, Wrong> {
         let mut flags = flags();
         change(&mut flags);
-        flags.settings(Path::new("/srv/relay.db")).map(Option::unwrap)
+        flags.settings(Place::Beside(Path::new("/srv/relay.db"))).map(Option::unwrap)
     }
 
     #[test]
     fn a_relay_is_of_teams_unless_it_is_told_otherwise() {
-        let none = DirectoryFlags::default().settings(Path::new("x")).unwrap();
+        let none = DirectoryFlags::default().settings(Place::Beside(Path::new("x"))).unwrap();
         assert!(none.is_none());
         let forgotten = DirectoryFlags { directory: false, ..flags() };
-        assert!(forgotten.settings(Path::new("x")).is_err(), "`--directory on` was forgotten");
+        assert!(
+            forgotten.settings(Place::Beside(Path::new("x"))).is_err(),
+            "`--directory on` was forgotten"
+        );
     }
 
     #[test]

@@ -37,6 +37,13 @@ pub enum WitnessError {
         /// Its number.
         line: u64,
     },
+    /// Shared storage fails, for this reason.
+    Store(&'static str),
+    /// Shared storage has another head of this size.
+    Taken {
+        /// The size.
+        size: u64,
+    },
 }
 
 impl fmt::Display for WitnessError {
@@ -46,6 +53,8 @@ impl fmt::Display for WitnessError {
                 f.write_str("cannot use the witness file: its folder does not exist")
             }
             Self::Io(kind) => write!(f, "cannot use the witness file: {kind}"),
+            Self::Store(why) => write!(f, "cannot use the witness: {why}"),
+            Self::Taken { size } => write!(f, "the witness has another tree head of size {size}"),
             Self::Unreadable { line } => write!(f, "line {line} of the witness file is damaged"),
             Self::Mixed { line } => {
                 write!(f, "line {line} of the witness file belongs to another realm")

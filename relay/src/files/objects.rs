@@ -10,7 +10,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use messaging_core::time::Ms;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
-use object_store::{Error, ObjectStore, ObjectStoreExt as _};
+use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutMode};
 
 use super::index::Name;
 use super::{FileStore, s3};
@@ -34,10 +34,10 @@ impl Objects {
             FileStore::Folder(folder) => {
                 let folder = std::path::absolute(folder).map_err(|_| "invalid folder")?;
                 // The library takes no `..`.
-                let real = |path: &std::path::Path| {
-                    Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
+                let real = |known: &std::path::Path| {
+                    Some(known.canonicalize().ok()?.join(folder.strip_prefix(known).ok()?))
                 };
-                let folder = folder.canonicalize().ok().or_else(|| real(&folder)).unwrap_or(folder);
+                let folder = folder.ancestors().find_map(real).unwrap_or_else(|| folder.clone());
                 let prefix = Path::from_absolute_path(&folder).map_err(|_| "invalid folder")?;
                 Self {
                     store: Box::new(LocalFileSystem::new().with_fsync(true)),
@@ -103,10 +103,7 @@ impl Objects {
         name: &Name,
         segment: u32,
     ) -> Result<Option<Bytes>, &'static str> {
-        match self.store.get(&self.path(name).join(segment.to_string())).await {
-            Err(Error::NotFound { .. }) => Ok(None),
-            found => found.map_err(word)?.bytes().await.map(Some).map_err(word),
-        }
+        self.read_at(&self.path(name).join(segment.to_string())).await
     }
 
     pub(super) async fn delete(&self, name: &Name) -> Result<(), &'static str> {
@@ -124,6 +121,51 @@ impl Objects {
         match tokio::fs::remove_dir_all(folder.join(name.to_string())).await {
             Err(error) if error.kind() != ErrorKind::NotFound => Err("cannot delete"),
             _ => Ok(()),
+        }
+    }
+
+    /// Reads the object `key`, if there is one.
+    pub(crate) async fn read(&self, key: &str) -> Result<Option<Bytes>, &'static str> {
+        self.read_at(&self.prefix.clone().join(key)).await
+    }
+
+    /// Writes the object `key` durably, unless it exists. Returns whether it has these bytes now.
+    pub(crate) async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, &'static str> {
+        match self
+            .store
+            .put_opts(&self.prefix.clone().join(key), bytes.clone().into(), PutMode::Create.into())
+            .await
+        {
+            Err(Error::AlreadyExists { .. }) => {
+                Ok(self.read(key).await?.ok_or("the store is busy")? == bytes)
+            }
+            written => written.map(|_| true).map_err(word),
+        }
+    }
+
+    /// Copies every segment that `to` lacks, and compares each. Returns their number.
+    pub(crate) async fn copy_to(&self, to: Option<&Self>) -> Result<usize, &'static str> {
+        let mut segments = Vec::new();
+        self.list(|name, segment, _| segments.push((name, segment))).await?;
+        for (name, segment) in &segments {
+            let to = to.ok_or("there are files, and no place to copy them to")?;
+            let bytes = self.get(name, *segment).await?.ok_or("a file was deleted meanwhile")?;
+            if to.get(name, *segment).await?.as_ref() != Some(&bytes) {
+                to.room()?;
+                to.put(name, *segment, bytes.to_vec()).await?;
+                to.get(name, *segment)
+                    .await?
+                    .filter(|copy| *copy == bytes)
+                    .ok_or("a copy differs from its original")?;
+            }
+        }
+        Ok(segments.len())
+    }
+
+    async fn read_at(&self, path: &Path) -> Result<Option<Bytes>, &'static str> {
+        match self.store.get(path).await {
+            Err(Error::NotFound { .. }) => Ok(None),
+            found => found.map_err(word)?.bytes().await.map(Some).map_err(word),
         }
     }
 

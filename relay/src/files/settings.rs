@@ -8,8 +8,8 @@ use clap::Args;
 use messaging_core::file::DEFAULT_MAX_BYTES;
 use messaging_core::input;
 
-use crate::config::Wrong;
 use crate::config::readers::at_least_1;
+use crate::config::{Place, Wrong};
 
 const DEVICE_BYTES: u64 = 20 << 30;
 const TOTAL_BYTES: u64 = 200 << 30;
@@ -58,6 +58,22 @@ impl FileSettings {
     }
 }
 
+impl FileStore {
+    /// Returns the store of a relay. A shard has its own part of a shared one, because it deletes what it does not know as finished.
+    pub(crate) fn of(given: Option<Self>, place: Place<'_>) -> Self {
+        match (given, place) {
+            (given, Place::Beside(db)) => given.unwrap_or_else(|| FileSettings::beside(db).store),
+            (Some(Self::Folder(folder)), Place::Shared(shard)) => {
+                Self::Folder(folder.join(shard.as_str()))
+            }
+            (Some(Self::S3 { bucket, prefix }), Place::Shared(shard)) => {
+                Self::S3 { bucket, prefix: format!("{prefix}/{}", shard.as_str()) }
+            }
+            (None | Some(Self::Off), Place::Shared(_)) => Self::Off,
+        }
+    }
+}
+
 impl FromStr for FileStore {
     type Err = Wrong;
 
@@ -90,7 +106,7 @@ impl FromStr for FileStore {
 /// The flags for stored files.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FileFlags {
-    /// Store encrypted files in this folder or at s3://BUCKET/PREFIX, or refuse them with `off` [default: <db>-files]
+    /// Store encrypted files in this folder or at s3://BUCKET/PREFIX, or refuse them with `off` [default: <db>-files, or off with PostgreSQL]
     #[arg(long, value_name = "FOLDER|URL|off", env = "MESSAGING_RELAY_FILES")]
     files: Option<FileStore>,
 
@@ -108,9 +124,9 @@ pub(crate) struct FileFlags {
 }
 
 impl FileFlags {
-    pub(crate) fn settings(self, db: &Path) -> FileSettings {
+    pub(crate) fn settings(self, place: Place<'_>) -> FileSettings {
         FileSettings {
-            store: self.files.unwrap_or_else(|| FileSettings::beside(db).store),
+            store: FileStore::of(self.files, place),
             max_bytes: self.max_file_bytes.min(messaging_core::file::MAX_BYTES),
             device_bytes: self.file_bytes_per_device,
             total_bytes: self.file_bytes,

@@ -15,15 +15,15 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{Text, Watch};
 use crate::http::{Reply, empty};
 
 /// Serves the page.
-pub(crate) struct Listener {
-    listener: TcpListener,
+pub(crate) struct Listener<'a> {
+    listener: &'a TcpListener,
     watch: Arc<Watch>,
 }
 
@@ -36,12 +36,12 @@ const HEAD: Duration = Duration::from_secs(10);
 /// After an accept failed, the next one waits.
 const PAUSE: Duration = Duration::from_millis(100);
 
-impl Listener {
-    pub(crate) fn new(listener: TcpListener, watch: Watch) -> Self {
+impl<'a> Listener<'a> {
+    pub(crate) fn new(listener: &'a TcpListener, watch: Watch) -> Self {
         Self { listener, watch: Arc::new(watch) }
     }
 
-    /// Serves for ever.
+    /// Serves until the future is dropped, which ends its connections too.
     pub(crate) async fn serve(&self) -> Infallible {
         tokio::select! {
             never = self.watch.lag.measure() => never,
@@ -50,16 +50,13 @@ impl Listener {
     }
 
     async fn accept(&self) -> Infallible {
-        let room = Arc::new(Semaphore::new(SOCKETS));
+        let mut sockets = JoinSet::new();
         loop {
             match self.listener.accept().await {
                 Ok((stream, _)) => {
-                    if let Ok(place) = Arc::clone(&room).try_acquire_owned() {
-                        let watch = Arc::clone(&self.watch);
-                        tokio::spawn(async move {
-                            let _ = timeout(STAY, answer_all(stream, watch)).await;
-                            drop(place);
-                        });
+                    while sockets.try_join_next().is_some() {}
+                    if sockets.len() < SOCKETS {
+                        sockets.spawn(timeout(STAY, answer_all(stream, Arc::clone(&self.watch))));
                     }
                 }
                 Err(_) => {

@@ -107,7 +107,7 @@ async fn every_family_is_there_from_the_start_with_every_word_of_its_labels() {
     let words = |family, label, expected: &[&str]| {
         assert_eq!(page.words(family, label), expected.iter().copied().collect(), "{family}");
     };
-    words("relay_unready", "why", &Unready::ALL.map(Unready::name));
+    words("relay_unready", "why", &[&Unready::ALL.map(Unready::name)[..], &["standby"]].concat());
     words("relay_connections", "state", &["preauth", "auth"]);
     words(
         "relay_connections_refused_total",

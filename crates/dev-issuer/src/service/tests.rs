@@ -5,11 +5,10 @@ use messaging_core::directory::{
 };
 use messaging_core::ids::Hash;
 use messaging_core::jws;
-use messaging_core::keys::SigningKey;
 use messaging_core::time::{Mono, Now};
 
 use super::*;
-use crate::answer::Body;
+use crate::Body;
 
 const AT: Ms = Ms(1_700_000_000_000);
 const ISSUER: &str = "http://127.0.0.1:9";

@@ -25,6 +25,14 @@ impl RelayEngine {
             && self.conns.link(*conn).is_some_and(|link| !link.deliveries.has_rows())
     }
 
+    /// Returns the place of the delivery that `ack` names, if it is in flight.
+    pub(crate) fn in_flight(&self, conn: ConnId, ack: &RecvAck) -> Option<queue::Pos> {
+        match self.conns.link(conn)?.deliveries.named(&ack.id, ack.from.as_ref()) {
+            Named::One(pos) => Some(pos),
+            Named::None | Named::Several => None,
+        }
+    }
+
     /// Deletes what is acknowledged. An unknown id is ignored.
     pub(crate) fn recv_ack(
         &mut self,
@@ -47,9 +55,13 @@ impl RelayEngine {
             // Its row may be gone, but the delivery is over all the same.
             self.staged.push(Staged::Ended { conn, pos });
         }
-        if let Some(place) = place
-            && queue::delete(&mut turn.tx, place.pos)?
-        {
+        let Some(place) = place else { return Ok(()) };
+        let is_deleted = if self.prefetched.queued.contains(&place.pos) {
+            queue::delete_known(&mut turn.tx, place.pos).map(|()| true)?
+        } else {
+            queue::delete(&mut turn.tx, place.pos)?
+        };
+        if is_deleted {
             if named == Named::None {
                 self.staged.push(Staged::Ended { conn, pos: place.pos });
             }

@@ -85,6 +85,8 @@ impl From<&HostedPerson> for Who {
 #[derive(Debug, Default)]
 pub(crate) struct DirBudgets {
     buckets: BTreeMap<(Budget, Who), TokenBucket>,
+    /// The operator's number for [`Budget::BindFrom`].
+    pub(crate) sign_ins_per_hour: Option<u64>,
 }
 
 impl DirBudgets {
@@ -111,6 +113,7 @@ impl DirBudgets {
         now: Mono,
     ) -> Result<(), Refusal> {
         let (most, period_ms) = budget.rate();
+        let most = self.sign_ins_per_hour.filter(|_| budget == Budget::BindFrom).unwrap_or(most);
         self.buckets
             .entry((budget, who.into()))
             .or_insert_with(|| TokenBucket::new(most, period_ms, now))

@@ -37,6 +37,13 @@ impl RelayEngine {
         }
     }
 
+    /// Sets how many devices may bind from one address in an hour. The default is 20. Spec: §15.10
+    pub fn limit_sign_ins(&mut self, per_hour: u64) {
+        if let Some(directory) = self.realms.directory.as_deref_mut() {
+            directory.budgets.sign_ins_per_hour = Some(per_hour);
+        }
+    }
+
     /// Whether an envelope that was never taken before may pass.
     pub(crate) fn pace_mail(
         &mut self,

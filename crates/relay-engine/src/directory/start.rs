@@ -50,6 +50,20 @@ pub fn directory_records(
     ])
 }
 
+/// Returns the witness lines of a directory's stored heads that follow the first `after`, at most `most`.
+pub fn witness_lines(
+    rows: &View<'_>,
+    after: u64,
+    most: usize,
+) -> Result<Vec<WitnessLine>, StoreError> {
+    let mut lines = Vec::new();
+    for epoch in (after..).take(most) {
+        let Some((leaf, sth)) = epochs::get(rows, epoch)? else { break };
+        lines.push(WitnessLine::of(&sth, &leaf).map_err(|_| StoreError::Corrupt)?);
+    }
+    Ok(lines)
+}
+
 impl RelayEngine {
     /// A brain over the open store of a directory, and the first [`WITNESS_LINES`] lines that its witness file lacks:
     /// [`unwitnessed`](Self::unwitnessed) gives the next ones, and all are to be on disk before anybody is served. `witnessed` is the
@@ -97,16 +111,9 @@ impl RelayEngine {
         most: usize,
     ) -> Result<Vec<WitnessLine>, DirectoryRefused> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(Vec::new()) };
-        let mut lines = Vec::new();
-        let mut next = last.map_or(0, |line| line.size.get());
-        while lines.len() < most
-            && let Some((leaf, sth)) = epochs::get(rows, next)?
-        {
-            if sth.realm != directory.realm.realm {
-                return Err(DirectoryRefused::Disagrees);
-            }
-            lines.push(WitnessLine::of(&sth, &leaf).map_err(|_| StoreError::Corrupt)?);
-            next = next.saturating_add(1);
+        let lines = witness_lines(rows, last.map_or(0, |line| line.size.get()), most)?;
+        if lines.iter().any(|line| line.realm != directory.realm.realm) {
+            return Err(DirectoryRefused::Disagrees);
         }
         Ok(lines)
     }

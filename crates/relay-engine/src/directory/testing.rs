@@ -9,7 +9,7 @@ pub(crate) use messaging_core::directory::testing::device;
 
 /// An empty store of a directory.
 pub(crate) fn store() -> Store {
-    Store::memory(&DIRECTORY_RELAY, &first_records("wss://relay.example")).unwrap()
+    crate::tests::empty_store(&DIRECTORY_RELAY, &first_records("wss://relay.example"))
 }
 
 /// The person of an account.

@@ -68,7 +68,7 @@ pub(crate) fn bind(
         "INSERT INTO dir_devices(device_hash, device, person, label, kind, vouch, hst, bound_seq)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
          ON CONFLICT(device_hash) DO UPDATE SET label = excluded.label, kind = excluded.kind,
-             vouch = excluded.vouch, hst = coalesce(excluded.hst, hst)",
+             vouch = excluded.vouch, hst = coalesce(excluded.hst, dir_devices.hst)",
         params![
             hash(&bound.device),
             bound.device.as_str(),

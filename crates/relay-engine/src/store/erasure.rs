@@ -26,7 +26,7 @@ pub(crate) fn erase(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(
     tx.execute(
         "INSERT INTO dir_persons(person, discoverable, erased_at) VALUES (?1, 0, ?2)
          ON CONFLICT(person) DO UPDATE SET name = NULL, email = NULL, handle = NULL, org = NULL, discoverable = 0,
-         active_at = NULL, erased_at = COALESCE(erased_at, excluded.erased_at)",
+         active_at = NULL, erased_at = COALESCE(dir_persons.erased_at, excluded.erased_at)",
         params![person, now.as_i64()],
     )?;
     Ok(())
@@ -40,7 +40,8 @@ mod tests {
 
     /// Every cell of every table of the directory, as text.
     fn cells(store: &Store) -> Vec<String> {
-        let rows = store.view();
+        let copy = Store::copy_of(&store.view(), &crate::DIRECTORY_RELAY).unwrap();
+        let rows = copy.view();
         let tables = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE 'dir_%'";
         let tables = rows.rows(tables, (), |row| row.get::<_, String>(0)).unwrap();
         let mut cells = Vec::new();
@@ -72,14 +73,15 @@ mod tests {
                     "INSERT INTO dir_log(person, seq, hash, entry, first_epoch, value, map_proof)
                      VALUES (?1, 0, 'hash', 'secret' || ?1, 3, 'secret' || ?1, 'secret' || ?1)",
                     "INSERT INTO dir_devices(device_hash, device, person, label, kind, vouch, hst, bound_seq)
-                     VALUES ('hash' || ?1, 'secret' || ?1, ?1, 'secret' || ?1, 'secret' || ?1, 'secret' || ?1,
+                     VALUES (CAST('hash' || ?1 AS BLOB), 'secret' || ?1, ?1, 'secret' || ?1, 'secret' || ?1, 'secret' || ?1,
                          'secret' || ?1, 0)",
                     "INSERT INTO dir_keys(device, seq, person, hash, stmt)
                      VALUES ('secret' || ?1, 0, ?1, 'hash', 'secret' || ?1)",
                     "INSERT INTO dir_wakes(device, url, ticket, agents, awaiting, exp, next_at, presented)
                      VALUES ('secret' || ?1, 'secret' || ?1, 'secret' || ?1, '[]', '[]', 9, 9, 'secret' || ?1)",
                 ] {
-                    tx.execute(sql, [person.as_str()])?;
+                    let sql = if tx.is_remote() { sql.replace("BLOB", "BYTEA") } else { sql.to_owned() };
+                    tx.execute(&sql, [person.as_str()])?;
                 }
                 let pair = "INSERT INTO dir_pairs VALUES (?1, ?2, 1, 1, 1)";
                 tx.execute(pair, [person.as_str(), other.as_str()])?;
@@ -98,7 +100,7 @@ mod tests {
         assert!(left.iter().all(|cell| !cell.contains("secret")), "{left:?}");
         let named: Vec<&String> =
             left.iter().filter(|cell| cell.contains(alice.as_str())).collect();
-        assert_eq!(named.len(), 3, "their id with the hashes of log and device: {named:?}");
+        assert_eq!(named.len(), 2, "their id, and again with the hash of their log: {named:?}");
         for cell in &before {
             assert!(cells(&store).contains(cell), "somebody else's: {cell}");
         }

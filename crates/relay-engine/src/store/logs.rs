@@ -43,7 +43,7 @@ pub(crate) fn head(
     at: Option<u64>,
 ) -> Result<Option<LogHead>, StoreError> {
     view.row(
-        "SELECT seq, hash FROM dir_log WHERE person = ?1 AND (?2 IS NULL OR first_epoch <= ?2)
+        "SELECT seq, hash FROM dir_log WHERE person = ?1 AND (first_epoch <= ?2 OR ?2 IS NULL)
          ORDER BY seq DESC LIMIT 1",
         params![person.as_str(), at.map(int)],
         |row| {
@@ -112,8 +112,8 @@ pub(crate) fn commit(
 ) -> Result<(), StoreError> {
     let (value, proof) = witness.unzip();
     tx.execute(
-        "UPDATE dir_log SET first_epoch = ?3, value = iif(entry IS NULL, NULL, ?4),
-             map_proof = iif(entry IS NULL, NULL, ?5)
+        "UPDATE dir_log SET first_epoch = ?3, value = CASE WHEN entry IS NOT NULL THEN ?4 END,
+             map_proof = CASE WHEN entry IS NOT NULL THEN ?5 END
          WHERE person = ?1 AND seq = ?2",
         params![person.as_str(), int(seq.0), int(epoch), value, proof],
     )?;

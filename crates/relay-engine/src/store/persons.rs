@@ -142,7 +142,7 @@ pub(crate) fn by_email(
     view.rows(
         &format!(
             "SELECT {FOUND} FROM dir_persons
-             WHERE email = ?1 AND erased_at IS NULL AND (discoverable OR org = ?2)
+             WHERE email = ?1 AND erased_at IS NULL AND (discoverable <> 0 OR org = ?2)
              ORDER BY handle, person LIMIT ?3"
         ),
         params![email.as_str(), org, int(most as u64)],
@@ -166,7 +166,7 @@ pub(crate) fn by_prefix(
         "SELECT p.person, p.handle, p.name, p.email, p.org FROM
             (SELECT DISTINCT handle, person FROM
                 (SELECT handle, person FROM dir_terms WHERE org = ?1 AND term >= ?2 AND term < ?3
-                 ORDER BY term, handle, person LIMIT ?5)
+                 ORDER BY term, handle, person LIMIT ?5) AS walked
              ORDER BY handle, person LIMIT ?4) AS t
          JOIN dir_persons AS p ON p.person = t.person WHERE p.erased_at IS NULL ORDER BY t.handle, t.person",
         params![org, prefix, end, int(most as u64), WALKED],

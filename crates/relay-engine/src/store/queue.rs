@@ -55,7 +55,7 @@ pub(crate) fn end(view: &View<'_>) -> Result<Pos, StoreError> {
 }
 
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewRow<'_>) -> Result<(), StoreError> {
-    tx.execute(
+    tx.defer(
         "INSERT INTO queue(realm, sender, id, recipient, env, bytes, exp, at, pos)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
         params![
@@ -69,8 +69,7 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewRow<'_>) -> Result<(), StoreError
             row.at.as_i64(),
             row.pos,
         ],
-    )?;
-    Ok(())
+    )
 }
 
 /// Whoever has something of a sender waiting. Only a directory's store has an index for it.
@@ -87,8 +86,15 @@ pub(crate) fn recipients(view: &View<'_>, sender: &Party) -> Result<Vec<MachineI
 
 /// Deletes one row; `false` when it was gone.
 pub(crate) fn delete(tx: &mut Tx<'_>, pos: Pos) -> Result<bool, StoreError> {
-    Ok(tx.execute("DELETE FROM queue WHERE pos = ?1", [pos])? == 1)
+    Ok(tx.execute(DELETE, [pos])? == 1)
 }
+
+/// Deletes a row that is known to exist.
+pub(crate) fn delete_known(tx: &mut Tx<'_>, pos: Pos) -> Result<(), StoreError> {
+    tx.defer(DELETE, [pos])
+}
+
+const DELETE: &str = "DELETE FROM queue WHERE pos = ?1";
 
 /// Whether a place is taken.
 pub(crate) fn exists(view: &View<'_>, pos: Pos) -> Result<bool, StoreError> {
@@ -163,7 +169,7 @@ pub(crate) fn text(view: &View<'_>, pos: Pos, see: impl FnOnce(&str)) -> Result<
 /// What waits for `recipient`, by sender.
 pub(crate) fn senders(view: &View<'_>, recipient: &Party) -> Result<Vec<SenderRows>, StoreError> {
     view.rows(
-        "SELECT sender, COUNT(*), SUM(bytes), MIN(exp) FROM queue
+        "SELECT sender, COUNT(*), CAST(SUM(bytes) AS BIGINT), MIN(exp) FROM queue
          WHERE realm = ?1 AND recipient = ?2 GROUP BY sender",
         params![recipient.realm.as_str(), recipient.machine.as_str()],
         |row| {
@@ -179,9 +185,11 @@ pub(crate) fn senders(view: &View<'_>, recipient: &Party) -> Result<Vec<SenderRo
 
 /// Rows and bytes of the whole queue. Cost: the whole table is read.
 pub(crate) fn totals(view: &View<'_>) -> Result<(u64, u64), StoreError> {
-    let totals = view.row("SELECT COUNT(*), COALESCE(SUM(bytes), 0) FROM queue", (), |row| {
-        Ok((count(row, 0)?, count(row, 1)?))
-    })?;
+    let totals = view.row(
+        "SELECT COUNT(*), CAST(COALESCE(SUM(bytes), 0) AS BIGINT) FROM queue",
+        (),
+        |row| Ok((count(row, 0)?, count(row, 1)?)),
+    )?;
     Ok(totals.unwrap_or_default())
 }
 
@@ -239,7 +247,7 @@ pub(crate) fn delete_pair(
 ) -> Result<(u64, u64), StoreError> {
     let pair = params![recipient.realm.as_str(), recipient.machine.as_str(), sender.as_str()];
     let sizes = tx.row(
-        "SELECT COUNT(*), COALESCE(SUM(bytes), 0) FROM queue
+        "SELECT COUNT(*), CAST(COALESCE(SUM(bytes), 0) AS BIGINT) FROM queue
          WHERE realm = ?1 AND recipient = ?2 AND sender = ?3",
         pair,
         |row| Ok((count(row, 0)?, count(row, 1)?)),

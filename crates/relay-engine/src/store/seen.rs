@@ -16,25 +16,31 @@ pub(crate) struct Seen {
     pub(crate) until: Ms,
 }
 
-/// Remembers an id; `false` when it is remembered already, and then nothing changed.
+/// Remembers an id; `false` when it is remembered already, and then nothing changed. `is_new`: it is known not to be.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     sender: &Party,
     id: &Ulid,
     seen: &Seen,
+    is_new: bool,
 ) -> Result<bool, StoreError> {
-    let changed = tx.execute(
-        "INSERT INTO seen(realm, sender, id, digest, until) VALUES (?1, ?2, ?3, ?4, ?5)
-         ON CONFLICT DO NOTHING",
-        params![
-            sender.realm.as_str(),
-            sender.machine.as_str(),
-            id.as_str(),
-            seen.digest,
-            seen.until.as_i64()
-        ],
-    )?;
-    Ok(changed == 1)
+    let row = params![
+        sender.realm.as_str(),
+        sender.machine.as_str(),
+        id.as_str(),
+        seen.digest,
+        seen.until.as_i64()
+    ];
+    if is_new {
+        return tx
+            .defer(
+                "INSERT INTO seen(realm, sender, id, digest, until) VALUES (?1, ?2, ?3, ?4, ?5)",
+                row,
+            )
+            .map(|()| true);
+    }
+    let sql = "INSERT INTO seen(realm, sender, id, digest, until) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING";
+    Ok(tx.execute(sql, row)? == 1)
 }
 
 /// Remembers something else of an id.
@@ -65,13 +71,12 @@ pub(crate) fn get(view: &View<'_>, sender: &Party, id: &Ulid) -> Result<Option<S
     )
 }
 
-/// Forgets an id; `false` when it was not remembered.
-pub(crate) fn delete(tx: &mut Tx<'_>, sender: &Party, id: &Ulid) -> Result<bool, StoreError> {
-    let changed = tx.execute(
+/// Forgets an id that is remembered.
+pub(crate) fn delete(tx: &mut Tx<'_>, sender: &Party, id: &Ulid) -> Result<(), StoreError> {
+    tx.defer(
         "DELETE FROM seen WHERE id = ?3 AND sender = ?2 AND realm = ?1",
         params![sender.realm.as_str(), sender.machine.as_str(), id.as_str()],
-    )?;
-    Ok(changed == 1)
+    )
 }
 
 /// How many ids of each sender are remembered. Cost: the whole table is read.

@@ -24,7 +24,7 @@ pub(crate) fn latest(
     at: Option<u64>,
 ) -> Result<Option<Stated>, StoreError> {
     view.row(
-        "SELECT seq, hash, stmt FROM dir_keys WHERE device = ?1 AND (?2 IS NULL OR first_epoch <= ?2)
+        "SELECT seq, hash, stmt FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR ?2 IS NULL)
          ORDER BY seq DESC LIMIT 1",
         params![device.as_str(), at.map(int)],
         |row| {

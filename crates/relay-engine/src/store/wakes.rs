@@ -114,21 +114,21 @@ pub(crate) fn listed(
         Listed::Agent(agent) => ("agents", agent.as_str()),
         Listed::Awaited(request) => ("awaiting", request.as_str()),
     };
-    view.row(
-        &format!(
-            "SELECT {WAKE} FROM dir_wakes
-             WHERE device = ?1 AND exp > ?3 AND EXISTS (SELECT 1 FROM json_each({list}) WHERE value = ?2)"
-        ),
-        params![device.as_str(), entry, now.as_i64()],
-        wake,
-    )
+    // The list is JSON, and neither a name nor an id needs escaping there.
+    let entry = format!("\"{entry}\"");
+    let found = view.row(
+        &format!("SELECT {WAKE}, {list} FROM dir_wakes WHERE device = ?1"),
+        [device.as_str()],
+        |row| row.get_ref(6)?.as_str()?.contains(&entry).then(|| wake(row)).transpose(),
+    )?;
+    Ok(found.flatten().filter(|wake| wake.exp > now))
 }
 
 /// Forgets a device's ticket, which was used or disarmed. That its host was woken is remembered for a day.
 pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId, now: Ms) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL, exp = MIN(exp, ?2)
-         WHERE device = ?1",
+        "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL,
+         exp = CASE WHEN exp < ?2 THEN exp ELSE ?2 END WHERE device = ?1",
         params![device.as_str(), now.as_i64()],
     )?;
     Ok(())
@@ -168,11 +168,10 @@ const DAY_MS: u64 = 86_400_000;
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::directory::testing::store;
 
     #[test]
     fn the_next_one_is_found_without_reading_every_ticket() {
-        let store = store();
+        let store = messaging_store::Store::memory(&crate::DIRECTORY_RELAY, &[]).unwrap();
         let plan = store
             .view()
             .rows(&format!("EXPLAIN QUERY PLAN {NEXT_RETRY}"), (), |row| row.get::<_, String>(3))

@@ -123,7 +123,7 @@ fn new_store(config: &DirectoryConfig) -> Store {
     let records = directory_records(RELAY, config).unwrap();
     let records: Vec<(&str, &str)> =
         records.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    Store::memory(&DIRECTORY_RELAY, &records).unwrap()
+    empty_store(&DIRECTORY_RELAY, &records)
 }
 
 impl Rig {

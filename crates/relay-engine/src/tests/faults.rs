@@ -25,9 +25,12 @@ fn pair() -> (Rig, Team, ConnId, ConnId) {
 fn audit(rig: &Rig) {
     let gauges = rig.relay.machine().gauges();
     let counted = [gauges.queue_rows, gauges.queue_bytes, gauges.seen_rows];
-    let stored =
-        ["COUNT(*) FROM queue", "COALESCE(SUM(bytes), 0) FROM queue", "COUNT(*) FROM seen"]
-            .map(|what| u64::try_from(rig.count(&format!("SELECT {what}"))).unwrap());
+    let stored = [
+        "COUNT(*) FROM queue",
+        "CAST(COALESCE(SUM(bytes), 0) AS BIGINT) FROM queue",
+        "COUNT(*) FROM seen",
+    ]
+    .map(|what| u64::try_from(rig.count(&format!("SELECT {what}"))).unwrap());
     assert_eq!(counted, stored);
 }
 

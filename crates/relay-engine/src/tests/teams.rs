@@ -277,7 +277,7 @@ fn restored(rig: Rig, entries: i64) -> Rig {
     let (config, now) = (rig.relay.machine().config.clone(), rig.now.plus_ms(600_000));
     let (conns, rng, store) = (rig.conns, rig.rng, rig.relay.into_store());
     let forget = "DELETE FROM roster WHERE seq >= ?1";
-    let last = "UPDATE teams SET seq = ?1 - 1, hash = (SELECT hash FROM roster WHERE seq = ?1 - 1)";
+    let last = "UPDATE teams SET seq = CAST(?1 AS BIGINT) - 1, hash = (SELECT hash FROM roster WHERE seq = ?1 - 1)";
     store.write(|tx| tx.execute(forget, [entries]).and(tx.execute(last, [entries]))).unwrap();
     Rig { conns, rng, ..Rig::over(store, config, now) }
 }
@@ -474,7 +474,7 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
     assert_eq!(gauges.queue_rows, 1);
     assert_eq!(
         i64::try_from(gauges.queue_bytes).unwrap(),
-        rig.count("SELECT SUM(bytes) FROM queue")
+        rig.count("SELECT CAST(SUM(bytes) AS BIGINT) FROM queue")
     );
     rig.pass(120_000);
     assert_eq!(rig.frames(a), Vec::<Value>::new(), "what came from it is not sent again");

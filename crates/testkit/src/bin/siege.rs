@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cargo run --release --bin siege -- kills [--rounds N] [--seed N]
+//! cargo run --release --bin siege -- follow URL [--seed N]      # until its input ends
 //! cargo run --release --bin siege -- herd [--clients N] [--mail N] [--seed N]
 //! cargo run --release --bin siege -- mutants [--seconds N] [--kind N] [--seed N]
 //! ```
@@ -19,7 +20,7 @@ use messaging_testkit::chaos;
 use messaging_testkit::party::Problem;
 use messaging_testkit::siege::{herd, kills, mutants};
 
-const USAGE: &str = "usage: siege kills [--rounds N] | herd [--clients N] [--mail N] | mutants [--seconds N] [--kind N], each with [--seed N]";
+const USAGE: &str = "usage: siege kills [--rounds N] | follow URL | herd [--clients N] [--mail N] | mutants [--seconds N] [--kind N], each with [--seed N]";
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
@@ -44,6 +45,7 @@ fn main() -> ExitCode {
 fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
     let mut words = arguments.iter().skip(1).map(|word| word.to_str().unwrap_or_default());
     let what = words.next().ok_or("what?")?;
+    let url = if what == "follow" { words.next().ok_or("a URL is missing")? } else { "" };
     let mut numbers = BTreeMap::from([
         ("--rounds", 1_000),
         ("--clients", 500),
@@ -69,6 +71,13 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
             let rounds = u32::try_from(number("--rounds"))?;
             let plan = kills::Plan { executable, folder, rounds, seed };
             let report = kills::run(&plan, |line| println!("{line}"))?;
+            println!("{report}");
+            report.violations
+        }
+        "follow" => {
+            let input = std::thread::spawn(|| std::io::read_to_string(std::io::stdin()));
+            let report =
+                kills::follow(url, seed, || input.is_finished(), |line| println!("{line}"))?;
             println!("{report}");
             report.violations
         }

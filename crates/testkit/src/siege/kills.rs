@@ -84,18 +84,7 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     let began = Instant::now();
     let runtime = runtime()?;
     let mut relay = Relay::start(&plan.executable, &plan.folder.join("relay.db"), &[])?;
-    let mut rng = SeededRandom::new(plan.seed);
-    let machines =
-        (0..3).map(|n| Machine::new(n, &mut rng)).collect::<Result<Vec<Machine>, Problem>>()?;
-    let roster = Arc::new(runtime.block_on(found(&relay.url(), &machines))?);
-    let team = *roster.team_id().ok_or("no team")?;
-    let [admin, other, taker]: [Machine; 3] = machines.try_into().map_err(|_| "three machines")?;
-    let taker = Arc::new(taker);
-    let mut writers: Vec<Writer> = [admin, other]
-        .into_iter()
-        .zip(1..)
-        .map(|(machine, n)| Writer::new(machine, &taker, &roster, team, plan.seed ^ n))
-        .collect();
+    let (team, taker, mut writers) = runtime.block_on(gather(&relay.url(), plan.seed))?;
     let mut inbox = Inbox::default();
     let mut dice = Dice::stream(plan.seed, 1);
     let mut report = Report::default();
@@ -122,6 +111,63 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     judge(&writers, inbox, &mut report);
     report.took = began.elapsed();
     Ok(report)
+}
+
+/// Writes through the relay at `url`, which somebody else disturbs, until `is_over`. `tell` is told of each new connection.
+///
+/// Errors: the team cannot be created. What did not hold is in the report.
+pub fn follow(
+    url: &str,
+    seed: u64,
+    is_over: impl Fn() -> bool,
+    mut tell: impl FnMut(&str),
+) -> Result<Report, Problem> {
+    let (began, runtime, mut inbox, mut report) =
+        (Instant::now(), runtime()?, Inbox::default(), Report::default());
+    let (team, taker, mut writers) = runtime.block_on(gather(url, seed))?;
+    loop {
+        crate::programs::until("a relay", Duration::from_secs(90), || {
+            Ok(runtime.block_on(async {
+                timeout(START, login(url, &team, &taker)).await.ok()?.ok().map(drop)
+            }))
+        })?;
+        let is_last = is_over();
+        tell("connected");
+        (writers, inbox) = runtime.block_on(sit(
+            url.to_owned(),
+            team,
+            Arc::clone(&taker),
+            writers,
+            inbox,
+            is_last,
+        ));
+        if is_last {
+            break;
+        }
+        report.kills += 1;
+    }
+    judge(&writers, inbox, &mut report);
+    // A relay whose database fails has to refuse.
+    report.violations.retain(|violation| violation != "refused: internal");
+    report.took = began.elapsed();
+    Ok(report)
+}
+
+/// Creates a team of two writers and one taker.
+async fn gather(url: &str, seed: u64) -> Result<(Hash, Arc<Machine>, Vec<Writer>), Problem> {
+    let mut rng = SeededRandom::new(seed);
+    let machines =
+        (0..3).map(|n| Machine::new(n, &mut rng)).collect::<Result<Vec<Machine>, Problem>>()?;
+    let roster = Arc::new(found(url, &machines).await?);
+    let team = *roster.team_id().ok_or("no team")?;
+    let [admin, other, taker]: [Machine; 3] = machines.try_into().map_err(|_| "three machines")?;
+    let taker = Arc::new(taker);
+    let writers: Vec<Writer> = [admin, other]
+        .into_iter()
+        .zip(1..)
+        .map(|(machine, n)| Writer::new(machine, &taker, &roster, team, seed ^ n))
+        .collect();
+    Ok((team, taker, writers))
 }
 
 /// Everybody is connected until the relay dies, or, in the `last` sitting, until everything is through.
@@ -307,6 +353,8 @@ impl Inbox {
                     }
                     socket.flush().await?;
                 }
+                // An ack was not stored, so the next pong proves nothing.
+                RelayFrame::Nack(_) | RelayFrame::Error(_) => break,
                 RelayFrame::Pong(_) => {
                     self.settled.extend(asked.pop_front().into_iter().flatten());
                 }

@@ -169,27 +169,34 @@ fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
     rig.enter("alice", 1);
 }
 
+fn zeroes(rows: &messaging_store::View<'_>) -> &'static str {
+    if rows.is_remote() { "decode(repeat('00', 32), 'hex')" } else { "zeroblob(32)" }
+}
+
 #[test]
 fn a_store_that_disagrees_with_its_last_head_does_not_start() {
     for damage in [
-        "UPDATE dir_map SET value = zeroblob(32)",
-        "UPDATE dir_map SET value = zeroblob(32), edge = zeroblob(32)",
+        "UPDATE dir_map SET value = zeroes",
+        "UPDATE dir_map SET value = zeroes, edge = zeroes",
         "DELETE FROM dir_map",
-        "UPDATE dir_epochs SET leaf = zeroblob(32) WHERE epoch = 0",
-        "UPDATE dir_epochs SET map_root = zeroblob(32) WHERE epoch = 1",
+        "UPDATE dir_epochs SET leaf = zeroes WHERE epoch = 0",
+        "UPDATE dir_epochs SET map_root = zeroes WHERE epoch = 1",
         "DELETE FROM dir_epochs WHERE epoch = 0",
     ] {
         let mut rig = Rig::directory();
         rig.bind("alice", 1);
         rig.epoch();
         rig.outside().witness.clear();
-        rig.relay.store().write(|tx| tx.execute(damage, ())).unwrap();
+        rig.relay
+            .store()
+            .write(|tx| tx.execute(&damage.replace("zeroes", zeroes(tx)), ()))
+            .unwrap();
         assert_eq!(refused(rig, config()), DirectoryRefused::Disagrees, "{damage}");
     }
     let mut rig = Rig::directory();
     rig.bind("alice", 1);
     rig.epoch();
-    rig.relay.store().write(|tx| tx.execute("UPDATE dir_map SET edge = zeroblob(32)", ())).unwrap();
+    rig.relay.store().write(|tx| tx.execute("UPDATE dir_map SET edge = ?1", [[0_u8; 32]])).unwrap();
     let mut rig = rig.again();
     let conn = rig.enter("alice", 1);
     let mut reader = Reader::new(&rig, conn);

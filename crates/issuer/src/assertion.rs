@@ -18,7 +18,7 @@ const LIFE_S: u64 = 60;
 
 /// The service's keys, and the assertions it has used.
 #[derive(Debug, Default)]
-pub(crate) struct Clients {
+pub struct Clients {
     keys: BTreeMap<String, PublicKey>,
     /// Used names and when they may be forgotten, Unix seconds.
     used: BTreeMap<String, u64>,
@@ -26,7 +26,7 @@ pub(crate) struct Clients {
 
 impl Clients {
     /// Takes the service's published key set; says whether it is one.
-    pub(crate) fn trust(&mut self, key_set: &Value) -> bool {
+    pub fn trust(&mut self, key_set: &Value) -> bool {
         let read = |key: &Value| {
             let x = MachineId::parse(key.get("x")?.as_str()?).ok()?;
             // A private half in a published document is a fault that must show at once.

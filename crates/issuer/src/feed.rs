@@ -9,7 +9,7 @@ use crate::answer::Answer;
 
 /// Every event, the oldest first. A cursor is a place in them, and of the time before they were last forgotten.
 #[derive(Debug, Default)]
-pub(crate) struct Feed {
+pub struct Feed {
     events: Vec<Event>,
     times_forgotten: usize,
 }
@@ -22,12 +22,13 @@ struct Event {
 }
 
 impl Feed {
-    pub(crate) fn add(&mut self, kind: &'static str, account: &AccountId, now: Ms) {
+    /// Appends an event.
+    pub fn add(&mut self, kind: &'static str, account: &AccountId, now: Ms) {
         self.events.push(Event { kind, account: account.clone(), at: now.0 / 1_000 });
     }
 
     /// Every cursor that was given out is too old from now on.
-    pub(crate) fn forget_cursors(&mut self) {
+    pub fn forget_cursors(&mut self) {
         self.times_forgotten = self.times_forgotten.saturating_add(1);
     }
 

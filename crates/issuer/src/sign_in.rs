@@ -15,14 +15,21 @@ pub(crate) const LIFE_S: u64 = 600;
 /// A device that polls too early waits this much longer, ms.
 const SLOWER_MS: u64 = 5_000;
 
+/// The most sign-ins that wait. It also bounds the chance of guessing a code.
+const MOST_WAITING: usize = 10_000;
+
 /// One sign-in.
 #[derive(Clone, Debug)]
-pub(crate) struct SignIn {
+pub struct SignIn {
     pub(crate) device_code: String,
-    pub(crate) user_code: String,
-    pub(crate) device: MachineId,
-    pub(crate) label: Label,
-    pub(crate) kind: DeviceKind,
+    /// The code that the person types.
+    pub user_code: String,
+    /// The device that asks.
+    pub device: MachineId,
+    /// What the device calls itself.
+    pub label: Label,
+    /// What kind of device it says it is.
+    pub kind: DeviceKind,
     ends: Ms,
     interval_ms: u64,
     polled: Option<Ms>,
@@ -47,7 +54,7 @@ pub(crate) enum Poll {
 
 /// Sign-ins that were not collected yet.
 #[derive(Debug, Default)]
-pub(crate) struct SignIns(Vec<SignIn>);
+pub struct SignIns(Vec<SignIn>);
 
 impl SignIns {
     /// Begins one for the key, label and kind of a form. Errors: the name of the refusal and its detail.
@@ -63,6 +70,9 @@ impl SignIns {
         let kind = json::decode(&Value::from(kind))
             .map_err(|_| ("invalid_request", Some("device_kind")))?;
         self.0.retain(|one| one.ends > now);
+        if self.0.len() >= MOST_WAITING {
+            return Err(("temporarily_unavailable", None));
+        }
         let sign_in = SignIn {
             device_code: b64::encode(&random::bytes::<32>(random)),
             user_code: user_code(random),
@@ -79,7 +89,8 @@ impl SignIns {
     }
 
     /// The undecided one of a code as a person types it.
-    pub(crate) fn find(&self, typed: &str, now: Ms) -> Option<&SignIn> {
+    #[must_use]
+    pub fn find(&self, typed: &str, now: Ms) -> Option<&SignIn> {
         let typed = letters(typed);
         self.0.iter().find(|one| {
             one.decision.is_none() && one.ends > now && letters(&one.user_code) == typed
@@ -87,7 +98,7 @@ impl SignIns {
     }
 
     /// Decides one: the account approves, or nobody does. Says whether there was one.
-    pub(crate) fn decide(&mut self, typed: &str, account: Option<&str>, now: Ms) -> bool {
+    pub fn decide(&mut self, typed: &str, account: Option<&str>, now: Ms) -> bool {
         let Some(code) = self.find(typed, now).map(|one| one.device_code.clone()) else {
             return false;
         };

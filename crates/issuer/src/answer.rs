@@ -17,7 +17,8 @@ pub struct Ask<'a> {
 
 impl<'a> Ask<'a> {
     /// A field of the form; empty when it is missing.
-    pub(crate) fn field(&self, name: &str) -> &'a str {
+    #[must_use]
+    pub fn field(&self, name: &str) -> &'a str {
         self.form.get(name).map_or("", String::as_str)
     }
 }
@@ -47,20 +48,27 @@ pub enum Body {
 }
 
 impl Answer {
-    pub(crate) fn json(status: u16, value: Value) -> Self {
+    /// A document.
+    #[must_use]
+    pub fn json(status: u16, value: Value) -> Self {
         Self { status, body: Body::Json(value), retry_after_s: None, delay_ms: 0 }
     }
 
-    pub(crate) fn page(text: String) -> Self {
+    /// A page for a person.
+    #[must_use]
+    pub fn page(text: String) -> Self {
         Self { status: 200, body: Body::Page(text), retry_after_s: None, delay_ms: 0 }
     }
 
-    pub(crate) fn see(path: &'static str) -> Self {
+    /// A redirect to a path of this service.
+    #[must_use]
+    pub fn see(path: &'static str) -> Self {
         Self { status: 303, body: Body::See(path), retry_after_s: None, delay_ms: 0 }
     }
 
     /// A refusal by its name, as OAuth writes one.
-    pub(crate) fn refusal(status: u16, error: &str) -> Self {
+    #[must_use]
+    pub fn refusal(status: u16, error: &str) -> Self {
         Self::json(status, json!({"error": error}))
     }
 }

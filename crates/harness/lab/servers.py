@@ -1,0 +1,133 @@
+"""Real servers for a lab: PostgreSQL, relays on it, HAProxy in front of them, and an OpenID Connect provider."""
+
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+import urllib.error
+import urllib.request
+
+from harnesses import CACHE
+from lab import BIN, Lab, free_port, listens, until
+
+PASSWORD = "made-up p@ss:word"
+NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1"]
+
+
+def node_modules() -> pathlib.Path:
+    """Returns the folder of the provider and the browser driver, which it installs at first use."""
+    folder = CACHE / "-".join(NODE_PACKAGES)
+    if not (folder / "installed").exists():
+        install = ["npm", "install", "--prefix", folder, "--silent", "--no-audit", "--no-fund", "--ignore-scripts"]
+        subprocess.run([*install, *NODE_PACKAGES], check=True)
+        (folder / "installed").touch()
+    return folder / "node_modules"
+
+
+def get(url: str) -> tuple[int, str]:
+    """Returns a status and a body; 0 if nobody answers."""
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
+            return answer.status, answer.read().decode()
+    except urllib.error.HTTPError as answer:
+        return answer.code, answer.read().decode()
+    except OSError:
+        return 0, ""
+
+
+class Postgres:
+    """A server with the database `relay`, owned by a user without special rights; or a standby of another one."""
+
+    def __init__(self, lab: Lab, name: str = "postgres", primary: "Postgres | None" = None) -> None:
+        self.folder, self.port = lab.dir / name, free_port()
+        self.url = f"postgres://relay@127.0.0.1:{self.port}/relay"
+        self.bin = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(path.parent.name))
+        if primary:
+            self.run("pg_basebackup", "-D", self.folder, "-Rc", "fast", "-h127.0.0.1", f"-p{primary.port}", "-Uadmin")
+        else:
+            self.run("initdb", "-D", self.folder, "-Uadmin", "-EUTF8", "--no-sync", "--no-locale")
+            rules = [
+                "all admin 127.0.0.1/32 trust",
+                "replication admin 127.0.0.1/32 trust",
+                "all relay 127.0.0.1/32 scram-sha-256",
+            ]
+            (self.folder / "pg_hba.conf").write_text("".join(f"host {rule}\n" for rule in rules))
+        self.start()
+        if not primary:
+            self.sql(
+                f"CREATE USER relay PASSWORD '{PASSWORD}'", "CREATE DATABASE relay OWNER relay", database="postgres"
+            )
+
+    def run(self, program: str, *args: object) -> str:
+        # PostgreSQL refuses to run as root. In this namespace the same user has another number.
+        command = ["unshare", "--user", "--map-user=65534", self.bin / program, *map(str, args)]
+        return subprocess.check_output(command, env={"PATH": os.environ["PATH"]}, text=True, cwd="/", timeout=60)
+
+    def start(self) -> None:
+        options = f"-p {self.port} -k '' -h 127.0.0.1"
+        self.run("pg_ctl", "start", "-D", self.folder, "-o", options, "-l", self.folder.with_suffix(".log"))
+
+    def crash(self) -> None:
+        self.run("pg_ctl", "stop", "-D", self.folder, "-m", "immediate")
+
+    def sql(self, *statements: str, database: str = "relay") -> str:
+        commands = [f"--command={statement}" for statement in statements]
+        return self.run("psql", "-XqAt", "-h127.0.0.1", f"-p{self.port}", "-Uadmin", "-d", database, *commands).strip()
+
+    def set(self, **settings: str) -> None:
+        self.sql(
+            *(f"ALTER SYSTEM SET {name} = '{value}'" for name, value in settings.items()), "SELECT pg_reload_conf()"
+        )
+
+
+def relay_command(*args: object, **variables: str) -> subprocess.CompletedProcess[str]:
+    command, variables = [BIN / "messaging-relay", *map(str, args)], {"PGPASSWORD": PASSWORD} | variables
+    return subprocess.run(command, env=variables, capture_output=True, text=True, check=False, timeout=60)
+
+
+class Relay:
+    """A relay process whose clients connect to the port `front`."""
+
+    def __init__(self, lab: Lab, front: int, *flags: object, port: int | None = None) -> None:
+        self.port = port or free_port()
+        self.log = lab.dir / f"relay-{self.port}.log"
+        self.flags = [f"--listen=127.0.0.1:{self.port}", f"--relay-id=ws://127.0.0.1:{front}", *map(str, flags)]
+        self.start()
+
+    def start(self) -> None:
+        with open(self.log, "ab") as log:
+            self.process = subprocess.Popen(
+                [BIN / "messaging-relay", *self.flags], env={"PGPASSWORD": PASSWORD}, stderr=log
+            )
+        assert until(lambda: listens(self.port) or self.process.poll() is not None)
+        assert self.process.poll() is None, self.log.read_text()
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> int:
+        self.process.send_signal(how)
+        return self.process.wait()
+
+    def why(self) -> list[str]:
+        """Returns why it is not ready."""
+        status, body = get(f"http://127.0.0.1:{self.port}/readyz")
+        return json.loads(body).get("why", []) if status else ["silent"]
+
+
+def balance(lab: Lab, front: int, relays: list[Relay]) -> None:
+    """Starts HAProxy, which sends clients to whichever relay is ready."""
+    check = "check inter 200ms fall 2 rise 1 on-marked-down shutdown-sessions"
+    lines = ["listen relays", "mode http", f"bind 127.0.0.1:{front}", "option httpchk GET /readyz"]
+    lines += [
+        f"timeout {what} {time}"
+        for what, time in [("connect", "1s"), ("check", "1s"), ("client", "1m"), ("server", "1m")]
+    ]
+    lines += [f"server r{relay.port} 127.0.0.1:{relay.port} {check}" for relay in relays]
+    (lab.dir / "haproxy.cfg").write_text("\n".join(lines) + "\n")
+    program = shutil.which("haproxy", path=f"{os.environ['PATH']}:/usr/sbin")
+    subprocess.Popen([program, "-f", lab.dir / "haproxy.cfg"], env={}, stderr=subprocess.DEVNULL)
+    assert until(lambda: all(get(f"http://127.0.0.1:{front}/readyz")[0] == 200 for _ in relays))
+
+
+if __name__ == "__main__":
+    node_modules()

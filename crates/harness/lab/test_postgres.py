@@ -1,0 +1,156 @@
+"""Relays on a real PostgreSQL. FAILOVER_KILLS sets how often the active one is killed."""
+
+import json
+import os
+import signal
+import subprocess
+import time
+
+from lab import BIN, free_port, until
+from servers import PASSWORD, Postgres, Relay, balance, get, relay_command
+
+
+def test_the_engines_tests_pass_on_postgres(lab):
+    server = Postgres(lab)
+    server.set(fsync="off")
+    built = [path for path in (BIN / "deps").glob("messaging_relay_engine-*") if not path.suffix]
+    variables = {"MESSAGING_TEST_POSTGRES": server.url, "PGPASSWORD": PASSWORD}
+    tests = max(built, key=lambda path: path.stat().st_mtime)
+    done = subprocess.run([tests], env=variables, cwd=lab.dir, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout.partition("failures:")[2]
+    assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 200
+
+
+def test_nothing_acknowledged_is_lost_when_relays_or_the_primary_fail_under_load(lab):
+    primary, front = Postgres(lab), free_port()
+    standby = Postgres(lab, "standby", primary)
+    primary.set(synchronous_standby_names="*")
+    assert until(lambda: primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync")
+    url = f"postgres://relay@127.0.0.1:{primary.port},127.0.0.1:{standby.port}/relay"
+    active = Relay(lab, front, "--db", url, "--genesis-allow=any")
+    waiting = Relay(lab, front, "--db", url, "--genesis-allow=any")
+    assert (active.why(), waiting.why()) == ([], ["standby"])
+    assert [get(f"http://127.0.0.1:{relay.port}/activez")[0] for relay in (active, waiting)] == [200, 503]
+    balance(lab, front, [active, waiting])
+    command = [BIN / "siege", "follow", f"ws://127.0.0.1:{front}/v1/connect"]
+    load = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env={})
+    seen, took = [0], {}
+
+    def fail(what, how, heirs, server=primary):
+        """Waits until new mail flows, causes a failure, and waits for a ready relay."""
+        count = "SELECT count(*) FROM messaging_default.seen"
+        assert until(lambda: int(server.sql(count)) > seen[0] + 16, 60)
+        began = time.monotonic()
+        how()
+        assert until(lambda: any(not relay.why() for relay in heirs), 30)
+        took[what] = round(max(took.get(what, 0), time.monotonic() - began), 1)
+        seen[0] = int((standby if what == "promotion" else server).sql(count))
+
+    for _ in range(int(os.environ.get("FAILOVER_KILLS", "3"))):
+        fail("kill", lambda relay=active: relay.stop(signal.SIGKILL), [waiting])
+        active.start()
+        active, waiting = waiting, active
+
+    fail("freeze", lambda: active.process.send_signal(signal.SIGSTOP), [waiting])
+    active.process.send_signal(signal.SIGCONT)
+    assert until(lambda: active.why() == ["standby"]) and "lease.lost" in active.log.read_text()
+
+    def promote():
+        primary.crash()
+        assert until(lambda: all(relay.why() == ["store_closed", "standby"] for relay in (active, waiting)))
+        standby.run("pg_ctl", "promote", "-D", standby.folder)
+
+    fail("promotion", promote, [active, waiting])
+    assert until(lambda: int(standby.sql("SELECT count(*) FROM messaging_default.seen")) > seen[0] + 16, 60)
+    load.stdin.close()
+    standby.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'relay'")
+    said = load.stdout.read().replace("connected\n", "")
+    print(said, "slowest takeover in seconds:", took)
+    assert load.wait() == 0 and " 0 violations" in said
+
+
+def test_a_relay_moves_to_postgres_and_back_and_acknowledges_nothing_while_it_is_full_or_slow(lab):
+    server, db, content = Postgres(lab), lab.dir / "relay.db", b"\0" + os.urandom(3_000_000)
+    (lab.alice.work / "dump").write_bytes(content)
+    lab.bob.run("daemon", "stop", "--yes")
+    sent = lab.alice.cli("send", "bob", "--file", "dump")["id"]
+    assert lab.alice.reaches(lab.alice.cli("send", "bob/cli", "waits")["envelopeId"], "relayed")
+    assert "stop it first" in relay_command("migrate", "--from", db, "--to", server.url).stderr
+    lab.relay.terminate()
+    lab.relay.wait()
+    assert "--to-files" in relay_command("migrate", "--from", db, "--to", server.url).stderr
+    moved = relay_command("migrate", "--json", "--from", db, "--to", server.url, "--to-files", lab.dir / "shared")
+    assert json.loads(moved.stdout)["fileSegments"] == 2, moved.stderr
+    relay = Relay(lab, lab.port, "--db", server.url, "--files", lab.dir / "shared", port=lab.port)
+    lab.bob.run("daemon", "start")
+    assert until(lambda: lab.bob.got("waits"))
+    lab.bob.cli("read", sent, "--save", "in")
+    assert (lab.bob.work / "in/dump").read_bytes() == content
+
+    # Another shard has its own lease and its own rows.
+    other = Relay(lab, lab.port, "--db", server.url, "--shard", "17")
+    assert other.why() == [] and server.sql("SELECT count(*) FROM messaging_17.teams") == "0"
+
+    full = "CREATE FUNCTION is_full() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END'"
+    trigger = "CREATE TRIGGER is_full BEFORE UPDATE ON messaging_default.lease EXECUTE FUNCTION is_full()"
+    for word, begin, end in [
+        ("store_failing", lambda: server.sql(full, trigger), lambda: server.sql("DROP FUNCTION is_full CASCADE")),
+        (
+            "store_closed",
+            lambda: server.set(synchronous_standby_names="absent"),
+            lambda: server.set(synchronous_standby_names=""),
+        ),
+    ]:
+        begin()
+        assert until(lambda word=word: word in relay.why())
+        waits = lab.alice.cli("send", "bob/cli", word)["envelopeId"]
+        assert not until(lambda waits=waits: lab.alice.stage(waits) != "accepted", 2)
+        end()
+        assert until(lambda: not relay.why()) and until(lambda word=word: lab.bob.got(word), 90)
+
+    back = ["migrate", "--from", server.url, "--from-files", lab.dir / "shared", "--to"]
+    assert "holds the lease" in relay_command(*back, lab.dir / "back.db").stderr
+    assert relay.stop() == 0
+    assert "already has" in relay_command(*back, db).stderr
+    assert "verified" in relay_command(*back, lab.dir / "back.db").stdout
+    Relay(lab, lab.port, "--db", lab.dir / "back.db", port=lab.port)
+    lab.alice.mail("bob/cli", "back again")
+    lab.bob.cli("read", sent, "--save", "again")
+    assert (lab.bob.work / "again/dump").read_bytes() == content
+
+
+def test_tls_is_as_sslmode_says_and_no_password_is_shown(lab):
+    server = Postgres(lab)
+
+    def check(query="", host="127.0.0.1", *flags, **variables):
+        done = relay_command(
+            "check-config", "--db", f"{server.url.replace('127.0.0.1', host)}?{query}", *flags, **variables
+        )
+        assert "made-up" not in done.stdout + done.stderr
+        return done.stderr or "good"
+
+    assert check() == "good" and "TLS" in check("sslmode=require")
+    for name in (server.folder / "server", lab.dir / "other"):
+        make = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=db"
+        names = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+        subprocess.run(f"{make} {names} -keyout {name}.key -out {name}.crt".split(), check=True, capture_output=True)
+    server.set(ssl="on")
+    assert until(lambda: check("sslmode=require") == "good")
+    own, other = f"&sslrootcert={server.folder}/server.crt", f"&sslrootcert={lab.dir}/other.crt"
+    assert check(f"sslmode=verify-full{own}") == check(f"sslmode=verify-ca{own}", "localhost") == "good"
+    for refused in (
+        check("sslmode=verify-full"),
+        check(f"sslmode=verify-ca{other}"),
+        check(f"sslmode=verify-full{own}", "localhost"),
+    ):
+        assert "TLS" in refused
+
+    file = lab.dir / "password"
+    for saved in (f"{PASSWORD}\n".encode(), f"\ufeff{PASSWORD}\r\n".encode()):
+        file.write_bytes(saved)
+        assert check("", "127.0.0.1", "--db-password-file", file, PGPASSWORD="made-up-wrong") == "good"
+    assert "refuses the user or the password" in check("password=made-up-wrong")
+    for url in (server.url.replace("@", ":made-up-wrong@"), "mysql://u:made-up@h/db", "host=h password=made-up"):
+        for command in ([], ["--help"], ["backup", "--to", lab.dir / "copy"], ["check-config", "--json"]):
+            done = relay_command(*command, MESSAGING_RELAY_DB=url, MESSAGING_RELAY_LISTEN="127.0.0.1:0")
+            assert "made-up" not in done.stdout + done.stderr and (done.returncode or command == ["--help"])

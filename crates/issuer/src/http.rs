@@ -1,0 +1,170 @@
+//! The HTTP side of an account service: small requests in, answers out.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::body::{Bytes, Incoming};
+use hyper::header::{self, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Response, StatusCode};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use messaging_core::json;
+use messaging_egress::{Request, Trust, Unanswered, WAIT};
+use serde_json::Value;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::{Answer, Ask, Body};
+
+/// The largest form and the largest key set, bytes.
+const MOST_BYTES: usize = 64 * 1_024;
+/// The most open connections. Further ones wait in the kernel's queue.
+const CONNECTIONS: usize = 512;
+/// No page runs a script, loads anything, posts elsewhere or stands in a frame.
+const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
+
+/// A response.
+pub type Reply = Response<Full<Bytes>>;
+
+/// A request that was read whole.
+pub struct Received {
+    pub(crate) peer: IpAddr,
+    pub(crate) head: Parts,
+    /// The fields of its body.
+    pub form: BTreeMap<String, String>,
+}
+
+impl Received {
+    /// What the service looks at.
+    #[must_use]
+    pub fn ask(&self) -> Ask<'_> {
+        Ask { post: self.head.method == Method::POST, path: self.head.uri.path(), form: &self.form }
+    }
+
+    /// Whether a page of another origin has posted it.
+    #[must_use]
+    pub fn is_forged(&self, own: &str) -> bool {
+        self.head.method == Method::POST
+            && self.head.headers.get(header::ORIGIN).is_some_and(|origin| origin != own)
+    }
+
+    pub(crate) fn query(&self) -> BTreeMap<String, String> {
+        fields(self.head.uri.query().unwrap_or_default().as_bytes())
+    }
+
+    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
+        let lines =
+            self.head.headers.get_all(header::COOKIE).iter().filter_map(|line| line.to_str().ok());
+        lines
+            .flat_map(|line| line.split(';'))
+            .find_map(|pair| pair.trim().strip_prefix(name)?.strip_prefix('='))
+    }
+}
+
+/// Serves until the future is dropped, which ends its connections too.
+pub async fn serve<F>(
+    listener: TcpListener,
+    answer: impl Fn(Received) -> F + Clone + Send + Sync + 'static,
+) -> Infallible
+where
+    F: Future<Output = Reply> + Send + 'static,
+{
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        if connections.len() >= CONNECTIONS {
+            connections.join_next().await;
+        }
+        let Ok((stream, peer)) = listener.accept().await else {
+            // Usually the process is out of file descriptors.
+            sleep(Duration::from_millis(100)).await;
+            continue;
+        };
+        let answer = answer.clone();
+        let service = service_fn(move |request: hyper::Request<Incoming>| {
+            let (answer, (head, body)) = (answer.clone(), request.into_parts());
+            async move {
+                Ok::<_, Infallible>(
+                    match timeout(WAIT, Limited::new(body, MOST_BYTES).collect()).await {
+                        Ok(Ok(body)) => {
+                            answer(Received {
+                                peer: peer.ip(),
+                                head,
+                                form: fields(&body.to_bytes()),
+                            })
+                            .await
+                        }
+                        _ => reply(&Answer::refusal(400, "invalid_request")),
+                    },
+                )
+            }
+        });
+        connections.spawn(
+            http1::Builder::new()
+                .timer(TokioTimer::new())
+                .header_read_timeout(WAIT)
+                .max_buf_size(MOST_BYTES)
+                .serve_connection(TokioIo::new(stream), service),
+        );
+    }
+}
+
+/// Writes an answer.
+#[must_use]
+pub fn reply(answer: &Answer) -> Reply {
+    let (kind, text) = match &answer.body {
+        Body::Json(value) => ("application/json", json::print(value)),
+        Body::Page(text) => ("text/html; charset=utf-8", text.clone()),
+        Body::See(_) => ("text/plain", String::new()),
+    };
+    let mut response = Response::new(Full::new(Bytes::from(text)));
+    *response.status_mut() = StatusCode::from_u16(answer.status).unwrap_or_default();
+    let headers = response.headers_mut();
+    for (name, value) in [
+        (header::CONTENT_TYPE, kind),
+        (header::CACHE_CONTROL, "no-store"),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_FRAME_OPTIONS, "DENY"),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        // With `no-referrer` a browser would send `Origin: null`.
+        (header::REFERRER_POLICY, "same-origin"),
+    ] {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    if let Some(seconds) = answer.retry_after_s {
+        headers.insert(header::RETRY_AFTER, HeaderValue::from(seconds));
+    }
+    if let Body::See(path) = answer.body {
+        headers.insert(header::LOCATION, HeaderValue::from_static(path));
+    }
+    response
+}
+
+/// Fetches the key set of the feed's reader.
+pub async fn key_set(url: &str, trust: &Trust) -> Option<Value> {
+    let reply =
+        fetch(Request::get(url).ok()?, trust).await.ok().filter(|reply| reply.status == 200)?;
+    json::parse(&reply.body, MOST_BYTES).ok()
+}
+
+pub(crate) async fn fetch(
+    request: Request,
+    trust: &Trust,
+) -> Result<messaging_egress::Reply, Unanswered> {
+    let stream = async {
+        messaging_egress::connect(request.host(), request.port())
+            .await
+            .map_err(|_| Unanswered::Unreachable)
+    };
+    request.ask(stream, trust, WAIT).await
+}
+
+fn fields(text: &[u8]) -> BTreeMap<String, String> {
+    url::form_urlencoded::parse(text).into_owned().collect()
+}

@@ -1,0 +1,114 @@
+//! The service's signing keys, and the two documents that publish them.
+//! Spec: §15.2
+
+use messaging_core::ids::MachineId;
+use messaging_core::jws;
+use messaging_core::keys::SigningKey;
+use serde_json::{Value, json};
+
+/// A key that signs tokens, and its name.
+#[derive(Clone, Debug)]
+pub struct Signer {
+    /// The name.
+    pub kid: String,
+    /// The key.
+    pub key: SigningKey,
+}
+
+/// A public key, and the Unix seconds in which it signed.
+#[derive(Clone, Debug)]
+pub struct KeyRecord {
+    /// Its name.
+    pub kid: String,
+    /// The key.
+    pub x: MachineId,
+    /// When it began.
+    pub nbf: u64,
+    /// When it was replaced.
+    pub retired_at: Option<u64>,
+    /// From when nothing that it signs counts.
+    pub revoked_at: Option<u64>,
+}
+
+/// The key that signs, and every key that ever did.
+#[derive(Clone, Debug)]
+pub struct KeyChain {
+    pub(crate) signer: Signer,
+    /// The oldest first; the last is the signer's.
+    pub(crate) records: Vec<KeyRecord>,
+}
+
+impl Signer {
+    /// Signs a binding token.
+    #[must_use]
+    pub fn sign(&self, claims: &Value) -> String {
+        jws::sign(
+            &json!({"alg": "EdDSA", "typ": "jelly-resource+jwt", "kid": self.kid}),
+            claims,
+            &self.key,
+        )
+    }
+
+    fn record(&self, nbf: u64) -> KeyRecord {
+        KeyRecord {
+            kid: self.kid.clone(),
+            x: *self.key.machine(),
+            nbf,
+            retired_at: None,
+            revoked_at: None,
+        }
+    }
+}
+
+impl KeyRecord {
+    fn document(&self) -> Value {
+        json!({"kty": "OKP", "crv": "Ed25519", "x": self.x, "kid": self.kid, "alg": "EdDSA", "use": "sig"})
+    }
+}
+
+impl KeyChain {
+    /// A chain of one key.
+    #[must_use]
+    pub fn new(signer: Signer) -> Self {
+        Self { records: vec![signer.record(0)], signer }
+    }
+
+    /// The key that signs now.
+    #[must_use]
+    pub fn signer(&self) -> &Signer {
+        &self.signer
+    }
+
+    /// Every key, the oldest first.
+    #[must_use]
+    pub fn records(&self) -> &[KeyRecord] {
+        &self.records
+    }
+
+    /// Replaces the key at `now`, and returns the old one. Unless it is revoked, it may sign for `grace` more seconds.
+    pub fn replace(&mut self, next: Signer, revoke: bool, now: u64, grace: u64) -> Signer {
+        if let Some(old) = self.records.last_mut() {
+            (old.retired_at, old.revoked_at) =
+                (Some(now.saturating_add(grace)), revoke.then_some(now));
+        }
+        self.records.push(next.record(now));
+        std::mem::replace(&mut self.signer, next)
+    }
+
+    /// The keys that sign now.
+    pub(crate) fn key_set(&self) -> Value {
+        json!({"keys": [self.signer.record(0).document()]})
+    }
+
+    /// Every key that ever signed, and when.
+    pub(crate) fn history(&self) -> Value {
+        let keys = self.records.iter().map(|key| {
+            let mut document = key.document();
+            document["nbf"] = json!(key.nbf);
+            document["retired_at"] = json!(key.retired_at);
+            document["revoked_at"] = json!(key.revoked_at);
+            document
+        });
+        json!({"keys": keys.collect::<Vec<_>>()})
+    }
+}

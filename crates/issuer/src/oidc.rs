@@ -1,0 +1,339 @@
+//! Signs a person in at the OpenID Connect provider: discovery, then the authorization code flow with PKCE.
+
+use std::pin::Pin;
+
+use messaging_core::bounded::Str;
+use messaging_core::ids::{AccountId, Email};
+use messaging_core::{b64, url};
+use messaging_egress::{Request, Trust, Unanswered};
+use openidconnect::core::{
+    CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreIdToken, CoreIdTokenVerifier,
+    CoreJsonWebKeySet, CoreJwsSigningAlgorithm as Algorithm, CoreProviderMetadata,
+    CoreUserInfoClaims,
+};
+use openidconnect::{
+    AsyncHttpClient, AuthType, AuthorizationCode, ClaimsVerificationError as Invalid, ClientId,
+    ClientSecret, CsrfToken, DiscoveryError, EndpointMaybeSet, EndpointNotSet, EndpointSet,
+    HttpRequest, HttpResponse, IssuerUrl, Nonce, OAuth2TokenResponse as _, PkceCodeChallenge,
+    PkceCodeVerifier, RedirectUrl, RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _,
+};
+use serde_json::{Value, json};
+
+use crate::visits::digest;
+use crate::{Account, http};
+
+/// Never `none`, and never a MAC, whose key others have too.
+const ALGORITHMS: [Algorithm; 9] = [
+    Algorithm::RsaSsaPkcs1V15Sha256,
+    Algorithm::RsaSsaPkcs1V15Sha384,
+    Algorithm::RsaSsaPkcs1V15Sha512,
+    Algorithm::RsaSsaPssSha256,
+    Algorithm::RsaSsaPssSha384,
+    Algorithm::RsaSsaPssSha512,
+    Algorithm::EcdsaP256Sha256,
+    Algorithm::EcdsaP384Sha384,
+    Algorithm::EdDsa,
+];
+const GOOGLE: &str = "https://accounts.google.com";
+
+type Client = CoreClient<
+    EndpointSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointNotSet,
+    EndpointMaybeSet,
+    EndpointMaybeSet,
+>;
+/// Why a sign-in failed, for the page and the log. It holds nothing that the provider said.
+pub(crate) type Refused = &'static str;
+
+/// The provider, and who may sign in.
+#[derive(Clone)]
+pub struct ProviderSettings {
+    /// The provider, exactly as its tokens write `iss`.
+    pub issuer: String,
+    /// This service's id there.
+    pub client_id: String,
+    /// Its secret; `None` for a public client.
+    pub client_secret: Option<String>,
+    /// The allowed email domains, in lower case.
+    pub domains: Vec<String>,
+}
+
+/// The values that tie the provider's answer to one browser.
+pub(crate) struct Attempt {
+    pub(crate) state: String,
+    pub(crate) nonce: String,
+    pub(crate) verifier: String,
+}
+
+/// A provider, as discovery has described it.
+#[derive(Clone)]
+pub(crate) struct Provider {
+    settings: ProviderSettings,
+    client: Client,
+    keys: CoreJsonWebKeySet,
+    http: Http,
+}
+
+impl Provider {
+    pub(crate) async fn discover(
+        settings: &ProviderSettings,
+        callback: String,
+        trust: &Trust,
+    ) -> Result<Self, Refused> {
+        let (http, issuer) = (
+            Http(trust.clone()),
+            IssuerUrl::new(settings.issuer.clone()).map_err(|_| "--oidc-issuer is not a URL")?,
+        );
+        let metadata = CoreProviderMetadata::discover_async(issuer, &http).await.map_err(
+            |error| match error {
+                DiscoveryError::Request(Unanswered::Tls | Unanswered::Certificate(_)) => {
+                    "the provider's certificate is not trusted"
+                }
+                DiscoveryError::Request(_) => "the provider cannot be reached",
+                DiscoveryError::Validation(_) => {
+                    "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash"
+                }
+                _ => "the provider has no valid /.well-known/openid-configuration",
+            },
+        )?;
+        let lacks_basic = metadata
+            .token_endpoint_auth_methods_supported()
+            .is_some_and(|all| !all.contains(&CoreClientAuthMethod::ClientSecretBasic));
+        let (keys, secret) =
+            (metadata.jwks().clone(), settings.client_secret.clone().map(ClientSecret::new));
+        let client = CoreClient::from_provider_metadata(
+            metadata,
+            ClientId::new(settings.client_id.clone()),
+            secret,
+        )
+        .set_auth_type(if lacks_basic { AuthType::RequestBody } else { AuthType::BasicAuth })
+        .set_redirect_uri(RedirectUrl::new(callback).map_err(|_| "--url is not a URL")?);
+        Ok(Self { settings: settings.clone(), client, keys, http })
+    }
+
+    /// Returns where the browser goes to sign in.
+    pub(crate) fn authorize_url(&self, Attempt { state, nonce, verifier }: Attempt) -> String {
+        let request = self.client.authorize_url(
+            CoreAuthenticationFlow::AuthorizationCode,
+            || CsrfToken::new(state),
+            || Nonce::new(nonce),
+        );
+        let challenge =
+            PkceCodeChallenge::from_code_verifier_sha256(&PkceCodeVerifier::new(verifier));
+        request
+            .add_scopes(["email", "profile"].map(|scope| Scope::new(scope.to_owned())))
+            .set_pkce_challenge(challenge)
+            .url()
+            .0
+            .into()
+    }
+
+    /// Exchanges the code that the browser brought back for the person's account.
+    pub(crate) async fn redeem(&self, code: String, attempt: Attempt) -> Result<Account, Refused> {
+        let request = self
+            .client
+            .exchange_code(AuthorizationCode::new(code))
+            .map_err(|_| "the provider has no token endpoint")?;
+        let tokens = request
+            .set_pkce_verifier(PkceCodeVerifier::new(attempt.verifier))
+            .request_async(&self.http)
+            .await
+            .map_err(|error| match error {
+                RequestTokenError::ServerResponse(_) => {
+                    "the provider refused the code, or this service's client id and secret"
+                }
+                _ => "the provider gave no tokens",
+            })?;
+        let token = tokens.id_token().ok_or("the provider gave no ID token")?;
+        let mut claims = verify(&self.settings, self.keys.clone(), token, attempt.nonce)?;
+        // A provider may keep the profile out of the ID token. The address and its verification then come from one answer.
+        if claims.get("email").is_none() {
+            let subject =
+                claims["sub"].as_str().map(|subject| SubjectIdentifier::new(subject.to_owned()));
+            let request = self
+                .client
+                .user_info(tokens.access_token().clone(), subject)
+                .map_err(|_| NO_EMAIL)?;
+            let profile: CoreUserInfoClaims = request
+                .request_async(&self.http)
+                .await
+                .map_err(|_| "the provider gave no profile")?;
+            claims = json!(profile);
+        }
+        account(&self.settings, &claims)
+    }
+}
+
+const NO_EMAIL: Refused = "the provider gave no email address";
+
+/// Verifies an ID token, and returns all its claims.
+fn verify(
+    settings: &ProviderSettings,
+    keys: CoreJsonWebKeySet,
+    token: &CoreIdToken,
+    nonce: String,
+) -> Result<Value, Refused> {
+    const INVALID: Refused = "the ID token is invalid";
+    let issuer = IssuerUrl::new(settings.issuer.clone()).map_err(|_| INVALID)?;
+    let verifier = CoreIdTokenVerifier::new_public_client(
+        ClientId::new(settings.client_id.clone()),
+        issuer,
+        keys,
+    )
+    .set_allowed_algs(ALGORITHMS);
+    token.claims(&verifier, &Nonce::new(nonce)).map_err(|error| match error {
+        Invalid::InvalidIssuer(_) => "the ID token has the wrong issuer",
+        Invalid::InvalidAudience(_) => "the ID token has the wrong audience",
+        Invalid::InvalidNonce(_) => "the ID token has the wrong nonce",
+        Invalid::Expired(_) => "the ID token has expired",
+        Invalid::SignatureVerification(_) => "the ID token has the wrong signature or algorithm",
+        _ => INVALID,
+    })?;
+    let payload = token.to_string().split('.').nth(1).and_then(|payload| b64::decode(payload).ok());
+    payload.and_then(|payload| serde_json::from_slice(&payload).ok()).ok_or(INVALID)
+}
+
+/// Decides whether verified claims are those of somebody who may sign in.
+fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
+    let email = claims["email"]
+        .as_str()
+        .map(str::to_lowercase)
+        .filter(|email| Email::parse(email).is_ok())
+        .ok_or(NO_EMAIL)?;
+    // Entra says it with `xms_edov`.
+    let is_true = |value: &Value| *value == true || *value == "true" || *value == "1";
+    if !claims.get("email_verified").or(claims.get("xms_edov")).is_some_and(is_true) {
+        return Err("the provider has not verified your email address");
+    }
+    let domain = email.rsplit('@').next().unwrap_or_default();
+    // Anybody who once had a company's address can keep a private Google account under it. Only a managed one has `hd`.
+    let is_private =
+        settings.issuer == GOOGLE && domain != "gmail.com" && claims.get("hd").is_none();
+    if is_private || !settings.domains.iter().any(|allowed| allowed == domain) {
+        return Err("your account is not in an allowed domain");
+    }
+    let subject = claims["sub"]
+        .as_str()
+        .filter(|subject| !subject.is_empty())
+        .ok_or("the provider gave no subject")?;
+    let id = AccountId::parse(&format!("acc_{}", digest(&[&settings.issuer, subject])))
+        .map_err(|_| "the subject is unusable")?;
+    Ok(Account {
+        id,
+        email,
+        name: claims["name"].as_str().and_then(Str::<1, 200>::cut).map(Str::into_string),
+    })
+}
+
+/// The library's requests, through the same client and TLS roots as all others. It follows no redirect.
+#[derive(Clone)]
+struct Http(Trust);
+
+impl<'c> AsyncHttpClient<'c> for Http {
+    type Error = Unanswered;
+    type Future = Pin<Box<dyn Future<Output = Result<HttpResponse, Unanswered>> + Send + 'c>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        Box::pin(async move {
+            let (head, body) = request.into_parts();
+            let target = head.uri.to_string();
+            if !url::is_issuer_url(target.split('?').next().unwrap_or_default()) {
+                return Err(Unanswered::Url);
+            }
+            let reply = http::fetch(
+                Request::to(head.method.as_str(), &target)?.headers(head.headers).bytes(body),
+                &self.0,
+            )
+            .await?;
+            let mut response = HttpResponse::new(reply.body);
+            *response.status_mut() = reply.status.try_into().map_err(|_| Unanswered::Broken)?;
+            *response.headers_mut() = reply.headers;
+            Ok(response)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::jws;
+    use messaging_core::keys::SigningKey;
+
+    use super::*;
+
+    fn settings(issuer: &str) -> ProviderSettings {
+        ProviderSettings {
+            issuer: issuer.into(),
+            client_id: "us".into(),
+            client_secret: None,
+            domains: vec!["example.org".into()],
+        }
+    }
+
+    fn claims(change: &Value) -> Value {
+        let mut claims = json!({
+            "iss": "https://id.example", "aud": "us", "sub": "7", "nonce": "n", "iat": 1, "exp": 99_999_999_999_u64,
+            "email": "Ann@Example.org", "email_verified": true,
+        });
+        let members = claims.as_object_mut().unwrap();
+        members.extend(change.as_object().unwrap().clone());
+        members.retain(|_, value| !value.is_null());
+        claims
+    }
+
+    #[test]
+    fn a_token_with_a_wrong_issuer_audience_nonce_time_key_or_algorithm_is_refused() {
+        let key = |seed| SigningKey::from_seed(&[seed; 32]);
+        let judge = |alg: &str, seed, change: Value| {
+            let keys = serde_json::from_value(
+                json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "x": key(1).machine()}]}),
+            )
+            .unwrap();
+            let token =
+                jws::sign(&json!({"alg": alg}), &claims(&change), &key(seed)).parse().unwrap();
+            verify(&settings("https://id.example"), keys, &token, "n".into())
+        };
+        assert_eq!(judge("EdDSA", 1, json!({})), Ok(claims(&json!({}))));
+        for (alg, seed, change, word) in [
+            ("EdDSA", 1, json!({"iss": "https://id.example/"}), "issuer"),
+            ("EdDSA", 1, json!({"aud": "them"}), "audience"),
+            ("EdDSA", 1, json!({"aud": ["us", "them"]}), "audience"),
+            ("EdDSA", 1, json!({"nonce": "m"}), "nonce"),
+            ("EdDSA", 1, json!({"nonce": null}), "nonce"),
+            ("EdDSA", 1, json!({"exp": 2}), "expired"),
+            ("EdDSA", 2, json!({}), "signature"),
+            ("HS256", 1, json!({}), "algorithm"),
+            ("none", 1, json!({}), "algorithm"),
+        ] {
+            assert!(judge(alg, seed, change.clone()).unwrap_err().contains(word), "{alg} {change}");
+        }
+    }
+
+    #[test]
+    fn an_account_is_an_issuer_and_a_subject_with_a_verified_address_in_an_allowed_domain() {
+        let of = |issuer: &str, change: Value| account(&settings(issuer), &claims(&change));
+        let ann = of("a", json!({})).unwrap();
+        assert_eq!(ann.email, "ann@example.org");
+        assert_eq!(
+            of("a", json!({"email": "new@example.org", "email_verified": null, "xms_edov": true}))
+                .unwrap()
+                .id,
+            ann.id
+        );
+        assert_ne!(of("a", json!({"sub": "8"})).unwrap().id, ann.id);
+        assert_ne!(of(GOOGLE, json!({"hd": "example.org"})).unwrap().id, ann.id);
+        assert!(of(GOOGLE, json!({})).is_err());
+        for change in [
+            json!({"email": null}),
+            json!({"email_verified": null}),
+            json!({"email_verified": "false"}),
+            json!({"email_verified": false, "xms_edov": true}),
+            json!({"email": "a@sub.example.org"}),
+            json!({"email": "a@example.org.evil.example"}),
+            json!({"email": "a@evil.example@example.org"}),
+        ] {
+            assert!(of("a", change.clone()).is_err(), "{change}");
+        }
+    }
+}

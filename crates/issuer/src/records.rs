@@ -1,0 +1,224 @@
+//! The issuer's database: its keys and its accounts. Commands may write to it while the server runs.
+//! Spec: §15.2
+
+use std::path::Path;
+
+use messaging_core::ids::AccountId;
+use messaging_core::keys::{SigningKey, fingerprint};
+use messaging_core::random::{self, Random};
+use messaging_core::time::Ms;
+use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx, View, params};
+
+use crate::{Feed, KeyChain, KeyRecord, Signer};
+
+const LAYOUT: Layout = Layout {
+    records: "meta",
+    schema_at: SchemaAt::UserVersion,
+    generation: 1,
+    schema: 1,
+    min_reader: 1,
+    marks: &[("kind", "issuer")],
+    baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
+        CREATE TABLE keys(number INTEGER PRIMARY KEY, kid TEXT NOT NULL, x TEXT NOT NULL, seed BLOB, nbf INTEGER NOT NULL,
+            retired_at INTEGER, revoked_at INTEGER);
+        CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at INTEGER NOT NULL);
+        CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
+    growth: &[],
+    ignored: &["_litestream_"],
+    pages: Pages::SMALL,
+};
+/// How long a replaced key stays valid, seconds: the server may be signing with it while a command replaces it.
+const GRACE_S: u64 = 60;
+
+/// An open database.
+pub struct Records(Store);
+
+/// A person, as the provider described them at their last sign-in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Account {
+    /// Derived from the provider's issuer and subject.
+    pub id: AccountId,
+    /// Verified, and in lower case.
+    pub email: String,
+    /// The display name.
+    pub name: Option<String>,
+}
+
+impl Records {
+    /// Opens the database. A new one gets mode 0600 and its first key.
+    pub fn open(path: &Path, random: &mut impl Random) -> Result<Self, OpenError> {
+        let store = Store::open(path, &LAYOUT, &[])?;
+        store.write(|tx| {
+            tx.overwrite_deleted(true)?;
+            if tx.row("SELECT 1 FROM keys", (), |_| Ok(()))?.is_some() {
+                Ok(())
+            } else {
+                put_keys(tx, &KeyChain::new(signer(random)))
+            }
+        })?;
+        Ok(Self(store))
+    }
+
+    /// Signs with a new key from now on, and destroys the private half of the old one. Returns the new key's name.
+    pub fn rotate_key(
+        &self,
+        revoke: bool,
+        now: Ms,
+        random: &mut impl Random,
+    ) -> Result<String, StoreError> {
+        let kid = self.0.write(|tx| {
+            // A write comes first, so that two commands cannot both replace the same key.
+            tx.execute("UPDATE meta SET value = value", ())?;
+            let mut chain = keys(tx)?;
+            chain.replace(signer(random), revoke, now.0 / 1_000, GRACE_S);
+            put_keys(tx, &chain).map(|()| chain.signer.kid)
+        })?;
+        self.0.checkpoint().map(|()| kid)
+    }
+
+    /// Lists the accounts by email.
+    pub fn accounts(&self) -> Result<Vec<Account>, StoreError> {
+        self.select("ORDER BY email, id", None)
+    }
+
+    /// Deletes an account for good, and tells the directory through the feed.
+    pub fn delete(&self, id: &AccountId, now: Ms) -> Result<(), StoreError> {
+        self.0.write(|tx| {
+            tx.execute("DELETE FROM accounts WHERE id = ?1", [id.as_str()])?;
+            tx.execute(
+                "INSERT OR IGNORE INTO deletions(id, at) VALUES (?1, ?2)",
+                params![id.as_str(), now.as_i64()],
+            )
+        })?;
+        self.0.checkpoint()
+    }
+
+    pub(crate) fn account(&self, id: &str) -> Result<Option<Account>, StoreError> {
+        Ok(self.select("WHERE id = ?1", Some(id))?.pop())
+    }
+
+    /// Records a sign-in. Returns `false` for an account that was deleted.
+    pub(crate) fn sign_in(&self, account: &Account, now: Ms) -> Result<bool, StoreError> {
+        let sql = "INSERT OR REPLACE INTO accounts SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT 1 FROM deletions WHERE id = ?1)";
+        self.0.write(|tx| {
+            Ok(tx.execute(
+                sql,
+                params![account.id.as_str(), account.email, account.name, now.as_i64()],
+            )? > 0)
+        })
+    }
+
+    /// Returns a number that changes when another process writes.
+    pub(crate) fn version(&self) -> Result<Option<i64>, StoreError> {
+        self.0.view().row("PRAGMA data_version", (), |row| row.get(0))
+    }
+
+    pub(crate) fn keys(&self) -> Result<KeyChain, StoreError> {
+        keys(&self.0.view())
+    }
+
+    pub(crate) fn feed(&self) -> Result<Feed, StoreError> {
+        let mut feed = Feed::default();
+        for (id, at) in
+            self.0.view().rows("SELECT id, at FROM deletions ORDER BY number", (), |row| {
+                <(String, i64)>::try_from(row)
+            })?
+        {
+            feed.add("account.deleted", &parsed(&id)?, Ms::from_i64(at));
+        }
+        Ok(feed)
+    }
+
+    fn select(&self, rest: &str, id: Option<&str>) -> Result<Vec<Account>, StoreError> {
+        let (sql, view) = (format!("SELECT id, email, name FROM accounts {rest}"), self.0.view());
+        let read =
+            |row: &messaging_store::Row<'_>| <(String, String, Option<String>)>::try_from(row);
+        let rows = match id {
+            Some(id) => view.rows(&sql, [id], read)?,
+            None => view.rows(&sql, (), read)?,
+        };
+        rows.into_iter()
+            .map(|(id, email, name)| Ok(Account { id: parsed(&id)?, email, name }))
+            .collect()
+    }
+}
+
+fn signer(random: &mut impl Random) -> Signer {
+    let key = SigningKey::from_seed(&random::bytes(random));
+    Signer { kid: fingerprint(key.machine()), key }
+}
+
+fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
+    type Row = (String, String, Option<[u8; 32]>, i64, Option<i64>, Option<i64>);
+    let (mut records, mut signer) = (Vec::new(), None);
+    let rows = view.rows(
+        "SELECT kid, x, seed, nbf, retired_at, revoked_at FROM keys ORDER BY number",
+        (),
+        |row| Row::try_from(row),
+    )?;
+    for (kid, x, seed, nbf, retired_at, revoked_at) in rows {
+        signer = seed.map(|seed| Signer { kid: kid.clone(), key: SigningKey::from_seed(&seed) });
+        let (retired_at, revoked_at) =
+            (retired_at.map(i64::unsigned_abs), revoked_at.map(i64::unsigned_abs));
+        records.push(KeyRecord {
+            kid,
+            x: parsed(&x)?,
+            nbf: nbf.unsigned_abs(),
+            retired_at,
+            revoked_at,
+        });
+    }
+    Ok(KeyChain { signer: signer.ok_or(StoreError::Corrupt)?, records })
+}
+
+fn put_keys(tx: &mut Tx<'_>, chain: &KeyChain) -> Result<(), StoreError> {
+    tx.execute("DELETE FROM keys", ())?;
+    for key in &chain.records {
+        let seed = key.retired_at.is_none().then(|| *chain.signer.key.seed());
+        tx.execute(
+            "INSERT INTO keys(kid, x, seed, nbf, retired_at, revoked_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+            params![key.kid, key.x.as_str(), seed, key.nbf.cast_signed(), key.retired_at.map(u64::cast_signed), key.revoked_at.map(u64::cast_signed)],
+        )?;
+    }
+    Ok(())
+}
+
+fn parsed<T: std::str::FromStr>(text: &str) -> Result<T, StoreError> {
+    text.parse().map_err(|_| StoreError::Corrupt)
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_runtime::entropy::SystemRandom;
+
+    use super::*;
+
+    #[test]
+    fn a_replaced_key_and_a_deleted_account_leave_no_bytes_and_a_server_sees_the_change() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = || Records::open(&folder.path().join("issuer.db"), &mut SystemRandom).unwrap();
+        let (server, account) = (
+            open(),
+            Account { id: "acc_a".parse().unwrap(), email: "gone@example.org".into(), name: None },
+        );
+        assert!(server.sign_in(&account, Ms(1)).unwrap());
+        let (version, old) = (server.version().unwrap(), server.keys().unwrap().signer);
+        let kid = open().rotate_key(true, Ms(9_000), &mut SystemRandom).unwrap();
+        open().delete(&account.id, Ms(9_000)).unwrap();
+
+        assert_ne!(server.version().unwrap(), version);
+        let chain = server.keys().unwrap();
+        assert_eq!(
+            (&chain.signer.kid, chain.records[0].revoked_at, chain.records[1].nbf),
+            (&kid, Some(9), 9)
+        );
+        assert!(!server.sign_in(&account, Ms(10_000)).unwrap());
+        let bytes: Vec<u8> = std::fs::read_dir(folder.path())
+            .unwrap()
+            .flat_map(|file| std::fs::read(file.unwrap().path()).unwrap())
+            .collect();
+        for secret in [&old.key.seed()[..], account.email.as_bytes()] {
+            assert!(!bytes.windows(secret.len()).any(|at| at == secret));
+        }
+    }
+}

@@ -1,0 +1,317 @@
+//! The running issuer: the sign-in page beside the service's routes.
+//! Spec: §15.2, §15.9
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use hyper::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
+use messaging_core::time::{Mono, Now};
+use messaging_egress::{ClientAddress, Network, Trust};
+use messaging_runtime::clock::SystemClock;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::{Level, Logger};
+use messaging_store::StoreError;
+use serde_json::json;
+use tokio::net::TcpListener;
+
+use crate::http::{self, Received, Reply};
+use crate::oidc::{Provider, Refused};
+use crate::service::{AUTHORIZE, EVENTS};
+use crate::visits::{self, Limit, VISIT_MS, Visits};
+use crate::{Answer, Outcome, ProviderSettings, Records, Service, pages};
+
+/// Wrong codes that one account may type in an hour. There are 20^8 codes.
+const GUESSES_PER_HOUR: u64 = 10;
+/// How long the directory's keys are believed, ms. It also limits how often a stranger can have them fetched.
+const CLIENT_KEYS_MS: u64 = 10_000;
+const TOO_MANY: Refused = "there were too many sign-ins from your network; wait a few minutes";
+
+/// What an operator sets.
+pub struct Config {
+    /// The public origin, which is the `iss` of the tokens.
+    pub url: String,
+    /// The `aud` of the tokens.
+    pub resource: String,
+    /// Where the directory publishes the keys with which it reads the deletion feed.
+    pub client_keys: String,
+    /// The provider.
+    pub provider: ProviderSettings,
+    /// The proxies whose `X-Forwarded-For` is believed.
+    pub trusted_proxies: Vec<Network>,
+    /// Sign-ins from one address in an hour.
+    pub sign_ins_per_hour: u64,
+}
+
+/// An issuer that is ready to serve.
+pub struct Issuer {
+    config: Config,
+    trust: Trust,
+    clock: SystemClock,
+    log: Logger,
+    state: Mutex<State>,
+}
+
+struct State {
+    records: Records,
+    /// The version of `records` that `service` has.
+    version: Option<i64>,
+    service: Service,
+    provider: Provider,
+    visits: Visits,
+    codes: Limit<IpAddr>,
+    callbacks: Limit<IpAddr>,
+    guesses: Limit<String>,
+    /// Until when the directory's keys are not fetched again, and whether they came.
+    client_keys: (Mono, bool),
+}
+
+impl Issuer {
+    /// Reads the keys, and discovers the provider.
+    ///
+    /// Errors: the cause, in words.
+    pub async fn start(
+        config: Config,
+        records: Records,
+        log: Logger,
+    ) -> Result<Self, &'static str> {
+        let trust = Trust::default();
+        let provider = Provider::discover(&config.provider, callback(&config), &trust).await?;
+        let state = State {
+            service: Service::new(
+                &config.url,
+                &config.resource,
+                records.keys().map_err(|_| "the database has no readable key")?,
+            ),
+            records,
+            version: None,
+            provider,
+            visits: Visits::new(&mut SystemRandom),
+            codes: Limit::new(config.sign_ins_per_hour),
+            // A person may need a second try, or another account.
+            callbacks: Limit::new(config.sign_ins_per_hour.saturating_mul(3)),
+            guesses: Limit::new(GUESSES_PER_HOUR),
+            client_keys: (Mono(0), false),
+        };
+        Ok(Self { config, trust, clock: SystemClock::start(), log, state: Mutex::new(state) })
+    }
+
+    /// Serves until the future is dropped.
+    pub async fn serve(self, listener: TcpListener) -> Infallible {
+        let issuer = Arc::new(self);
+        http::serve(listener, move |request| Arc::clone(&issuer).answer(request)).await
+    }
+
+    async fn answer(self: Arc<Self>, request: Received) -> Reply {
+        let (ask, now) = (request.ask(), self.clock.now());
+        let from = ClientAddress::behind(
+            request.peer,
+            &request.head.headers,
+            &self.config.trusted_proxies,
+        )
+        .ip();
+        let cookie = request.cookie(self.cookie_name()).unwrap_or_default();
+        let answer = match (ask.post, ask.path) {
+            _ if request.is_forged(&self.config.url) => {
+                pages::refused(403, "the form came from another site")
+            }
+            (false, "/healthz") => Answer::json(200, json!({"ok": true})),
+            (false, "/") => Answer::see("/link"),
+            (false, "/link") => return self.begin(cookie, now.mono),
+            (false, "/callback") => match self.come_back(&request, cookie, from).await {
+                Ok(cookie) => return self.with_cookie(http::reply(&Answer::see("/link")), &cookie),
+                Err(why) => {
+                    self.log.write(Level::Warn, "issuer.refused", &[("reason", why.into())]);
+                    pages::refused(403, why)
+                }
+            },
+            (true, "/link") => self.state().decide(&request, cookie, now, &self.log),
+            // Not 401, which the directory would take for a wrong key.
+            (true, EVENTS) if !self.knows_directory(now.mono).await => {
+                Answer::refusal(503, "temporarily_unavailable")
+            }
+            _ => self.state().serve_program(&request, from, now).unwrap_or_else(|error| {
+                self.log.write(
+                    Level::Error,
+                    "issuer.store_failed",
+                    &[("error", error.name().into())],
+                );
+                Answer::refusal(503, "temporarily_unavailable")
+            }),
+        };
+        http::reply(&answer)
+    }
+
+    /// Asks for the code, or sends a browser that is not signed in to the provider.
+    fn begin(&self, cookie: &str, now: Mono) -> Reply {
+        let state = self.state();
+        if let Some(account) = state.visits.account(cookie, now) {
+            return http::reply(&pages::code(200, &account.email, &state.visits.csrf(cookie), ""));
+        }
+        let cookie = visits::token(&mut SystemRandom);
+        let url = state.provider.authorize_url(state.visits.attempt(&cookie));
+        self.with_cookie(with(http::reply(&Answer::see("/")), LOCATION, &url), &cookie)
+    }
+
+    /// Takes the provider's answer. Returns the cookie of the browser that is now signed in.
+    async fn come_back(
+        &self,
+        request: &Received,
+        cookie: &str,
+        from: IpAddr,
+    ) -> Result<String, Refused> {
+        let (mut query, attempt) = (request.query(), self.state().visits.attempt(cookie));
+        if cookie.is_empty()
+            || !query.get("state").is_some_and(|state| visits::matches(&attempt.state, state))
+        {
+            return Err("it was not started in this browser, or took too long");
+        }
+        let code = query.remove("code").ok_or("the provider did not allow it")?;
+        self.state().callbacks.take(from, self.clock.now().mono).map_err(|_| TOO_MANY)?;
+        // Each time, because the provider may have changed its keys.
+        let provider =
+            Provider::discover(&self.config.provider, callback(&self.config), &self.trust).await?;
+        let account = provider.redeem(code, attempt).await?;
+        let (mut state, now) = (self.state(), self.clock.now());
+        state.provider = provider;
+        if !state
+            .records
+            .sign_in(&account, now.wall)
+            .map_err(|_| "this service cannot write its database")?
+        {
+            return Err("your account was deleted");
+        }
+        Ok(state.visits.begin(account, now.mono, &mut SystemRandom))
+    }
+
+    /// Fetches the directory's keys if that is due. Returns whether they are known.
+    async fn knows_directory(&self, now: Mono) -> bool {
+        {
+            let (until, is_known) = &mut self.state().client_keys;
+            if *until > now {
+                return *is_known;
+            }
+            *until = now.plus(CLIENT_KEYS_MS);
+        }
+        let keys = http::key_set(&self.config.client_keys, &self.trust).await;
+        let mut state = self.state();
+        state.client_keys.1 = keys.is_some_and(|keys| state.service.clients.trust(&keys));
+        if !state.client_keys.1 {
+            self.log.write(Level::Warn, "issuer.relay_unreachable", &[]);
+        }
+        state.client_keys.1
+    }
+
+    /// The prefix keeps a sibling domain from setting the cookie, and needs HTTPS.
+    fn cookie_name(&self) -> &'static str {
+        if self.config.url.starts_with("https:") { "__Host-messaging" } else { "messaging" }
+    }
+
+    fn with_cookie(&self, reply: Reply, value: &str) -> Reply {
+        let (name, seconds) = (self.cookie_name(), VISIT_MS / 1_000);
+        let secure = if name.starts_with("__Host-") { "; Secure" } else { "" };
+        with(
+            reply,
+            SET_COOKIE,
+            &format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Lax{secure}"),
+        )
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Takes a typed code, and then the decision about it.
+    fn decide(&mut self, request: &Received, cookie: &str, now: Now, log: &Logger) -> Answer {
+        let (ask, csrf) = (request.ask(), self.visits.csrf(cookie));
+        let Some(account) = self
+            .visits
+            .account(cookie, now.mono)
+            .filter(|_| visits::matches(&csrf, ask.field("csrf")))
+            .cloned()
+        else {
+            return pages::refused(403, "this page has expired");
+        };
+        let (id, code) = (account.id.to_string(), ask.field("user_code"));
+        if self.guesses.is_used_up(&id, now.mono) {
+            return pages::code(
+                429,
+                &account.email,
+                &csrf,
+                "Too many wrong codes. Wait ten minutes, then try again.",
+            );
+        }
+        let Some(one) = self.service.sign_ins.find(code, now.wall) else {
+            let _ = self.guesses.take(id, now.mono);
+            return pages::code(
+                400,
+                &account.email,
+                &csrf,
+                "This code is wrong or has expired. Check it, or run messaging login again.",
+            );
+        };
+        let is_approved = match ask.field("decision") {
+            "" => return pages::confirm(&account.email, &csrf, one),
+            decision => decision == "approve",
+        };
+        let fields = [
+            ("account", id.as_str().into()),
+            ("device", one.device.as_str().into()),
+            ("approved", is_approved.into()),
+        ];
+        log.write(Level::Info, "issuer.decided", &fields);
+        self.service.sign_ins.decide(code, is_approved.then_some(&id), now.wall);
+        self.visits.end(cookie);
+        pages::decided(is_approved)
+    }
+
+    fn serve_program(
+        &mut self,
+        request: &Received,
+        from: IpAddr,
+        now: Now,
+    ) -> Result<Answer, StoreError> {
+        let (ask, version) = (request.ask(), self.records.version()?);
+        if version != self.version {
+            (self.service.keys, self.service.feed, self.version) =
+                (self.records.keys()?, self.records.feed()?, version);
+        }
+        if ask.path == AUTHORIZE
+            && let Err(wait_ms) = self.codes.take(from, now.mono)
+        {
+            return Ok(Answer {
+                retry_after_s: Some(wait_ms.div_ceil(1_000)),
+                ..Answer::refusal(429, "slow_down")
+            });
+        }
+        Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
+            Outcome::Answer(answer) => answer,
+            Outcome::Approved(id, device) => {
+                Service::collected(self.records.account(&id)?.map(|account| {
+                    let claims = self.service.claims(
+                        &account.id,
+                        (&account.email, account.name.as_deref()),
+                        &device,
+                        now.wall,
+                        &mut SystemRandom,
+                    );
+                    self.service.keys.signer().sign(&claims)
+                }))
+            }
+            Outcome::Unknown => Answer::refusal(404, "not_found"),
+        })
+    }
+}
+
+fn callback(config: &Config) -> String {
+    format!("{}/callback", config.url)
+}
+
+fn with(mut reply: Reply, name: HeaderName, value: &str) -> Reply {
+    if let Ok(value) = HeaderValue::from_str(value) {
+        reply.headers_mut().insert(name, value);
+    }
+    reply
+}

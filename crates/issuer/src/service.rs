@@ -1,0 +1,174 @@
+//! The routes that daemons and directories use: metadata, keys, device sign-in and the deletion feed.
+//! Spec: §15.2, §15.9, §15.10
+
+use messaging_core::ids::{AccountId, MachineId};
+use messaging_core::limits::JELLY_TOKEN_LIFE_S;
+use messaging_core::random::{self, Random};
+use messaging_core::time::Ms;
+use serde_json::{Value, json};
+
+use crate::sign_in::{LIFE_S, Poll};
+use crate::{Answer, Ask, Clients, Feed, KeyChain, SignIns};
+
+/// The name of the resource: the client of a sign-in, and the reader of the feed.
+pub const CLIENT: &str = "messaging";
+pub(crate) const AUTHORIZE: &str = "/device/authorize";
+pub(crate) const EVENTS: &str = "/account-events";
+
+/// An account service without its accounts.
+#[derive(Debug)]
+pub struct Service {
+    /// The `iss` of its tokens: an origin without a slash at its end.
+    pub issuer: String,
+    /// The `aud` of its tokens.
+    pub resource: String,
+    /// See [`CLIENT`].
+    pub client: String,
+    /// How often a device that signs in may ask, seconds.
+    pub poll_interval_s: u64,
+    /// Events on one page of the feed.
+    pub events_per_page: usize,
+    /// Its keys.
+    pub keys: KeyChain,
+    /// Who may read the feed.
+    pub clients: Clients,
+    /// The sign-ins that wait.
+    pub sign_ins: SignIns,
+    /// What happened to accounts.
+    pub feed: Feed,
+}
+
+/// What a request comes to.
+#[derive(Debug)]
+pub enum Outcome {
+    /// This answer.
+    Answer(Answer),
+    /// An account approved this device. Answer with [`Service::collected`].
+    Approved(String, MachineId),
+    /// The route is none of these.
+    Unknown,
+}
+
+impl Service {
+    /// A service with the usual settings.
+    #[must_use]
+    pub fn new(issuer: &str, resource: &str, keys: KeyChain) -> Self {
+        let (clients, sign_ins, feed) = Default::default();
+        let (issuer, resource, client) =
+            (issuer.to_owned(), resource.to_owned(), CLIENT.to_owned());
+        Self {
+            issuer,
+            resource,
+            client,
+            poll_interval_s: 2,
+            events_per_page: 100,
+            keys,
+            clients,
+            sign_ins,
+            feed,
+        }
+    }
+
+    /// Answers a program's request.
+    pub fn answer(&mut self, ask: &Ask<'_>, now: Ms, random: &mut impl Random) -> Outcome {
+        Outcome::Answer(match (ask.post, ask.path) {
+            (false, "/.well-known/jwks.json") => Answer::json(200, self.keys.key_set()),
+            (false, "/.well-known/jwks-history.json") => Answer::json(200, self.keys.history()),
+            (false, "/.well-known/oauth-authorization-server") => {
+                Answer::json(200, self.metadata())
+            }
+            (true, AUTHORIZE) => self.authorize(ask, now, random),
+            (true, "/device/token") => return self.collect(ask, now),
+            (true, EVENTS) => self.events(ask, now),
+            _ => return Outcome::Unknown,
+        })
+    }
+
+    /// Returns the claims of a token for a browser sign-in.
+    pub fn claims(
+        &self,
+        account: &AccountId,
+        (email, name): (&str, Option<&str>),
+        device: &MachineId,
+        at: Ms,
+        random: &mut impl Random,
+    ) -> Value {
+        let iat = at.0 / 1_000;
+        let mut claims = json!({
+            "iss": self.issuer, "aud": self.resource, "sub": account, "email": email, "email_verified": true, "src": "device",
+            "iat": iat, "exp": iat.saturating_add(JELLY_TOKEN_LIFE_S), "jti": messaging_core::b64::encode(&random::bytes::<16>(random)),
+            "cnf": {"jwk": {"kty": "OKP", "crv": "Ed25519", "x": device}},
+        });
+        if let Some(name) = name {
+            claims["name"] = json!(name);
+        }
+        claims
+    }
+
+    /// Answers an approved device: with its token, or with a refusal if the account is gone.
+    #[must_use]
+    pub fn collected(token: Option<String>) -> Answer {
+        match token {
+            Some(token) => Answer::json(
+                200,
+                json!({"access_token": token, "token_type": "Bearer", "expires_in": JELLY_TOKEN_LIFE_S}),
+            ),
+            None => Answer::refusal(400, "access_denied"),
+        }
+    }
+
+    fn metadata(&self) -> Value {
+        let Self { issuer, resource, client, .. } = self;
+        json!({
+            "issuer": issuer,
+            "jelly_account_events": format!("{issuer}{EVENTS}"),
+            "jelly_resources": [{"name": client, "resource": resource, "url": resource}],
+            "jelly_resource_device_authorization_endpoint": format!("{issuer}{AUTHORIZE}"),
+            "jelly_resource_device_token_endpoint": format!("{issuer}/device/token"),
+        })
+    }
+
+    fn authorize(&mut self, ask: &Ask<'_>, now: Ms, random: &mut impl Random) -> Answer {
+        if ask.field("client_id") != self.client {
+            return Answer::refusal(400, "invalid_client");
+        }
+        let about = (ask.field("cnf_jwk"), ask.field("device_label"), ask.field("device_kind"));
+        let interval = self.poll_interval_s;
+        match self.sign_ins.begin(about, interval.saturating_mul(1_000), now, random) {
+            Ok(one) => Answer::json(
+                200,
+                json!({
+                    "device_code": one.device_code, "user_code": one.user_code,
+                    "verification_uri": format!("{}/link", self.issuer),
+                    "expires_in": LIFE_S, "interval": interval,
+                }),
+            ),
+            Err((error, None)) => Answer::refusal(400, error),
+            Err((error, Some(detail))) => {
+                Answer::json(400, json!({"error": error, "detail": detail}))
+            }
+        }
+    }
+
+    fn collect(&mut self, ask: &Ask<'_>, now: Ms) -> Outcome {
+        let error = if ask.field("grant_type") != "urn:ietf:params:oauth:grant-type:device_code" {
+            "unsupported_grant_type"
+        } else if ask.field("client_id") != self.client {
+            "invalid_client"
+        } else {
+            match self.sign_ins.poll(ask.field("device_code"), now) {
+                Poll::Refused(error) => error,
+                Poll::Approved(account, device) => return Outcome::Approved(account, device),
+            }
+        };
+        Outcome::Answer(Answer::refusal(400, error))
+    }
+
+    fn events(&mut self, ask: &Ask<'_>, now: Ms) -> Answer {
+        let assertion = (ask.field("client_assertion_type"), ask.field("client_assertion"));
+        if !self.clients.admits(assertion, (&self.issuer, &self.client), now) {
+            return Answer::refusal(401, "invalid_client");
+        }
+        self.feed.page(ask.field("cursor"), &self.issuer, self.events_per_page)
+    }
+}

@@ -1,0 +1,131 @@
+//! Browsers: what ties a request to one, who has signed in there, and how often anybody may try.
+
+use std::collections::{BTreeMap, HashMap};
+
+use messaging_core::bucket::TokenBucket;
+use messaging_core::random::{self, Random};
+use messaging_core::time::Mono;
+use messaging_core::{b64, jcs};
+use serde_json::json;
+
+use crate::Account;
+use crate::oidc::Attempt;
+
+/// How long a sign-in at the provider lasts here, ms. It ends earlier with its one decision.
+pub(crate) const VISIT_MS: u64 = 600_000;
+const HOUR_MS: u64 = 3_600_000;
+/// The most keys of one [`Limit`].
+const MOST_KEYS: usize = 100_000;
+
+/// A browser is known by a random cookie. Everything else is derived from that, so a stranger's visit costs no memory.
+pub(crate) struct Visits {
+    secret: String,
+    signed_in: HashMap<String, (Account, Mono)>,
+}
+
+impl Visits {
+    pub(crate) fn new(random: &mut impl Random) -> Self {
+        Self { secret: token(random), signed_in: HashMap::new() }
+    }
+
+    pub(crate) fn attempt(&self, cookie: &str) -> Attempt {
+        let [state, nonce, verifier] =
+            ["state", "nonce", "verifier"].map(|purpose| digest(&[&self.secret, purpose, cookie]));
+        Attempt { state, nonce, verifier }
+    }
+
+    /// Returns the value that this browser's forms have to carry.
+    pub(crate) fn csrf(&self, cookie: &str) -> String {
+        digest(&[&self.secret, "csrf", cookie])
+    }
+
+    /// Returns a new cookie, so that nobody who knew the old one is signed in.
+    pub(crate) fn begin(
+        &mut self,
+        account: Account,
+        now: Mono,
+        random: &mut impl Random,
+    ) -> String {
+        self.signed_in.retain(|_, (other, ends)| *ends > now && other.id != account.id);
+        let cookie = token(random);
+        self.signed_in.insert(cookie.clone(), (account, now.plus(VISIT_MS)));
+        cookie
+    }
+
+    pub(crate) fn account(&self, cookie: &str, now: Mono) -> Option<&Account> {
+        self.signed_in.get(cookie).filter(|(_, ends)| *ends > now).map(|(account, _)| account)
+    }
+
+    pub(crate) fn end(&mut self, cookie: &str) {
+        self.signed_in.remove(cookie);
+    }
+}
+
+/// So many an hour for each key.
+pub(crate) struct Limit<K> {
+    per_hour: u64,
+    buckets: BTreeMap<K, TokenBucket>,
+    sweep_at: Mono,
+}
+
+impl<K: Ord> Limit<K> {
+    pub(crate) fn new(per_hour: u64) -> Self {
+        Self { per_hour, buckets: BTreeMap::new(), sweep_at: Mono(0) }
+    }
+
+    pub(crate) fn is_used_up(&self, key: &K, now: Mono) -> bool {
+        self.buckets.get(key).is_some_and(|bucket| bucket.wait_for(1, now) > 0)
+    }
+
+    /// Spends one. Errors: the ms until there is one.
+    pub(crate) fn take(&mut self, key: K, now: Mono) -> Result<(), u64> {
+        if self.sweep_at <= now {
+            self.buckets.retain(|_, bucket| !bucket.is_full(now));
+            self.sweep_at = now.plus(60_000);
+        }
+        if self.buckets.len() >= MOST_KEYS && !self.buckets.contains_key(&key) {
+            return Err(60_000);
+        }
+        self.buckets
+            .entry(key)
+            .or_insert_with(|| TokenBucket::new(self.per_hour, HOUR_MS, now))
+            .take(1, now)
+    }
+}
+
+pub(crate) fn token(random: &mut impl Random) -> String {
+    b64::encode(&random::bytes::<32>(random))
+}
+
+/// Hashes a list of texts without ambiguity.
+pub(crate) fn digest(parts: &[&str]) -> String {
+    // Texts always have a canonical form.
+    b64::encode(&jcs::canonical(&json!(parts)).map(|text| text.digest()).unwrap_or_default())
+}
+
+/// Compares in a time that says nothing about `secret`.
+pub(crate) fn matches(secret: &str, given: &str) -> bool {
+    digest(&[secret]) == digest(&[given])
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_runtime::entropy::SystemRandom;
+
+    use super::*;
+
+    #[test]
+    fn a_visit_ends_with_its_time_or_the_accounts_next_one() {
+        let (mut visits, ann) = (
+            Visits::new(&mut SystemRandom),
+            Account { id: "acc_a".parse().unwrap(), email: "a@b".into(), name: None },
+        );
+        let cookies = [0, 1].map(|at| visits.begin(ann.clone(), Mono(at), &mut SystemRandom));
+        assert_eq!(visits.account(&cookies[0], Mono(2)), None);
+        assert_eq!(
+            [VISIT_MS, VISIT_MS + 1].map(|at| visits.account(&cookies[1], Mono(at))),
+            [Some(&ann), None]
+        );
+        assert_ne!(visits.csrf(&cookies[0]), visits.csrf(&cookies[1]));
+    }
+}

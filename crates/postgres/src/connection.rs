@@ -1,0 +1,136 @@
+//! One connection, with blocking calls. Several statements share a round trip.
+
+use std::cell::Cell;
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::TryStreamExt as _;
+use futures_util::future::{maybe_done, poll_immediate};
+use messaging_store::types::Value;
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+use tokio_postgres::types::ToSql;
+use tokio_postgres::{Client, Statement};
+
+use crate::value::Datum;
+use crate::{Database, Error};
+
+/// How long the server may take to answer.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
+
+pub(crate) type Rows = Vec<Vec<Value>>;
+pub(crate) type Params = Vec<Box<dyn ToSql + Sync>>;
+
+pub(crate) struct Connection {
+    client: Client,
+    /// Runs only during a call, on the caller's thread. `None` only while it is dropped.
+    runtime: Option<Runtime>,
+    pub(crate) patience: Cell<Duration>,
+    is_lost: Cell<bool>,
+}
+
+impl Connection {
+    pub(crate) fn open(database: &Database) -> Result<Self, Error> {
+        let (config, tls) = (database.config()?, database.tls.connector()?);
+        let runtime =
+            Builder::new_current_thread().enable_all().build().map_err(|_| Error::Unreachable)?;
+        let opened = runtime.block_on(async { timeout(PATIENCE, config.connect(tls)).await });
+        let (client, connection) = opened.map_err(|_| Error::Unreachable)??;
+        runtime.spawn(connection);
+        Ok(Self {
+            client,
+            runtime: Some(runtime),
+            patience: Cell::new(PATIENCE),
+            is_lost: Cell::new(false),
+        })
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.is_lost.get() || self.client.is_closed()
+    }
+
+    /// Makes every later call fail.
+    pub(crate) fn lose(&self) {
+        self.is_lost.set(true);
+    }
+
+    /// Runs statements that have no parameters.
+    pub(crate) fn script(&self, sql: &str) -> Result<(), Error> {
+        self.wait(self.client.batch_execute(sql))
+    }
+
+    pub(crate) fn prepare(&self, sql: &str) -> Result<Statement, Error> {
+        self.wait(self.client.prepare(&sql.replace('?', "$")))
+    }
+
+    /// Runs a statement that is not needed again.
+    pub(crate) fn once(&self, sql: &str, params: Vec<Value>) -> Result<Rows, Error> {
+        Ok(self.pipeline(&[(self.prepare(sql)?, scalars(params))])?.0)
+    }
+
+    /// Runs statements in order, in one round trip. Returns the rows of the last, and how many it changed.
+    pub(crate) fn pipeline(&self, steps: &[(Statement, Params)]) -> Result<(Rows, u64), Error> {
+        self.wait(async {
+            let mut answers: Vec<_> = steps
+                .iter()
+                .map(|(statement, params)| Box::pin(maybe_done(self.ask(statement, params))))
+                .collect();
+            // The first poll sends a statement.
+            for answer in &mut answers {
+                poll_immediate(answer).await;
+            }
+            let mut last = Ok((Vec::new(), 0));
+            for mut answer in answers {
+                answer.as_mut().await;
+                last = last.and_then(|before| answer.as_mut().take_output().unwrap_or(Ok(before)));
+            }
+            last
+        })
+    }
+
+    async fn ask(
+        &self,
+        statement: &Statement,
+        params: &Params,
+    ) -> Result<(Rows, u64), tokio_postgres::Error> {
+        let params = params.iter().map(|param| &**param as &dyn ToSql);
+        let (mut stream, mut rows) =
+            (pin!(self.client.query_raw(statement, params).await?), Vec::new());
+        while let Some(row) = stream.try_next().await? {
+            rows.push(
+                (0..row.len())
+                    .map(|at| row.try_get(at).map(|Datum(value)| value))
+                    .collect::<Result<_, _>>()?,
+            );
+        }
+        Ok((rows, stream.rows_affected().unwrap_or(0)))
+    }
+
+    /// A late statement is never cancelled: a commit that waits for a standby would then report success.
+    fn wait<T>(
+        &self,
+        work: impl Future<Output = Result<T, tokio_postgres::Error>>,
+    ) -> Result<T, Error> {
+        let runtime =
+            self.runtime.as_ref().filter(|_| !self.is_lost()).ok_or(Error::Unreachable)?;
+        let done = runtime.block_on(async { timeout(self.patience.get(), work).await });
+        let done = done.map_err(|_| Error::Unreachable).and_then(|done| Ok(done?));
+        if matches!(done, Err(error) if !matches!(error, Error::Statement(_) | Error::Denied)) {
+            self.lose();
+        }
+        done
+    }
+}
+
+impl Drop for Connection {
+    fn drop(&mut self) {
+        // Closes the socket. A plain drop would panic in async code.
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+pub(crate) fn scalars(values: Vec<Value>) -> Params {
+    values.into_iter().map(|value| Box::new(Datum(value)) as _).collect()
+}

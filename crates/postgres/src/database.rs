@@ -1,0 +1,185 @@
+//! Where a shard is: the URL, the shard's name and the password.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+use std::time::Duration;
+
+use messaging_core::input;
+use percent_encoding::percent_decode_str;
+use tokio_postgres::Config;
+use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+
+use crate::Error;
+use crate::tls::{Check, Tls};
+
+/// One shard of a PostgreSQL database. `Debug` shows nothing of the URL.
+#[derive(Clone)]
+pub struct Database {
+    config: Config,
+    pub(crate) tls: Tls,
+    shard: Shard,
+    password_file: Option<PathBuf>,
+}
+
+/// The name of a shard. It is safe in SQL and in paths.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Shard(String);
+
+impl Database {
+    /// What is shown in place of a URL. A password that was not percent-encoded could be in any part of it.
+    pub const REDACTED: &str = "postgres://…";
+
+    /// Whether the text is meant as a PostgreSQL URL.
+    #[must_use]
+    pub fn is_url(text: &str) -> bool {
+        input::value(text).split_once("://").is_some_and(|(scheme, _)| {
+            ["postgres", "postgresql"].contains(&&*scheme.to_lowercase())
+        })
+    }
+
+    /// Reads a URL as libpq writes it.
+    ///
+    /// Errors: the rule that it breaks.
+    pub fn new(
+        url: &str,
+        shard: Shard,
+        password_file: Option<PathBuf>,
+    ) -> Result<Self, &'static str> {
+        const RULE: &str = "give postgres://USER@HOST[:PORT]/DATABASE, with known parameters only and special characters percent-encoded";
+        let (_, rest) = input::value(url).split_once("://").ok_or(RULE)?;
+        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+        // The library knows neither the verifying modes nor `sslrootcert`.
+        let (mut mode, mut roots, mut others) = ("prefer", None, Vec::new());
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            match pair.split_once('=') {
+                Some(("sslmode", value)) => mode = value,
+                Some(("sslrootcert", path)) => {
+                    roots = Some(percent_decode_str(path).decode_utf8().map_err(|_| RULE)?)
+                }
+                _ => others.push(pair),
+            }
+        }
+        let (mode, check) = match (mode, roots.as_deref()) {
+            ("disable", _) => (SslMode::Disable, Check::Nothing),
+            ("verify-full", _) | (_, Some("system")) => (SslMode::Require, Check::Name),
+            ("allow" | "prefer", _) => (SslMode::Prefer, Check::Nothing),
+            ("require", None) => (SslMode::Require, Check::Nothing),
+            ("require" | "verify-ca", Some(_)) => (SslMode::Require, Check::Issuer),
+            ("verify-ca", None) => return Err("sslmode=verify-ca needs sslrootcert=FILE"),
+            _ => return Err("sslmode is disable, prefer, require, verify-ca or verify-full"),
+        };
+        let mut config: Config =
+            format!("postgres://{place}?{}", others.join("&")).parse().map_err(|_| RULE)?;
+        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+            return Err(RULE);
+        }
+        if config.get_connect_timeout().is_none() {
+            config.connect_timeout(Duration::from_secs(2));
+        }
+        config.ssl_mode(mode).target_session_attrs(TargetSessionAttrs::ReadWrite);
+        let roots = roots.filter(|roots| roots != "system").map(|path| PathBuf::from(&*path));
+        Ok(Self { config, tls: Tls { check, roots }, shard, password_file })
+    }
+
+    /// The shard.
+    #[must_use]
+    pub fn shard(&self) -> &Shard {
+        &self.shard
+    }
+
+    /// Returns the settings for one connection. The password is read each time, so it can change while a relay runs.
+    pub(crate) fn config(&self) -> Result<Config, Error> {
+        let mut config = self.config.clone();
+        if let Some(path) = &self.password_file {
+            let bytes = std::fs::read(path).map_err(|_| Error::PasswordFile)?;
+            config.password(input::text(&bytes).map_err(|_| Error::PasswordFile)?.trim());
+        } else if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
+            config.password(password.trim_end_matches(['\r', '\n']));
+        }
+        Ok(config)
+    }
+}
+
+impl fmt::Debug for Database {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Database").field("shard", &self.shard).finish_non_exhaustive()
+    }
+}
+
+impl Shard {
+    /// The name.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
+impl Default for Shard {
+    fn default() -> Self {
+        Self("default".to_owned())
+    }
+}
+
+impl FromStr for Shard {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let name = input::value(text).to_ascii_lowercase();
+        let is_plain =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
+        if is_plain && (1..=40).contains(&name.len()) {
+            Ok(Self(name))
+        } else {
+            Err("give 1 to 40 letters, digits, `-` or `_`")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(url: &str) -> Result<Database, &'static str> {
+        Database::new(url, Shard::default(), None)
+    }
+
+    #[test]
+    fn sslmode_means_what_it_means_to_libpq() {
+        for (query, mode, check) in [
+            ("", SslMode::Prefer, Check::Nothing),
+            ("?sslmode=disable", SslMode::Disable, Check::Nothing),
+            ("?sslmode=require&connect_timeout=9", SslMode::Require, Check::Nothing),
+            ("?sslmode=require&sslrootcert=ca.pem", SslMode::Require, Check::Issuer),
+            ("?sslrootcert=ca.pem&sslmode=verify-ca", SslMode::Require, Check::Issuer),
+            ("?sslmode=verify-full", SslMode::Require, Check::Name),
+            ("?sslrootcert=system", SslMode::Require, Check::Name),
+        ] {
+            let database = read(&format!(" PostgreSQL://u@a:1,b:2/db{query}\r")).unwrap();
+            assert_eq!(
+                (database.config.get_ssl_mode(), database.tls.check),
+                (mode, check),
+                "{query}"
+            );
+        }
+    }
+
+    #[test]
+    fn no_error_and_no_debug_text_has_the_password() {
+        for url in [
+            "postgres://u:hunter2@h/db",
+            "postgres://u:a@hunter2@h/db",
+            "postgres://u:hunter2@h:x/db",
+            "postgres://h?sslmode=hunter2",
+        ] {
+            assert!(!format!("{:?}", read(url)).contains("hunter2"), "{url}");
+        }
+    }
+
+    #[test]
+    fn a_shard_name_cannot_leave_its_quotes_or_its_folder() {
+        for name in ["", "a\"b", "a'b", "../a", "a b", &"a".repeat(41)] {
+            assert!(name.parse::<Shard>().is_err(), "{name}");
+        }
+    }
+}

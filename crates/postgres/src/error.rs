@@ -1,0 +1,144 @@
+//! Why a database cannot be used. No error holds text from the URL or from the server.
+
+use std::error::Error as _;
+use std::fmt;
+
+use messaging_store::StoreError;
+
+/// Why there is no session, or why a statement failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Error {
+    /// Another relay holds the lease.
+    Held,
+    /// No writable server answers in time.
+    Unreachable,
+    /// TLS is not available, or the server's certificate is refused.
+    Tls,
+    /// The password file cannot be read.
+    PasswordFile,
+    /// The server refuses the user or the password.
+    Login,
+    /// The server has no such database.
+    NoDatabase,
+    /// The database has no such shard.
+    NoShard,
+    /// The user lacks a privilege.
+    Denied,
+    /// The database's encoding is not UTF8.
+    Encoding,
+    /// A statement failed.
+    Statement(StoreError),
+}
+
+impl Error {
+    /// Returns the word for logs, the cause, and the next step.
+    const fn words(self) -> [&'static str; 3] {
+        match self {
+            Self::Held => {
+                ["in_use", "another relay holds the lease", "stop every relay of this shard"]
+            }
+            Self::Unreachable => [
+                "unreachable",
+                "no writable PostgreSQL server answers",
+                "check the host and port, and that the server runs",
+            ],
+            Self::Tls => [
+                "tls",
+                "TLS with PostgreSQL failed",
+                "check sslmode, sslrootcert and the server's certificate",
+            ],
+            Self::PasswordFile => {
+                ["password_file", "the password file cannot be read", "check --db-password-file"]
+            }
+            Self::Login => [
+                "login",
+                "PostgreSQL refuses the user or the password",
+                "check the user, --db-password-file or PGPASSWORD, and pg_hba.conf",
+            ],
+            Self::NoDatabase => {
+                ["no_database", "PostgreSQL has no such database", "create it with `createdb`"]
+            }
+            Self::NoShard => ["no_shard", "the database has no such shard", "check --shard"],
+            Self::Denied => [
+                "denied",
+                "the PostgreSQL user lacks a privilege",
+                "make that user the owner of the database",
+            ],
+            Self::Encoding => [
+                "encoding",
+                "the database's encoding is not UTF8",
+                "create it with `createdb --encoding UTF8`",
+            ],
+            Self::Statement(error) => [
+                error.name(),
+                "PostgreSQL refused a statement",
+                "read the server's log, and check its disk",
+            ],
+        }
+    }
+
+    /// The word that logs show.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.words()[0]
+    }
+
+    /// What an operator can do next.
+    #[must_use]
+    pub const fn next(self) -> &'static str {
+        self.words()[2]
+    }
+
+    /// Whether it may pass without a change of the settings.
+    #[must_use]
+    pub const fn is_temporary(self) -> bool {
+        matches!(self, Self::Held | Self::Unreachable | Self::Statement(_))
+    }
+}
+
+impl fmt::Display for Error {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.words()[1])
+    }
+}
+
+impl std::error::Error for Error {}
+
+impl From<tokio_postgres::Error> for Error {
+    fn from(error: tokio_postgres::Error) -> Self {
+        let Some(code) = error.code().map(|state| state.code()) else {
+            // The library shows the kind of its own errors only as text.
+            let (kind, io) = (
+                error.to_string(),
+                error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>()),
+            );
+            let is_reset = io.is_some_and(|io| io.kind() != std::io::ErrorKind::InvalidData);
+            return match () {
+                () if kind.contains("TLS") && !is_reset => Self::Tls,
+                () if kind.contains("authentication") || kind.contains("configuration") => {
+                    Self::Login
+                }
+                () if kind.contains("serializing") => Self::Statement(StoreError::Corrupt),
+                () => Self::Unreachable,
+            };
+        };
+        match (code.get(..2).unwrap_or(code), code) {
+            ("08" | "57", _) | (_, "53300") => Self::Unreachable,
+            ("28", _) => Self::Login,
+            ("3D", _) => Self::NoDatabase,
+            (_, "42501") => Self::Denied,
+            ("53" | "54", _) => Self::Statement(StoreError::Full),
+            ("23", _) => Self::Statement(StoreError::Constraint),
+            ("40" | "55", _) => Self::Statement(StoreError::Busy),
+            ("58", _) | (_, "25006") => Self::Statement(StoreError::Io),
+            ("XX", _) => Self::Statement(StoreError::Corrupt),
+            _ => Self::Statement(StoreError::Other),
+        }
+    }
+}
+
+impl From<Error> for StoreError {
+    fn from(error: Error) -> Self {
+        if let Error::Statement(error) = error { error } else { Self::Io }
+    }
+}

@@ -1,0 +1,166 @@
+//! Takes a shard's lease, and creates its tables.
+//!
+//! The server frees the lock when its session ends. A holder that is frozen or cut off keeps its session, so whoever wants the
+//! lease ends a session that has been silent for too long. Only the server's clock is used.
+
+use std::time::Duration;
+
+use messaging_store::types::Value;
+use messaging_store::{Layout, Step};
+
+use crate::connection::Connection;
+use crate::{Database, Error, Session, sql};
+
+/// How often a holder has to [renew](messaging_store::Remote::renew) its lease.
+pub const RENEW: Duration = Duration::from_secs(1);
+/// How long a statement may take while the holder loads its state, which reads whole tables.
+const LOADING: Duration = Duration::from_secs(120);
+
+/// Tells others that this session renews its lease from now on.
+pub(crate) const SERVING: &str = "SET application_name = 'messaging-relay'";
+/// Part of every commit. It fails if the lease has passed on, which the lock alone would miss behind a connection pooler.
+pub(crate) const FENCE: &str =
+    "UPDATE lease SET renewed_at = now(), term = CASE WHEN term = ?1 THEN term END";
+
+/// Every statement has an index, but a plan made for an empty queue would ignore it. A commit must wait for the disk.
+const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET client_min_messages = error;
+    SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off; SET plan_cache_mode = force_generic_plan;
+    SET statement_timeout = 0;
+    SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') IN ('off', 'local')";
+/// The key of a shard's lock: 64 bits of the hash of its schema's name.
+const KEY: &str =
+    "('x' || left(encode(sha256(convert_to(?1, 'UTF8')), 'hex'), 16))::bit(64)::bigint";
+
+/// A layout, and the records that a new store gets beside its own.
+type New<'a> = (&'a Layout, &'a [(&'a str, &'a str)]);
+
+impl Database {
+    /// Takes the lease, without waiting for it. With `create`, a missing shard is created, and an older one grows.
+    pub fn lease(&self, create: Option<New<'_>>) -> Result<Session, Error> {
+        self.lease_within(0, create)
+    }
+
+    /// As [`lease`](Self::lease), but waits up to `seconds` for the holder to go.
+    pub fn lease_within(&self, seconds: u32, create: Option<New<'_>>) -> Result<Session, Error> {
+        let connection = self.connect()?;
+        let mut waits = 0..seconds * 4;
+        while !self.try_lock(&connection)? {
+            waits.next().ok_or(Error::Held)?;
+            std::thread::sleep(Duration::from_millis(250));
+        }
+        match (tables(&connection)?.is_empty(), create) {
+            (true, None) => return Err(Error::NoShard),
+            (true, Some(new)) => self.create(&connection, new)?,
+            (false, _) => {}
+        }
+        if let Some((layout, _)) = create {
+            grow(&connection, layout)?;
+        }
+        // A commit, so a synchronous standby has everything that this session will read.
+        let term = connection.once(
+            "UPDATE lease SET term = term + 1, renewed_at = now() RETURNING term",
+            Vec::new(),
+        )?;
+        connection.patience.set(LOADING);
+        let tables = tables(&connection)?;
+        Ok(Session::new(connection, term.concat(), tables))
+    }
+
+    /// Opens a session that takes no lease, and reads the shard as it is at this moment.
+    pub fn snapshot(&self) -> Result<Session, Error> {
+        let connection = self.connect()?;
+        connection.script("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
+        connection.patience.set(LOADING);
+        let tables = tables(&connection)?;
+        if tables.is_empty() {
+            Err(Error::NoShard)
+        } else {
+            Ok(Session::new(connection, Vec::new(), tables))
+        }
+    }
+
+    fn schema(&self) -> String {
+        format!("messaging_{}", self.shard().as_str())
+    }
+
+    fn connect(&self) -> Result<Connection, Error> {
+        let connection = Connection::open(self)?;
+        connection.script(&format!("{SETTINGS}; SET search_path = \"{}\"", self.schema()))?;
+        let is_utf8 = connection.once(
+            "SELECT 1 WHERE current_setting('server_encoding') IN ('UTF8', 'SQL_ASCII')",
+            Vec::new(),
+        )?;
+        if is_utf8.is_empty() { Err(Error::Encoding) } else { Ok(connection) }
+    }
+
+    fn try_lock(&self, connection: &Connection) -> Result<bool, Error> {
+        let name = || vec![Value::from(self.schema())];
+        if connection.once(&format!("SELECT pg_try_advisory_lock({KEY})"), name())?
+            == [[Value::Integer(1)]]
+        {
+            return Ok(true);
+        }
+        let evict = format!(
+            "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
+             WHERE locktype = 'advisory' AND granted AND datname = current_database() AND objsubid = 1
+             AND (classid::bigint << 32 | objid::bigint) = {KEY} AND wait_event_type = 'Client'
+             AND clock_timestamp() - state_change > CASE application_name WHEN 'messaging-relay' THEN interval '5 s' ELSE interval '60 s' END"
+        );
+        connection.once(&evict, name()).map(|_| false)
+    }
+
+    fn create(&self, connection: &Connection, (layout, records): New<'_>) -> Result<(), Error> {
+        connection.script(&format!(
+            "BEGIN; CREATE SCHEMA IF NOT EXISTS \"{}\"; {}
+             CREATE TABLE lease(term BIGINT NOT NULL, renewed_at TIMESTAMPTZ NOT NULL, schema BIGINT NOT NULL);
+             INSERT INTO lease VALUES (0, now(), 1)",
+            self.schema(),
+            sql::schema(layout.baseline),
+        ))?;
+        // Keeps an envelope of ordinary size in its row, and spares the attempt to compress it.
+        let inline =
+            |table: &String| format!("ALTER TABLE {table} SET (toast_tuple_target = 8160);");
+        connection.script(&tables(connection)?.iter().map(inline).collect::<String>())?;
+        let (generation, min_reader) =
+            (layout.generation.to_string(), layout.min_reader.to_string());
+        let insert = format!("INSERT INTO {}(key, value) VALUES (?1, ?2)", layout.records);
+        for (key, value) in [("generation", &*generation), ("min_reader", &*min_reader)]
+            .iter()
+            .chain(layout.marks)
+            .chain(records)
+        {
+            connection.once(&insert, vec![key.to_string().into(), value.to_string().into()])?;
+        }
+        connection.script("COMMIT")
+    }
+}
+
+fn grow(connection: &Connection, layout: &Layout) -> Result<(), Error> {
+    let schema = layout.schema;
+    if connection
+        .once(&format!("SELECT 1 FROM lease WHERE schema < {schema}"), Vec::new())?
+        .is_empty()
+    {
+        return Ok(());
+    }
+    let steps = layout.growth.iter().flat_map(|growth| growth.steps).map(|step| match step {
+        Step::Create(sql) => format!("{sql};"),
+        Step::Column { table, name, decl } => {
+            format!("ALTER TABLE {table} ADD COLUMN IF NOT EXISTS {name} {decl};")
+        }
+    });
+    // The statements of one script are one transaction.
+    connection.script(&format!(
+        "{} UPDATE lease SET schema = {schema}",
+        sql::schema(&steps.collect::<String>())
+    ))
+}
+
+fn tables(connection: &Connection) -> Result<Vec<String>, Error> {
+    let sql = "SELECT relname::text FROM pg_depend JOIN pg_class ON oid = objid
+        WHERE refclassid = 'pg_namespace'::regclass AND refobjid = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) AND relkind = 'r'";
+    let names = connection.once(sql, Vec::new())?.concat().into_iter();
+    Ok(names
+        .filter_map(|name| if let Value::Text(name) = name { Some(name) } else { None })
+        .collect())
+}

@@ -1,0 +1,23 @@
+//! PostgreSQL as the store of a relay: one schema and one lease for each shard.
+//! Spec: §7 "Store failures"
+//!
+//! The lease is an advisory lock, and every statement goes through the session that holds it. A session is never reopened: after
+//! a broken connection or a timeout it is [lost](messaging_store::Remote::is_lost), and its owner takes the lease again and reloads
+//! everything. That also settles a commit whose outcome is unknown.
+//!
+//! Every call blocks, so none may be made from async code.
+#![forbid(unsafe_code)]
+
+mod connection;
+mod database;
+mod error;
+mod lease;
+mod session;
+mod sql;
+mod tls;
+mod value;
+
+pub use database::{Database, Shard};
+pub use error::Error;
+pub use lease::RENEW;
+pub use session::Session;

@@ -1,0 +1,291 @@
+//! A session as the store uses it: writes wait for the next round trip, and small results are cached.
+//!
+//! The cache is safe because the holder of the lease is the only writer: a write forgets the results that name its table.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::time::Instant;
+
+use messaging_store::types::Value;
+use messaging_store::{Remote, StoreError};
+use tokio_postgres::Statement;
+
+use crate::connection::{Connection, PATIENCE, Params, Rows, scalars};
+use crate::lease::{FENCE, RENEW, SERVING};
+use crate::value::Datum;
+use crate::{Error, sql};
+
+/// The most deferred rows in memory.
+const DEFERRED_ROWS: usize = 1_024;
+/// The most cached results of one statement.
+const CACHED_RESULTS: usize = 16_384;
+/// The longest text in a cached result or its parameters.
+const CACHED_TEXT: usize = 256;
+
+/// A session with one shard. Dropping it frees the lease.
+pub struct Session(RefCell<State>);
+
+struct State {
+    connection: Connection,
+    /// The parameters of [`FENCE`].
+    term: Vec<Value>,
+    tables: Vec<String>,
+    statements: HashMap<String, Prepared>,
+    /// What has not been sent yet.
+    queue: Vec<Queued>,
+    transaction: Transaction,
+    /// When the lease was last renewed; `None` while the holder loads.
+    renewed: Option<Instant>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Transaction {
+    None,
+    Open,
+    Failed(StoreError),
+}
+
+struct Prepared {
+    statement: Statement,
+    /// The tables that it names, as bits.
+    tables: u64,
+    results: HashMap<String, Rows>,
+}
+
+/// One statement, with the parameters of each time that it runs.
+struct Queued {
+    sql: String,
+    tables: u64,
+    rows: Vec<Vec<Value>>,
+}
+
+impl Session {
+    pub(crate) fn new(connection: Connection, term: Vec<Value>, tables: Vec<String>) -> Self {
+        let (statements, queue) = Default::default();
+        Self(RefCell::new(State {
+            connection,
+            term,
+            tables,
+            statements,
+            queue,
+            transaction: Transaction::None,
+            renewed: None,
+        }))
+    }
+
+    /// Runs `act`, unless the transaction has failed. A failure of `act` fails it.
+    fn guarded<T>(
+        &self,
+        act: impl FnOnce(&mut State) -> Result<T, Error>,
+    ) -> Result<T, StoreError> {
+        let mut state = self.0.borrow_mut();
+        if let Transaction::Failed(error) = state.transaction {
+            return Err(error);
+        }
+        let done =
+            if state.connection.is_lost() { Err(Error::Unreachable) } else { act(&mut state) };
+        done.map_err(StoreError::from).inspect_err(|error| {
+            if state.transaction == Transaction::Open {
+                state.transaction = Transaction::Failed(*error);
+            }
+        })
+    }
+}
+
+impl Remote for Session {
+    fn query(&self, sql: &str, params: Vec<Value>) -> Result<Rows, StoreError> {
+        let is_small = |values: &[Value]| {
+            values
+                .iter()
+                .all(|value| !matches!(value, Value::Text(text) if text.len() > CACHED_TEXT))
+        };
+        self.guarded(|state| {
+            let prepared = state.prepare(sql)?;
+            let (statement, tables) = (prepared.statement.clone(), prepared.tables);
+            let key = (tables != 0 && is_small(&params)).then(|| format!("{params:?}"));
+            if let Some(rows) = key.as_ref().and_then(|key| prepared.results.get(key)) {
+                return Ok(rows.clone());
+            }
+            let is_affected = state.queue.iter().any(|queued| queued.tables & tables != 0);
+            let mut steps = if is_affected { state.take_queue()? } else { Vec::new() };
+            steps.push((statement, scalars(params)));
+            let (rows, _) = state.connection.pipeline(&steps)?;
+            if let Some(key) =
+                key.filter(|_| rows.len() <= 1 && rows.iter().all(|row| is_small(row)))
+            {
+                let results = &mut state.prepare(sql)?.results;
+                if results.len() >= CACHED_RESULTS {
+                    results.clear();
+                }
+                results.insert(key, rows.clone());
+            }
+            Ok(rows)
+        })
+    }
+
+    fn execute(&self, sql: &str, params: Vec<Value>) -> Result<usize, StoreError> {
+        self.guarded(|state| {
+            let tables = state.prepare(sql)?.tables;
+            state.forget(tables);
+            state.queue.push(Queued { sql: sql.to_owned(), tables, rows: vec![params] });
+            state.flush().map(|changed| usize::try_from(changed).unwrap_or(usize::MAX))
+        })
+    }
+
+    fn defer(&self, sql: &str, params: Vec<Value>) -> Result<(), StoreError> {
+        self.guarded(|state| {
+            let tables = state.prepare(sql)?.tables;
+            state.forget(tables);
+            // It joins an earlier run of the same statement, but does not pass a command or a write to its table.
+            match state
+                .queue
+                .iter_mut()
+                .rfind(|queued| queued.tables == 0 || queued.tables & tables != 0)
+            {
+                Some(queued) if queued.sql == sql => queued.rows.push(params),
+                _ => state.queue.push(Queued { sql: sql.to_owned(), tables, rows: vec![params] }),
+            }
+            if state.queue.iter().map(|queued| queued.rows.len()).sum::<usize>() >= DEFERRED_ROWS {
+                state.flush()?;
+            }
+            Ok(())
+        })
+    }
+
+    fn control(&self, sql: &str) -> Result<(), StoreError> {
+        if sql == "ROLLBACK" {
+            return Ok(self.0.borrow_mut().roll_back()?);
+        }
+        self.guarded(|state| {
+            match sql {
+                "COMMIT" => return state.commit(),
+                "BEGIN IMMEDIATE" => state.transaction = Transaction::Open,
+                // Back to a savepoint, which changes every table.
+                _ if sql.starts_with("ROLLBACK") => {
+                    state.forget(u64::MAX);
+                    state.queue.push(Queued {
+                        sql: sql.to_owned(),
+                        tables: u64::MAX,
+                        rows: vec![Vec::new()],
+                    });
+                    return Ok(());
+                }
+                _ => {}
+            }
+            state.command(sql.trim_end_matches(" IMMEDIATE"), Vec::new());
+            Ok(())
+        })
+    }
+
+    fn in_transaction(&self) -> bool {
+        self.0.borrow().transaction == Transaction::Open
+    }
+
+    fn renew(&self) -> Result<(), StoreError> {
+        self.guarded(|state| {
+            match state.renewed {
+                Some(at) if at.elapsed() < RENEW / 2 => return Ok(()),
+                Some(_) => {}
+                None => state.connection.script(SERVING)?,
+            }
+            state.connection.patience.set(PATIENCE);
+            state.renewed = Some(Instant::now());
+            state.command(FENCE, state.term.clone());
+            state.flush_fenced()
+        })
+    }
+
+    fn is_lost(&self) -> bool {
+        self.0.borrow().connection.is_lost()
+    }
+
+    fn bytes(&self) -> Result<u64, StoreError> {
+        let tables = self.0.borrow().tables.join(",");
+        let sql = "SELECT sum(pg_total_relation_size(name::regclass))::bigint FROM unnest(string_to_array(?1, ',')) AS name";
+        match self.query(sql, vec![tables.into()])?.concat()[..] {
+            [Value::Integer(bytes)] => Ok(bytes.unsigned_abs()),
+            _ => Err(StoreError::Other),
+        }
+    }
+}
+
+impl State {
+    fn prepare(&mut self, sql: &str) -> Result<&mut Prepared, Error> {
+        if !self.statements.contains_key(sql) {
+            let (statement, tables) =
+                (self.connection.prepare(sql)?, sql::tables_of(sql, &self.tables));
+            self.statements
+                .insert(sql.to_owned(), Prepared { statement, tables, results: HashMap::new() });
+        }
+        self.statements.get_mut(sql).ok_or(Error::Statement(StoreError::Other))
+    }
+
+    /// Forgets the cached results that name one of `tables`.
+    fn forget(&mut self, tables: u64) {
+        for prepared in
+            self.statements.values_mut().filter(|prepared| prepared.tables & tables != 0)
+        {
+            prepared.results.clear();
+        }
+    }
+
+    fn command(&mut self, sql: &str, params: Vec<Value>) {
+        self.queue.push(Queued { sql: sql.to_owned(), tables: 0, rows: vec![params] });
+    }
+
+    fn commit(&mut self) -> Result<(), Error> {
+        self.command(FENCE, self.term.clone());
+        // After a failed statement the server turns this into a rollback.
+        self.command("COMMIT", Vec::new());
+        self.flush_fenced()?;
+        self.transaction = Transaction::None;
+        self.renewed = self.renewed.map(|_| Instant::now());
+        Ok(())
+    }
+
+    /// A broken constraint is the fence, or means that somebody else has written. Either ends the session.
+    fn flush_fenced(&mut self) -> Result<(), Error> {
+        let done = self.flush().map(drop);
+        if done == Err(Error::Statement(StoreError::Constraint)) {
+            self.connection.lose();
+        }
+        done
+    }
+
+    fn roll_back(&mut self) -> Result<(), Error> {
+        self.queue.clear();
+        self.forget(u64::MAX);
+        self.transaction = Transaction::None;
+        self.connection.script("ROLLBACK").inspect_err(|_| self.connection.lose())
+    }
+
+    /// Sends the queue. Returns how many rows its last statement changed.
+    fn flush(&mut self) -> Result<u64, Error> {
+        let steps = self.take_queue()?;
+        Ok(self.connection.pipeline(&steps)?.1)
+    }
+
+    fn take_queue(&mut self) -> Result<Vec<(Statement, Params)>, Error> {
+        let mut steps = Vec::new();
+        for Queued { sql, rows, .. } in std::mem::take(&mut self.queue) {
+            let statement = self.prepare(&sql)?.statement.clone();
+            let types: Vec<&str> = statement.params().iter().map(|kind| kind.name()).collect();
+            match (rows.len() > 1).then(|| sql::for_arrays(&sql, &types)).flatten() {
+                Some(sql) => {
+                    steps.push((self.prepare(&sql)?.statement.clone(), arrays(rows, types.len())))
+                }
+                None => steps.extend(rows.into_iter().map(|row| (statement.clone(), scalars(row)))),
+            }
+        }
+        Ok(steps)
+    }
+}
+
+/// Turns rows into one array for each column.
+fn arrays(rows: Rows, width: usize) -> Params {
+    let mut columns: Vec<Vec<Datum>> = (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
+    for row in rows {
+        columns.iter_mut().zip(row).for_each(|(column, value)| column.push(Datum(value)));
+    }
+    columns.into_iter().map(|column| Box::new(column) as _).collect()
+}

@@ -1,0 +1,50 @@
+//! What a turn's `send` and `recv.ack` frames need to know, read from PostgreSQL in one round trip. Their writes can then be
+//! deferred to the commit.
+//! Spec: §7 "Group commit"
+
+use std::collections::BTreeSet;
+
+use messaging_core::ids::Ulid;
+use messaging_store::{StoreError, View};
+
+use super::Id;
+use super::queue::Pos;
+
+/// Facts about rows. Whoever changes a row removes its fact; without one, the row is read or written as usual.
+#[derive(Debug, Default)]
+pub(crate) struct Prefetched {
+    /// Ids that `seen` has from no sender.
+    pub(crate) new_ids: BTreeSet<Ulid>,
+    /// Places that `queue` has.
+    pub(crate) queued: BTreeSet<Pos>,
+}
+
+impl Prefetched {
+    pub(crate) fn read(
+        view: &View<'_>,
+        ids: BTreeSet<Ulid>,
+        places: &[Pos],
+    ) -> Result<Self, StoreError> {
+        let lists = [
+            ids.iter().map(Ulid::as_str).collect::<Vec<_>>().join(","),
+            places.iter().map(Pos::to_string).collect::<Vec<_>>().join(","),
+        ];
+        let mut found = Self { new_ids: ids, queued: BTreeSet::new() };
+        if lists.iter().all(String::is_empty) {
+            return Ok(found);
+        }
+        view.each(
+            "SELECT id, NULL::bigint FROM seen WHERE id = ANY(string_to_array(?1, ','))
+             UNION ALL SELECT NULL, pos FROM queue WHERE pos = ANY(string_to_array(?2, ',')::bigint[])",
+            lists,
+            |row| {
+                match row.get::<_, Option<Id<Ulid>>>(0)? {
+                    Some(Id(id)) => found.new_ids.remove(&id),
+                    None => found.queued.insert(row.get(1)?),
+                };
+                Ok(true)
+            },
+        )?;
+        Ok(found)
+    }
+}

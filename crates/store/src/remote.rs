@@ -1,0 +1,100 @@
+//! A store whose rows are in a database server.
+//! Spec: §7 "Store failures"
+//!
+//! Engines write their SQL once, in the part of the language that SQLite and PostgreSQL share, with rusqlite's types for
+//! parameters and rows. rusqlite creates those only for a statement of its own, so a remote store passes values through
+//! `SELECT ?1, ?2, …` on an empty database in memory. That costs about a microsecond.
+
+use rusqlite::types::Value;
+use rusqlite::{Connection, Params, Row, params_from_iter};
+
+use crate::error::{OpenError, StoreError};
+use crate::layout::Layout;
+use crate::open::{Store, check_records};
+
+/// A session with a database server, and the only writer of its tables. Parameters are written `?1`, `?2` and so on.
+///
+/// A failed statement ends the transaction: every later one fails until `ROLLBACK`.
+pub trait Remote: Send {
+    /// Returns the rows of a query.
+    fn query(&self, sql: &str, params: Vec<Value>) -> Result<Vec<Vec<Value>>, StoreError>;
+
+    /// Runs a write, and returns how many rows it changed.
+    fn execute(&self, sql: &str, params: Vec<Value>) -> Result<usize, StoreError>;
+
+    /// Queues a write; see [`Tx::defer`](crate::Tx::defer).
+    fn defer(&self, sql: &str, params: Vec<Value>) -> Result<(), StoreError>;
+
+    /// Runs `BEGIN IMMEDIATE`, `COMMIT`, `ROLLBACK` or a savepoint command.
+    fn control(&self, sql: &str) -> Result<(), StoreError>;
+
+    /// Whether a transaction is open, and none of its statements has failed.
+    fn in_transaction(&self) -> bool;
+
+    /// Renews the lease if that is due.
+    fn renew(&self) -> Result<(), StoreError>;
+
+    /// Whether the session has ended for good. Somebody else may be the writer now.
+    fn is_lost(&self) -> bool;
+
+    /// Returns the size of the tables and their indexes.
+    fn bytes(&self) -> Result<u64, StoreError>;
+}
+
+impl Store {
+    /// Opens a store of `layout` over a session whose tables exist.
+    ///
+    /// Errors: as [`Store::open`].
+    pub fn over(remote: Box<dyn Remote>, layout: &Layout) -> Result<Self, OpenError> {
+        let store = Self {
+            conn: Connection::open_in_memory()?,
+            remote: Some(remote),
+            alone: None,
+            place: None,
+        };
+        let sql = format!("SELECT value FROM {} WHERE key = ?1", layout.records);
+        check_records(layout, |key| Ok(store.view().row(&sql, [key], |row| row.get(0))?))?;
+        Ok(store)
+    }
+
+    /// Returns the session, if the rows are in a server.
+    #[must_use]
+    pub fn remote(&self) -> Option<&dyn Remote> {
+        self.remote.as_deref()
+    }
+}
+
+/// Returns the values of the parameters of `sql`.
+pub(crate) fn values(
+    conn: &Connection,
+    sql: &str,
+    params: impl Params,
+) -> Result<Vec<Value>, StoreError> {
+    let number = |rest: &str| rest.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok();
+    let Some(count) = sql.split('?').skip(1).filter_map(number).max() else {
+        return Ok(Vec::new());
+    };
+    Ok(conn
+        .prepare_cached(&echo(count))?
+        .query_row(params, |row| (0..count).map(|at| row.get(at)).collect())?)
+}
+
+/// Shows each row to `see` until it answers `false`.
+pub(crate) fn show(
+    conn: &Connection,
+    rows: &[Vec<Value>],
+    mut see: impl FnMut(&Row<'_>) -> rusqlite::Result<bool>,
+) -> Result<(), StoreError> {
+    let Some(first) = rows.first() else { return Ok(()) };
+    let mut statement = conn.prepare_cached(&echo(first.len()))?;
+    for row in rows {
+        if !statement.query_row(params_from_iter(row), &mut see)? {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn echo(count: usize) -> String {
+    format!("SELECT ?{}", ",?".repeat(count.saturating_sub(1)))
+}

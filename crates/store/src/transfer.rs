@@ -1,0 +1,110 @@
+//! Copies all rows from one store to another, and compares two stores. Either may be remote.
+//! Spec: §8.8
+
+use rusqlite::params_from_iter;
+use rusqlite::types::Value;
+
+use crate::error::{OpenError, StoreError};
+use crate::layout::Layout;
+use crate::open::Store;
+use crate::tx::View;
+
+/// The rows that are in memory at once.
+const PAGE: usize = 200;
+
+type Rows = Vec<Vec<Value>>;
+
+struct Table {
+    name: String,
+    /// The columns of the primary key come first.
+    columns: Vec<String>,
+    keys: usize,
+}
+
+impl Store {
+    /// Whether the store has only its records.
+    pub fn is_empty(&self, layout: &Layout) -> Result<bool, OpenError> {
+        for table in tables(layout)?.iter().filter(|table| table.name != layout.records) {
+            if !table.page(self.view(), None)?.is_empty() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Replaces all rows with those of `from`, in one transaction. Returns their number.
+    pub fn replace_rows(&self, from: View<'_>, layout: &Layout) -> Result<usize, OpenError> {
+        let (tables, mut count) = (tables(layout)?, 0);
+        self.write(|tx| {
+            for table in &tables {
+                tx.execute(&format!("DELETE FROM {}", table.name), ())?;
+                let insert = format!(
+                    "INSERT INTO {}({}) VALUES ({})",
+                    table.name,
+                    table.columns.join(", "),
+                    marks(table.columns.len())
+                );
+                let mut rows = table.page(from, None)?;
+                while let Some(last) = rows.last() {
+                    count += rows.len();
+                    rows.iter().try_for_each(|row| tx.defer(&insert, params_from_iter(row)))?;
+                    rows = table.page(from, Some(last))?;
+                }
+            }
+            Ok(())
+        })?;
+        Ok(count)
+    }
+
+    /// Whether both stores have exactly the same rows.
+    pub fn has_rows_of(&self, other: View<'_>, layout: &Layout) -> Result<bool, OpenError> {
+        for table in tables(layout)? {
+            let mut last: Option<Vec<Value>> = None;
+            loop {
+                let mut rows = table.page(other, last.as_deref())?;
+                if rows != table.page(self.view(), last.as_deref())? {
+                    return Ok(false);
+                }
+                last = rows.pop();
+                if last.is_none() {
+                    break;
+                }
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl Table {
+    /// Returns the rows that follow `after`, in the order of the primary key.
+    fn page(&self, view: View<'_>, after: Option<&[Value]>) -> Result<Rows, StoreError> {
+        let (columns, keys) = (self.columns.join(", "), self.columns[..self.keys].join(", "));
+        let filter =
+            after.map_or(String::new(), |_| format!("WHERE ({keys}) > ({})", marks(self.keys)));
+        view.rows(
+            &format!("SELECT {columns} FROM {} {filter} ORDER BY {keys} LIMIT {PAGE}", self.name),
+            params_from_iter(after.into_iter().flatten().take(self.keys)),
+            |row| (0..self.columns.len()).map(|at| row.get(at)).collect(),
+        )
+    }
+}
+
+/// Lists the tables of a layout. Each must have a primary key.
+fn tables(layout: &Layout) -> Result<Vec<Table>, OpenError> {
+    let model = Store::memory(layout, &[])?;
+    let names: Vec<String> =
+        model
+            .view()
+            .rows("SELECT name FROM sqlite_schema WHERE type = 'table'", (), |row| row.get(0))?;
+    let describe = |name: String| {
+        let sql = "SELECT name, pk > 0 FROM pragma_table_info(?1) ORDER BY pk = 0, pk, cid";
+        let columns: Vec<(String, bool)> = model.view().rows(sql, [&name], |row| row.try_into())?;
+        let keys = columns.iter().filter(|(_, is_key)| *is_key).count();
+        Ok(Table { name, keys, columns: columns.into_iter().map(|(name, _)| name).collect() })
+    };
+    names.into_iter().map(describe).collect()
+}
+
+fn marks(count: usize) -> String {
+    (1..=count).map(|n| format!("?{n}")).collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,96 @@
+# A key directory for an organisation: two relays on PostgreSQL, the issuer, and Caddy for TLS and load balancing.
+# On one computer it survives the loss of a relay, not of the computer. See docs/sign-in.md and docs/postgres.md.
+name: messaging-organisation
+
+x-program: &program
+  build: {context: ../.., dockerfile: deploy/relay/Dockerfile}
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+x-relay: &relay
+  <<: *program
+  environment:
+    MESSAGING_RELAY_RELAY_ID: wss://${RELAY_HOST:?the name under which clients reach the relay}
+    MESSAGING_RELAY_DB: postgres://relay@postgres/relay?sslmode=disable
+    PGPASSWORD: ${POSTGRES_PASSWORD:?a random password}
+    MESSAGING_RELAY_FILES: /data/files
+    MESSAGING_RELAY_STH_WITNESS: /data/witness
+    MESSAGING_RELAY_DIRECTORY: "on"
+    MESSAGING_RELAY_ISSUER: https://${ISSUER_HOST:?the name under which people sign in}
+    MESSAGING_RELAY_RESOURCE: https://${RELAY_HOST}
+    MESSAGING_RELAY_EPOCH_KEY: /data/epoch.jwk
+    MESSAGING_RELAY_SERVICE_KEY: /data/service.jwk
+    MESSAGING_RELAY_ORG_DOMAINS: ${DOMAINS:?your email domains}
+    MESSAGING_RELAY_SIGN_INS_PER_HOUR: ${SIGN_INS_PER_HOUR:-200}
+    MESSAGING_RELAY_TRUSTED_PROXY: 172.31.251.0/28
+    MESSAGING_RELAY_METRICS: 0.0.0.0:9464
+  stop_grace_period: 20s
+  ulimits: {nofile: 16384}
+  volumes: ["shared:/data"]
+  networks: [proxied, database, outside]
+  depends_on: [postgres]
+
+services:
+  relay-a: *relay
+  relay-b: *relay
+
+  issuer:
+    <<: *program
+    command: [issuer]
+    environment:
+      MESSAGING_ISSUER_LISTEN: 0.0.0.0:8080
+      MESSAGING_ISSUER_DB: /data/issuer.db
+      MESSAGING_ISSUER_URL: https://${ISSUER_HOST}
+      MESSAGING_ISSUER_RELAY: wss://${RELAY_HOST}
+      MESSAGING_ISSUER_OIDC_ISSUER: ${OIDC_ISSUER:?your provider}
+      MESSAGING_ISSUER_OIDC_CLIENT_ID: ${OIDC_CLIENT_ID:?the client id at your provider}
+      MESSAGING_ISSUER_OIDC_CLIENT_SECRET: ${OIDC_CLIENT_SECRET:-}
+      MESSAGING_ISSUER_ALLOWED_DOMAINS: ${DOMAINS}
+      MESSAGING_ISSUER_SIGN_INS_PER_HOUR: ${SIGN_INS_PER_HOUR:-200}
+      MESSAGING_ISSUER_TRUSTED_PROXY: 172.31.251.0/28
+    volumes: ["issuer:/data"]
+    networks: [proxied, outside]
+
+  postgres:
+    image: docker.io/library/postgres:17
+    restart: unless-stopped
+    environment:
+      POSTGRES_USER: relay
+      POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
+    volumes: ["postgres:/var/lib/postgresql/data"]
+    networks: [database]
+
+  caddy:
+    image: docker.io/library/caddy:2
+    restart: unless-stopped
+    environment:
+      RELAY_HOST: ${RELAY_HOST}
+      ISSUER_HOST: ${ISSUER_HOST}
+    cap_drop: [ALL]
+    cap_add: [NET_BIND_SERVICE]
+    ports: ["80:80", "443:443"]
+    volumes: ["./Caddyfile:/etc/caddy/Caddyfile:ro", "certificates:/data"]
+    networks:
+      # Caddy shares only this network with the programs, so it always has a trusted address. They reach each other through it.
+      proxied:
+        aliases: ["${RELAY_HOST}", "${ISSUER_HOST}"]
+      public: {}
+
+networks:
+  proxied:
+    internal: true
+    ipam:
+      config: [{subnet: 172.31.251.0/28}]
+  database: {internal: true}
+  outside: {}
+  public:
+    enable_ipv6: ${IPV6:-true}
+
+volumes:
+  # Keys, files and the witness. Never restore it together with the database.
+  shared: {}
+  issuer: {}
+  postgres: {}
+  certificates: {}

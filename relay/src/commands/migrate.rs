@@ -1,0 +1,238 @@
+//! `migrate`: copies a stopped relay to another database, with its files and its witness.
+//! Spec: §8.8, §15.10 "Restores"
+//!
+//! The rows go last and in one transaction, so a run that fails can be repeated.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use messaging_postgres::{Database, Error};
+use messaging_relay_engine::{DIRECTORY_RELAY, WITNESS_LINES, witness_lines};
+use messaging_store::{Layout, OpenError, Store, View};
+use serde_json::json;
+
+use super::{LAYOUTS, Refusal};
+use crate::FileStore;
+use crate::config::{Place, PostgresFlags};
+use crate::directory::{Witness, flags};
+use crate::files::Objects;
+use crate::lock::Lock;
+
+/// Copy a stopped relay between SQLite and PostgreSQL, and verify the copy
+///
+/// Copies the database, the stored files and a directory's witness. The target must be new, and the source stays as it is. With a
+/// database file, files and witness are beside it unless you name them.
+#[derive(Debug, Args)]
+pub(crate) struct Migrate {
+    /// Copy from this database file, or postgres://USER@HOST/DATABASE
+    #[arg(long, value_name = "PATH|URL")]
+    from: PathBuf,
+    /// Copy to this database file, or postgres://USER@HOST/DATABASE
+    #[arg(long, value_name = "PATH|URL")]
+    to: PathBuf,
+    #[command(flatten)]
+    postgres: PostgresFlags,
+    /// Give the old relay's --files; `off` leaves its files behind
+    #[arg(long, value_name = "FOLDER|URL|off")]
+    from_files: Option<FileStore>,
+    /// Give the new relay's --files
+    #[arg(long, value_name = "FOLDER|URL")]
+    to_files: Option<FileStore>,
+    /// Give the old directory's --sth-witness
+    #[arg(long, value_name = "PATH|URL")]
+    from_witness: Option<PathBuf>,
+    /// Give the new directory's --sth-witness
+    #[arg(long, value_name = "PATH|URL")]
+    to_witness: Option<PathBuf>,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+/// The source or the target.
+struct Side {
+    flag: &'static str,
+    path: PathBuf,
+    database: Option<Database>,
+}
+
+impl Migrate {
+    pub(super) fn run(self) -> Result<String, Refusal> {
+        let runtime = super::runtime().map_err(failed("cannot start"))?;
+        let _context = runtime.enter();
+        let (from, to) = (
+            Side::new("--from", &self.from, &self.postgres)?,
+            Side::new("--to", &self.to, &self.postgres)?,
+        );
+        if from.database.is_some() && self.from_files.is_none() {
+            return Err(Refusal::usage(
+                "--from-files is missing",
+                "give the old relay's --files, or `off` if it has none",
+            ));
+        }
+        let layout = from.layout()?;
+        let witnesses = (layout.marks == DIRECTORY_RELAY.marks)
+            .then(|| Ok((from.witness(self.from_witness)?, to.witness(self.to_witness)?)))
+            .transpose()?;
+        let ((source, _lock), (target, _other_lock)) =
+            (from.take(layout, false)?, to.take(layout, true)?);
+        let is_copy = || {
+            target
+                .has_rows_of(source.view(), layout)
+                .map_err(failed("cannot compare the databases"))
+        };
+        if !target.is_empty(layout).map_err(failed("--to"))? && !is_copy()? {
+            return Err(Refusal::usage(
+                "--to already has another relay's data",
+                "give a new file, database or --shard",
+            ));
+        }
+        let heads = match &witnesses {
+            Some((old, new)) => copy_witness(
+                source.view(),
+                (old, from.database.is_some()),
+                (new, to.database.is_some()),
+            )?,
+            None => 0,
+        };
+        let open = |side: &Side, given| {
+            Objects::open(&FileStore::of(given, side.place()))
+                .map_err(failed("cannot use the files"))
+        };
+        let segments = match (open(&from, self.from_files)?, open(&to, self.to_files)?) {
+            (Some(old), new) => runtime.block_on(old.copy_to(new.as_ref())).map_err(|why| {
+                Refusal::failed(
+                    format!("cannot copy the files: {why}"),
+                    "check --to-files, or leave them behind with --from-files off",
+                )
+            })?,
+            (None, _) => 0,
+        };
+        let rows =
+            target.replace_rows(source.view(), layout).map_err(failed("cannot copy the rows"))?;
+        if !is_copy()? {
+            return Err(Refusal::failed(
+                "the copy differs from the source",
+                "keep using the source, and report this as a bug",
+            ));
+        }
+        target.checkpoint().map_err(failed("--to"))?;
+        Ok(if self.json {
+            format!("{}\n", json!({"rows": rows, "fileSegments": segments, "treeHeads": heads}))
+        } else {
+            format!(
+                "Copied and verified {rows} rows, {segments} file segments and {heads} tree heads.\nStart the relay on the new database, with the same --relay-id. Never start the old one again.\n"
+            )
+        })
+    }
+}
+
+impl Side {
+    fn new(flag: &'static str, given: &Path, flags: &PostgresFlags) -> Result<Self, Refusal> {
+        let path = given
+            .to_str()
+            .and_then(|text| text.strip_prefix("sqlite://").or(text.strip_prefix("file://")))
+            .map_or(given, Path::new);
+        let database = flags
+            .database(path)
+            .map_err(|wrong| Refusal::usage(format!("{flag}: {wrong}"), "correct it"))?;
+        Ok(Self { flag, path: path.to_owned(), database })
+    }
+
+    fn place(&self) -> Place<'_> {
+        self.database
+            .as_ref()
+            .map_or(Place::Beside(&self.path), |database| Place::Shared(database.shard()))
+    }
+
+    fn witness(&self, given: Option<PathBuf>) -> Result<PathBuf, Refusal> {
+        flags::witness(given, self.place()).map_err(|wrong| {
+            Refusal::usage(wrong.to_string(), format!("give it with {}-witness", self.flag))
+        })
+    }
+
+    /// Finds out whether it serves teams or a directory.
+    fn layout(&self) -> Result<&'static Layout, Refusal> {
+        for layout in LAYOUTS {
+            let checked = match &self.database {
+                Some(database) => Store::over(
+                    Box::new(database.snapshot().map_err(|error| self.refusal(error))?),
+                    layout,
+                )
+                .map(drop),
+                None if self.path.is_file() => Store::check(&self.path, layout),
+                None => break,
+            };
+            if !matches!(checked, Err(OpenError::Refused(_))) {
+                return checked.map(|()| layout).map_err(failed(self.flag));
+            }
+        }
+        Err(Refusal::usage(
+            format!("{} is not a relay database of this version", self.flag),
+            "give the relay's --db",
+        ))
+    }
+
+    /// Opens it, and keeps relays away from it.
+    fn take(&self, layout: &Layout, creates: bool) -> Result<(Store, Option<Lock>), Refusal> {
+        let (store, lock) = match &self.database {
+            // The server may take a moment to notice that a relay has stopped.
+            Some(database) => (
+                Store::over(
+                    Box::new(
+                        database
+                            .lease_within(2, creates.then_some((layout, &[])))
+                            .map_err(|error| self.refusal(error))?,
+                    ),
+                    layout,
+                ),
+                None,
+            ),
+            None => {
+                let lock = Lock::take(&self.path).map_err(|_| {
+                    Refusal::failed(
+                        format!("{}: a relay is using the database", self.flag),
+                        "stop it first",
+                    )
+                })?;
+                (Store::open(&self.path, layout, &[]), Some(lock))
+            }
+        };
+        Ok((store.map_err(failed(self.flag))?, lock))
+    }
+
+    fn refusal(&self, error: Error) -> Refusal {
+        Refusal::failed(format!("{}: {error}", self.flag), error.next())
+    }
+}
+
+/// Writes every head to the new witness, if the database has all that either witness has. Returns their number.
+fn copy_witness(rows: View<'_>, old: (&Path, bool), new: (&Path, bool)) -> Result<u64, Refusal> {
+    let lines = |after, most| {
+        witness_lines(&rows, after, most).map_err(failed("cannot read the tree heads"))
+    };
+    let held_by = |(place, is_shared)| match Witness::look(place, is_shared)
+        .map_err(failed("the witness"))?
+    {
+        Some(last) if lines(last.size.get() - 1, 1)? != [last] => Err(Refusal::failed(
+            "the database is behind a witness, or contradicts it",
+            "migrate the directory's newest database, to a new witness",
+        )),
+        last => Ok(last.map_or(0, |last| last.size.get())),
+    };
+    held_by(old)?;
+    let mut size = held_by(new)?;
+    let (mut witness, _) = Witness::open(new.0, new.1).map_err(failed("the new witness"))?;
+    while let missing @ [.., last] = &lines(size, WITNESS_LINES)?[..] {
+        witness.append(missing).map_err(failed("the new witness"))?;
+        size = last.size.get();
+    }
+    held_by(new)
+}
+
+fn failed<E: Display>(what: &str) -> impl Fn(E) -> Refusal {
+    move |error| {
+        Refusal::failed(format!("{what}: {error}"), "correct that, then run the same command again")
+    }
+}

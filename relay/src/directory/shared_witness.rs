@@ -1,0 +1,122 @@
+//! The witness of a directory: a file, or with PostgreSQL one object for each tree head in storage that all relays share.
+//! Spec: §15.10 "Restores"
+//!
+//! An object is named after the head's size, and is never replaced. So of two relays that sign a head for the same epoch, as after
+//! a database failover that lost commits, only one can serve it.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use messaging_core::directory::WitnessLine;
+use tokio::runtime::Handle;
+
+use super::witness::{WitnessError, WitnessFile};
+use crate::files::Objects;
+
+/// An open witness. Its calls block, and a shared one needs the context of a tokio runtime.
+pub(crate) enum Witness {
+    File(WitnessFile),
+    Shared(Objects),
+}
+
+impl Witness {
+    /// Opens it, and reads the line of the largest tree head.
+    pub(crate) fn open(
+        place: &Path,
+        is_shared: bool,
+    ) -> Result<(Self, Option<WitnessLine>), WitnessError> {
+        if !is_shared {
+            return WitnessFile::open(place).map(|(file, last)| (Self::File(file), last));
+        }
+        let store = place
+            .to_string_lossy()
+            .parse()
+            .map_err(|_| WitnessError::Io(ErrorKind::InvalidInput))?;
+        let objects = Objects::open(&store)
+            .map_err(WitnessError::Store)?
+            .ok_or(WitnessError::Io(ErrorKind::InvalidInput))?;
+        let last = Handle::current().block_on(largest(&objects))?;
+        Ok((Self::Shared(objects), last))
+    }
+
+    /// Returns the line that [`open`](Self::open) would, and changes nothing.
+    pub(crate) fn look(place: &Path, is_shared: bool) -> Result<Option<WitnessLine>, WitnessError> {
+        if is_shared { Ok(Self::open(place, true)?.1) } else { WitnessFile::look(place) }
+    }
+
+    /// Adds lines, and returns when they are durable.
+    pub(crate) fn append(&mut self, lines: &[WitnessLine]) -> Result<(), WitnessError> {
+        match self {
+            Self::File(file) => Ok(file.append(lines)?),
+            Self::Shared(objects) => {
+                let objects = &*objects;
+                Handle::current().block_on(
+                    stream::iter(lines)
+                        .map(|line| create(objects, line))
+                        .buffered(16)
+                        .try_collect(),
+                )
+            }
+        }
+    }
+}
+
+async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessError> {
+    let text = line.print().map_err(|_| WitnessError::Io(ErrorKind::InvalidData))?;
+    let is_ours =
+        objects.create(&key(line.size.get()), text.into()).await.map_err(WitnessError::Store)?;
+    if is_ours { Ok(()) } else { Err(WitnessError::Taken { size: line.size.get() }) }
+}
+
+/// Finds the last head by bisection: sizes have no gaps, and a listing would grow for ever.
+async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError> {
+    let (mut last, mut found, mut missing) = (None, 0_u64, None);
+    while missing != Some(found + 1) {
+        let size = missing.map_or(found * 2 + 1, |missing| found.midpoint(missing));
+        match objects.read(&key(size)).await.map_err(WitnessError::Store)? {
+            Some(text) => {
+                let line = WitnessLine::read(text.trim_ascii_end())
+                    .ok()
+                    .filter(|line| line.size.get() == size);
+                (last, found) = (Some(line.ok_or(WitnessError::Unreadable { line: size })?), size);
+            }
+            None => missing = Some(size),
+        }
+    }
+    Ok(last)
+}
+
+fn key(size: u64) -> String {
+    format!("{size:012}.json")
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::ids::Hash;
+    use messaging_core::time::Ms;
+
+    use super::*;
+
+    #[test]
+    fn the_last_head_is_found_and_no_head_is_replaced() {
+        let (runtime, folder) =
+            (tokio::runtime::Runtime::new().unwrap(), tempfile::tempdir().unwrap());
+        let (_context, place) = (runtime.enter(), folder.path().join("a/b"));
+        let hash = |byte| Hash::from_bytes(&[byte; 32]);
+        let line = |size: u64, root| WitnessLine {
+            realm: hash(0),
+            size: size.try_into().unwrap(),
+            root: hash(root),
+            ts: Ms(1),
+            leaf: hash(0),
+        };
+        for size in 1..=20 {
+            let (mut witness, last) = Witness::open(&place, true).unwrap();
+            assert_eq!(last, (size > 1).then(|| line(size - 1, 1)));
+            witness.append(&[line(size, 1)]).unwrap();
+            assert_eq!(witness.append(&[line(size, 1)]), Ok(()));
+            assert_eq!(witness.append(&[line(size, 2)]), Err(WitnessError::Taken { size }));
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! A relay on PostgreSQL that does not hold the lease: it asks until it gets it.
+//! Spec: §7
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use messaging_postgres::Error;
+use messaging_runtime::log::{Level, Logger};
+
+use crate::config::{Config, RelayId};
+use crate::health::Health;
+use crate::owner::{self, Started};
+use crate::start::StartError;
+
+/// The pause between two attempts, and after one that failed for a lasting reason.
+const PAUSES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(5));
+
+/// Tries once to take the store and start its owner.
+pub(crate) async fn attempt(
+    config: &Config,
+    relay_id: &RelayId,
+    log: &Logger,
+) -> Result<(Started, Arc<Health>), StartError> {
+    let (config, relay_id, log, health) =
+        (config.clone(), relay_id.clone(), log.clone(), Arc::default());
+    let is_remote = config.postgres.is_some();
+    let start = move || Ok((owner::start(&config, &relay_id, &health, &log)?, health));
+    if is_remote {
+        tokio::task::spawn_blocking(start)
+            .await
+            .unwrap_or(Err(StartError::Thread(std::io::ErrorKind::Other)))
+    } else {
+        start()
+    }
+}
+
+/// Tries until it works, and keeps `health` current meanwhile. Each new reason is logged once.
+pub(crate) async fn take_over(
+    config: &Config,
+    relay_id: &RelayId,
+    health: &Health,
+    log: &Logger,
+) -> (Started, Arc<Health>) {
+    let mut last = None;
+    loop {
+        let error = match attempt(config, relay_id, log).await {
+            Ok(started) => return started,
+            Err(error) => error,
+        };
+        let is_held = error == StartError::Postgres(Error::Held);
+        health.set_standby(!is_held);
+        if last.replace(error) != Some(error) {
+            let fields = [("error", error.name().into()), ("at", error.place().into())];
+            log.write(if is_held { Level::Info } else { Level::Error }, "relay.standby", &fields);
+        }
+        tokio::time::sleep(if error.is_temporary() { PAUSES.0 } else { PAUSES.1 }).await;
+    }
+}

@@ -78,10 +78,10 @@ def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     ben, shown = login("ben")
     approve(ben, shown)
     for one, other in ((ann, ben), (ben, ann)):
-        assert until(lambda one=one, other=other: one.run("send", other.name, f"from {one.name}").returncode == 0)
-        assert until(lambda one=one, other=other: f"from {one.name}" in other.run("chat", one.name).stdout)
+        assert until(lambda one=one, other=other: one.run("send", f"{other.name}@example.org", f"from {one.name}").returncode == 0)
+        assert until(lambda one=one, other=other: f"from {one.name}" in other.run("chat", f"{one.name}@example.org").stdout)
     (ann.work / "dump").write_bytes(bytes(500_000))
-    assert "--files" in ann.run("send", "ben", "--file", "dump").stderr
+    assert "--files" in ann.run("send", "ben@example.org", "--file", "dump").stderr
 
     connection, statuses = http.client.HTTPConnection("127.0.0.1", port), []
     for _ in range(3):

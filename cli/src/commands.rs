@@ -34,6 +34,7 @@ mod people;
 mod read;
 mod replace;
 mod request;
+pub(crate) mod scp;
 mod search;
 mod send;
 mod sent;
@@ -98,6 +99,8 @@ pub(crate) enum Command {
     Team(team::Team),
     #[command(subcommand)]
     Tau(tau::Tau),
+    #[command(subcommand)]
+    Scp(scp::Scp),
     Login(login::Login),
     Link(link::Link),
     Approve(approve::Approve),
@@ -128,7 +131,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 48] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 49] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
@@ -157,6 +160,7 @@ impl Command {
         ("group", group::Group::augment_args),
         ("team", team::Team::augment_subcommands),
         ("tau", tau::Tau::augment_subcommands),
+        ("scp", scp::Scp::augment_subcommands),
         ("login", login::Login::augment_args),
         ("link", link::Link::augment_args),
         ("approve", approve::Approve::augment_args),
@@ -210,6 +214,8 @@ impl Command {
             Self::Group(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
             Self::Tau(command) => command.run(context).await,
+            // `serve` has run before a runtime was started.
+            Self::Scp(_) => scp::status(context),
             Self::Login(command) => command.run(context).await,
             Self::Link(command) => command.run(context).await,
             Self::Approve(command) => command.run(context).await,

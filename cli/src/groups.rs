@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 10] = [
     ("Workers", &["spawn", "workers", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),
-    ("Other networks", &["tau"]),
+    ("Other networks", &["tau", "scp"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),
     (
         "This device",

@@ -63,6 +63,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
         // A server has its own runtime, signals and exit statuses.
         return served.unwrap_or_else(|fault| finish(&context, Err(fault)).into());
     }
+    if let Command::Scp(crate::commands::scp::Scp::Serve(serve)) = &cli.command {
+        return serve.run(&context).unwrap_or_else(|fault| finish(&context, Err(fault)).into());
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(_) => {

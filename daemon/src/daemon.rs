@@ -23,6 +23,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
+use crate::children::Server;
 use crate::connector::Connector;
 use crate::environment::Environment;
 use crate::exit::StartError;
@@ -67,8 +68,8 @@ pub struct Daemon {
     stopping: watch::Receiver<bool>,
     health: watch::Receiver<DaemonHealth>,
     deployment: Option<Deployment>,
-    /// Whether a tau hub may run: not under a host.
-    has_tau: bool,
+    /// The servers that may run: none under a host.
+    servers: Vec<Server>,
 }
 
 impl Daemon {
@@ -110,6 +111,7 @@ impl Daemon {
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
+        let servers = [Some(Server::Tau), config.scp.clone().map(Server::Scp)];
         let (deployment, notify) = (config.deployment, config.notify.clone());
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let (max_bytes, refuses_secrets) = (config.max_file_bytes, config.refuse_secrets);
@@ -187,7 +189,7 @@ impl Daemon {
             stopping,
             health: health_seen,
             deployment,
-            has_tau: supervision.is_none(),
+            servers: servers.into_iter().flatten().filter(|_| supervision.is_none()).collect(),
         })
     }
 
@@ -216,12 +218,20 @@ impl Daemon {
             mut stopping,
             health,
             deployment,
-            has_tau,
+            servers,
         } = self;
-        let tau = has_tau.then(|| {
-            let (home, reloads) = (owner.home.root().to_owned(), owner.tau_reloads.subscribe());
-            tokio::spawn(crate::tau::supervise(home, log.clone(), reloads, stopping.clone()))
-        });
+        let (never, supervise) = (tokio::sync::watch::Sender::new(()), crate::children::supervise);
+        let start = |server| {
+            let reloads = if matches!(server, Server::Tau) { &owner.tau_reloads } else { &never };
+            tokio::spawn(supervise(
+                server,
+                owner.home.root().to_owned(),
+                log.clone(),
+                reloads.subscribe(),
+                stopping.clone(),
+            ))
+        };
+        let children: Vec<_> = servers.into_iter().map(start).collect();
         let shared = Shared {
             inbox: inbox.clone(),
             hello: Arc::from(Hello::new(os::process_id(), deployment).line()),
@@ -254,8 +264,8 @@ impl Daemon {
             // They saw the stop too; what is left to do is to remove their sockets.
             let _ = timeout(DOOR_GRACE, door).await;
         }
-        if let Some(tau) = tau {
-            let _ = timeout(DOOR_GRACE, tau).await;
+        for child in children {
+            let _ = timeout(DOOR_GRACE, child).await;
         }
         watch.abort();
         if finished {

@@ -14,6 +14,7 @@
 
 mod args;
 mod awake;
+mod children;
 mod config;
 mod connector;
 mod daemon;
@@ -36,7 +37,6 @@ mod proxy;
 mod reactor;
 mod repair;
 mod snapshot;
-mod tau;
 mod tls;
 mod wake;
 mod web;

@@ -59,7 +59,10 @@ impl Status {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let mut link = context.connect().await?;
         if !self.watch {
-            return Ok(Overview::ask(&link, true).await?.report(&context.screen));
+            let scp = context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
+            return Ok(
+                Overview { scp, ..Overview::ask(&link, true).await? }.report(&context.screen)
+            );
         }
         loop {
             let overview = match Overview::ask(&link, true).await {
@@ -93,6 +96,8 @@ pub(in crate::commands) struct Overview {
     pub(in crate::commands) device: Option<DeviceStatus>,
     /// What waits for the person.
     counts: Option<Counts>,
+    /// The SCP servers that run.
+    scp: Vec<serde_json::Value>,
     /// What the person of this device is called.
     pub(in crate::commands) names: Names,
 }
@@ -112,6 +117,7 @@ impl Overview {
             device: unless_damaged(is_damaged, device)?,
             counts: counts.map_or(Ok(None), |counts| unless_damaged(is_damaged, counts))?,
             names: Names::of(link, &status.identity).await,
+            scp: Vec::new(),
             health,
             status,
         })
@@ -144,7 +150,11 @@ impl Overview {
             members.extend(self.device.iter().map(|device| ("device".to_owned(), value(device))));
             members.extend(self.counts.iter().map(|counts| ("counts".to_owned(), value(counts))));
         }
-        Report::new(document, self.facts(screen).render(screen))
+        let mut facts = self.facts(screen);
+        for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
+            facts.add("SCP", format!("{protocol} (subset)"));
+        }
+        Report::new(document, facts.render(screen))
     }
 
     fn facts(&self, screen: &Screen) -> Facts {

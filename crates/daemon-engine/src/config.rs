@@ -79,6 +79,8 @@ pub struct Config {
     pub judge: Option<Judge>,
     /// How the person is notified.
     pub notify: Notify,
+    /// `scp.serve`: the protocol of the SCP server that the daemon runs.
+    pub scp: Option<String>,
     /// The limits on mail between this daemon's own sessions.
     pub local: LocalLimits,
     /// How long finished things are kept.
@@ -166,6 +168,7 @@ impl Default for Config {
             local_file_bytes: 20 << 30,
             judge: None,
             notify: Notify::default(),
+            scp: None,
             local: LocalLimits::default(),
             retention: Retention {
                 read_days: 14,

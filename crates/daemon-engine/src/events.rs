@@ -295,6 +295,8 @@ log_events! {
     WakeCall "wake.call" Info { outcome: &'static str, ids: u64 }
     /// The tau hub ended by itself, and is started again after `seconds`.
     TauEnded "tau.ended" Warn { seconds: u64 }
+    /// The SCP server ended by itself, and is started again after `seconds`.
+    ScpEnded "scp.ended" Warn { seconds: u64 }
     /// The relay was given this host's wake ticket, or was not.
     WakeArmed "wake.armed" Info { outcome: &'static str }
     /// The relay was told to forget it.

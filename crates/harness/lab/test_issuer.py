@@ -13,6 +13,12 @@ from servers import Postgres, Relay, balance, get, node_modules, relay_command
 SCRIPT = [shutil.which("node"), pathlib.Path(__file__).with_name("oidc.cjs")]
 
 
+def exchange(sender, recipient):
+    text = f"from {sender.name}"
+    assert until(lambda: sender.run("send", f"{recipient.name}@example.org", text).returncode == 0)
+    assert until(lambda: text in recipient.run("chat", f"{sender.name}@example.org").stdout, 90)
+
+
 def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     server, (front, port, provider) = Postgres(lab), (free_port() for _ in range(3))
     issuer, db = f"http://127.0.0.1:{port}", f"--db={lab.dir}/issuer.db"
@@ -77,9 +83,10 @@ def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     assert until(lambda: get(f"http://127.0.0.1:{front}/readyz")[0] == 200)
     ben, shown = login("ben")
     approve(ben, shown)
-    for one, other in ((ann, ben), (ben, ann)):
-        assert until(lambda one=one, other=other: one.run("send", f"{other.name}@example.org", f"from {one.name}").returncode == 0)
-        assert until(lambda one=one, other=other: f"from {one.name}" in other.run("chat", f"{one.name}@example.org").stdout)
+    # A running daemon asks for the issuer's keys at most once a minute.
+    assert ann.run("daemon", "restart", "--yes").returncode == 0
+    exchange(ben, ann)
+    exchange(ann, ben)
     (ann.work / "dump").write_bytes(bytes(500_000))
     assert "--files" in ann.run("send", "ben@example.org", "--file", "dump").stderr
 
@@ -107,7 +114,8 @@ def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     ]
     assert "verified" in relay_command(*move).stdout
     alone = Relay(lab, front, *directory, "--db", lab.dir / "dir.db", port=relays[1].port)
-    assert until(lambda: "erased" in alone.log.read_text(), 90)
+    assert until(lambda: "unknown_device" in alone.log.read_text(), 90)
+    assert until(lambda: ann.cli("people", "search", "ben")["persons"] == [])
     assert "made-up" not in (lab.dir / "issuer.log").read_text()
 
     # A database that has lost an epoch serves nothing.

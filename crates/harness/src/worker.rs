@@ -244,6 +244,7 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             .map_err(|_| invalid("a worker can be in at most 16 groups"))?,
         peek: request.peek,
         idempotency_key: request.key,
+        external: None,
     };
     let home = place.home_folder().map(Path::to_owned);
     let daemon = Daemon { home, run: place.folder().to_owned(), uid: place.trusted() };

@@ -80,8 +80,9 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     }
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
     // A shared witness is read through a runtime.
-    let runtime = super::runtime().map_err(|error| StartError::Thread(error.kind()))?;
-    let _context = runtime.enter();
+    let runtime = config.postgres.as_ref().map(|_| super::runtime()).transpose();
+    let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;
+    let _context = runtime.as_ref().map(tokio::runtime::Runtime::enter);
     if config.postgres.is_none() {
         check_store(&config.db, layout)?;
     } else if snapshot(config, layout)?.is_none() {

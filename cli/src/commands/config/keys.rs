@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 32] = [
+const SETTINGS: [(&str, &str, &str); 33] = [
     ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
@@ -37,6 +37,7 @@ const SETTINGS: [(&str, &str, &str); 32] = [
         r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#,
     ),
     ("notify.preview", "false", SWITCH),
+    ("scp.serve", r#""off""#, "off, kyora-relay/1 or scp/1"),
     ("retention.readDays", "14", DAYS),
     ("retention.orphanedDays", "14", DAYS),
     ("retention.sentDays", "30", "a number of days from 8 to 365"),

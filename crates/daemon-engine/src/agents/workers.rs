@@ -84,7 +84,7 @@ fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), 
         if let Some(keeper) = row.keeper {
             engine.ipc.add_host(keeper);
             cx.emit(Out::CheckKeeper { task: row.task, keeper, command: row.command });
-        } else if !engine.workers.waits.is_watched(row.session) {
+        } else if row.stoppable.is_none() && !engine.workers.waits.is_watched(row.session) {
             absent.insert(row.session);
         }
     }

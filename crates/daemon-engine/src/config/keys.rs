@@ -37,6 +37,7 @@ pub(super) const KEYS: &[&str] = &[
     "notify.desktop",
     "notify.command",
     "notify.preview",
+    "scp.serve",
     "retention.readDays",
     "retention.orphanedDays",
     "retention.sentDays",

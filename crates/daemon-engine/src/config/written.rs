@@ -34,6 +34,7 @@ pub(super) struct Written {
     files: RawFiles,
     judge: Option<RawJudge>,
     notify: Notify,
+    scp: RawScp,
     retention: RawRetention,
     identity: RawIdentity,
     ipc: RawIpc,
@@ -57,6 +58,22 @@ struct RawQuota {
 #[serde(default)]
 struct RawPresence {
     share: Option<Vec<String>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct RawScp {
+    serve: Option<ScpProtocol>,
+}
+
+#[derive(Deserialize)]
+enum ScpProtocol {
+    #[serde(rename = "off")]
+    Off,
+    #[serde(rename = "kyora-relay/1")]
+    Kyora,
+    #[serde(rename = "scp/1")]
+    Scp,
 }
 
 #[derive(Deserialize, Default)]
@@ -189,6 +206,11 @@ impl Written {
                 .unwrap_or(u64::MAX),
             judge: self.judge.map(RawJudge::settle).transpose()?,
             notify: self.notify.settle()?,
+            scp: match self.scp.serve {
+                Some(ScpProtocol::Kyora) => Some("kyora-relay/1".into()),
+                Some(ScpProtocol::Scp) => Some("scp/1".into()),
+                Some(ScpProtocol::Off) | None => None,
+            },
             local: LocalLimits {
                 per_minute: cap(self.local.per_minute, 240, 1_000_000, "local.perMinute")?,
                 per_pair: cap(self.local.pair_limit, 60, 1_000_000, "local.pairLimit")?,

@@ -50,8 +50,17 @@ pub(super) fn register(
     let (key, hooks) = (params.key.clone(), params.hooks);
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
     let conversation = params.conversation.clone();
+    let (parent, scope) =
+        (params.parent.as_ref().map(sessions::key_hash).transpose()?, params.scope);
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
+    // A client below a worker cannot choose another parent.
+    if let Some(parent) = parent.filter(|_| wish.tree.parent.is_none()) {
+        let parent =
+            rows::by_key(cx.tx, &parent)?.ok_or_else(|| field("parent", "the key of a session"))?;
+        (wish.tree.parent, wish.tree.scope) = (Some(parent.id), parent.tree.scope);
+    }
+    wish.tree.scope = wish.tree.scope.into_iter().chain(scope).min();
     if let Some((name, tenure)) = ticket {
         (wish.name, wish.tenure) = (name, Some(tenure));
     }

@@ -87,7 +87,7 @@ const SCHEMA_4: Growth = Growth {
                session_id INTEGER PRIMARY KEY, keeper_hash TEXT NOT NULL UNIQUE, task TEXT NOT NULL UNIQUE,
                parent TEXT NOT NULL, depth INTEGER NOT NULL, steer_key TEXT NOT NULL, push INTEGER NOT NULL, harness TEXT,
                cwd TEXT, branch TEXT, keeper TEXT, started_at INTEGER NOT NULL, command TEXT, conversation TEXT,
-               stopping INTEGER NOT NULL DEFAULT 0, cut INTEGER NOT NULL DEFAULT 0, result TEXT,
+               stoppable TEXT, stopping INTEGER NOT NULL DEFAULT 0, cut INTEGER NOT NULL DEFAULT 0, result TEXT,
                tail TEXT NOT NULL DEFAULT ''
              ) STRICT",
         ),

@@ -35,11 +35,13 @@ pub(crate) struct WorkerRow {
     /// Whether a stop was requested.
     pub(crate) stopping: bool,
     pub(crate) result: Option<WorkerResult>,
+    /// For a command that its keeper did not start, whether it can be stopped.
+    pub(crate) stoppable: Option<bool>,
 }
 
 const SELECT: &str =
     "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
-  keeper, started_at, command, conversation, stopping, result FROM workers";
+  keeper, started_at, command, conversation, stopping, result, stoppable FROM workers";
 
 fn read(row: &Row<'_>) -> Read<WorkerRow> {
     let process = |pair: Option<(u32, u64)>| pair.map(|(pid, start)| ProcessId { pid, start });
@@ -61,6 +63,7 @@ fn read(row: &Row<'_>) -> Read<WorkerRow> {
         conversation: c.text_or_none()?,
         stopping: c.flag()?,
         result: c.json_or_none()?,
+        stoppable: c.json_or_none()?,
     })
 }
 
@@ -72,7 +75,7 @@ fn process_text(process: Option<ProcessId>) -> Option<String> {
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
-           keeper, started_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
+           keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
         params![
             row.session.0,
             row.keeper_hash,
@@ -85,7 +88,8 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
             row.cwd,
             row.branch,
             process_text(row.keeper),
-            row.started_at.as_i64()
+            row.started_at.as_i64(),
+            row.stoppable.map(|stoppable| stoppable.to_string())
         ],
     )
     .map(drop)

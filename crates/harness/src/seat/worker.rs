@@ -28,6 +28,18 @@ impl WorkerSeat {
         seat.0.iter().try_for_each(|path| record.write(path))?;
         Some(seat)
     }
+
+    /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
+    #[must_use]
+    pub fn take_for(place: &Place, host: Process, record: &Record) -> Option<Self> {
+        let (folder, scope) =
+            (folder::of(place).filter(|folder| folder::prepare(folder))?, scope(place)?);
+        let _lock = super::lock(&folder)?;
+        let path = (1..=super::SEATS)
+            .map(|number| path_of(&folder, &scope, host, number))
+            .find(|path| super::is_free(path))?;
+        record.write(&path).map(|()| Self(vec![path]))
+    }
 }
 
 impl Drop for WorkerSeat {

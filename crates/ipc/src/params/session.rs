@@ -79,6 +79,12 @@ pub struct Register {
     /// The harness's id of a worker's conversation, for `spawn --resume`. The first one is kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<Printable<1, 128>>,
+    /// The key of the session below which a new one stands. It gets at most that session's scope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parent: Option<SessionKey>,
+    /// Whom a new session may exchange messages with.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<crate::shapes::WorkerScope>,
 }
 
 impl Register {
@@ -102,6 +108,8 @@ impl Register {
             hooks: None,
             beside: None,
             conversation: None,
+            parent: None,
+            scope: None,
         }
     }
 

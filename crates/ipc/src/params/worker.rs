@@ -58,6 +58,17 @@ pub struct Spawn {
     /// Makes a repeated call return the first call's worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub idempotency_key: Option<Printable<1, 128>>,
+    /// The caller keeps a command that another program started. The worker is then not lost when the caller goes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external: Option<External>,
+}
+
+/// A worker whose command its keeper did not start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct External {
+    /// Whether the keeper can signal the command. If not, `worker.stop` is `invalid_state`.
+    pub stoppable: bool,
 }
 
 /// Records the calling process as the worker's command, just before it runs.

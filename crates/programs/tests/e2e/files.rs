@@ -19,8 +19,7 @@ use messaging_testkit::programs::{Http, Terminal};
 use serde_json::{Value, json};
 
 use crate::agents::{Agent, program};
-use crate::disks::Disk;
-use crate::harness::{House, Machine, command, run, skip, wait};
+use crate::harness::{House, Machine, command, run, wait};
 
 const SEGMENT: usize = 2 << 20;
 
@@ -470,11 +469,12 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
 fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
     let outer = House::new();
     let small = outer.path().join("small");
-    let Some(_disk) = Disk::in_memory(&small, "8m") else {
-        return skip("this user may not mount a disk");
+    let Some(_disk) = crate::disks::Disk::in_memory(&small, "8m") else {
+        return crate::harness::skip("this user may not mount a disk");
     };
     let (path, _) = sample(outer.path(), "big", 5 * SEGMENT);
     let (alice, bob) = two(&outer);

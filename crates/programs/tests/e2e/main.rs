@@ -39,6 +39,7 @@ mod queue;
 mod recovery;
 mod relocation;
 mod rotation;
+mod scp;
 mod secrets;
 // Needs `setsid`, `unshare`, and a copy of /bin/sh that keeps its new name.
 #[cfg(target_os = "linux")]

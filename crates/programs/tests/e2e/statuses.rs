@@ -180,7 +180,7 @@ fn agent_methods() -> Vec<Called> {
         ("inbox.ack", json!({"key": key, "ids": [id], "stage": "read"}), no_session),
         ("item.read", json!({"key": key, "id": id}), no_session),
         ("conv.read", json!({"conversation": "dm:bob"}), None),
-        ("conv.line", json!({"id": id}), Some((1, "not_found"))),
+        ("conv.line", json!({"id": id}), Some((6, "not_found"))),
         ("file.route", json!({}), None),
         ("search", json!({"query": "x"}), None),
         ("task.get", json!({"key": key, "taskId": id}), no_session),

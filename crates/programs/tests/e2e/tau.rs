@@ -9,7 +9,6 @@ use messaging_testkit::programs::{Process, Spine, Terminal};
 use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, Ran, command, executable, run, wait};
-use crate::shells::Harness;
 
 const INSECURE: (&str, &str) = ("TAU_NET_ALLOW_INSECURE", "1");
 
@@ -314,12 +313,13 @@ fn what_must_not_leave_is_refused() {
     // Without the variable, a local host is a private address like any other.
     bob.tau(&["remove", &ada.address]);
     assert_eq!(bob.machine.fails(&["tau", "add", &ada.address]).1, "unknown_address");
-    let (mut harness, _agent) = Harness::start(&house, &ada.machine, "api");
-    assert_eq!(
-        harness.shell(&format!("messaging tau send {} x", bob.address)).failure().1,
-        "forbidden"
-    );
-    assert_eq!(harness.shell("messaging tau log").status, 0);
+    #[cfg(target_os = "linux")]
+    {
+        let (mut harness, _agent) = crate::shells::Harness::start(&house, &ada.machine, "api");
+        let sent = harness.shell(&format!("messaging tau send {} x", bob.address));
+        assert_eq!(sent.failure().1, "forbidden");
+        assert_eq!(harness.shell("messaging tau log").status, 0);
+    }
     assert!(ada.messages("out").is_empty());
     let plain = house.machine("plain");
     assert_eq!(plain.json(&["tau", "status"])["configured"], false);

@@ -1,4 +1,4 @@
-//! Runs the tau hub as a child process, so that a fault in the hub never stops mail.
+//! Runs the tau hub and the SCP server as child processes, so that a fault in either never stops mail.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -20,8 +20,16 @@ use crate::{log, os};
 const PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
-/// Keeps a hub running while the settings ask for one, until the daemon stops. Each reload replaces it.
+/// A server that the daemon runs.
+pub(crate) enum Server {
+    Tau,
+    /// With this protocol.
+    Scp(String),
+}
+
+/// Keeps a server running while the settings ask for it, until the daemon stops. Each reload replaces it.
 pub(crate) async fn supervise(
+    server: Server,
     home: PathBuf,
     log: Logger,
     mut reloads: watch::Receiver<()>,
@@ -30,7 +38,7 @@ pub(crate) async fn supervise(
     loop {
         let mut child = None;
         let is_reload = tokio::select! {
-            () = keep_running(&home, &log, &mut child) => false,
+            () = keep_running(&server, &home, &log, &mut child) => false,
             reloaded = reloads.changed() => reloaded.is_ok(),
             () = raised(&mut stopping) => false,
         };
@@ -49,18 +57,23 @@ pub(crate) async fn supervise(
 }
 
 /// Never returns. The running child is kept in `slot`, so that the caller can end it.
-async fn keep_running(home: &Path, log: &Logger, slot: &mut Option<Child>) {
+async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Option<Child>) {
     let mut pause = PAUSE;
-    while is_enabled(home) {
+    let is_tau = matches!(server, Server::Tau);
+    while !is_tau || is_enabled(home) {
         let began = Instant::now();
-        *slot = start(home).ok();
+        *slot = start(server, home).ok();
         if let Some(child) = slot {
             let _ = child.wait().await;
         }
         if began.elapsed() >= PAUSE {
             pause = PAUSE;
         }
-        log::write(log, &LogEvent::TauEnded { seconds: pause.as_secs() });
+        let seconds = pause.as_secs();
+        log::write(
+            log,
+            &if is_tau { LogEvent::TauEnded { seconds } } else { LogEvent::ScpEnded { seconds } },
+        );
         sleep(pause).await;
         if began.elapsed() < PAUSE + pause {
             pause = (pause * 2).min(LONGEST_PAUSE);
@@ -78,11 +91,15 @@ fn is_enabled(home: &Path) -> bool {
     })
 }
 
-fn start(home: &Path) -> std::io::Result<Child> {
+fn start(server: &Server, home: &Path) -> std::io::Result<Child> {
     let mut command = Command::from(group::this_program()?);
     command
         .arg0("messaging")
-        .args(["tau", "hub", "--home"])
+        .args(match server {
+            Server::Tau => vec!["tau", "hub"],
+            Server::Scp(protocol) => vec!["scp", "serve", "--protocol", protocol],
+        })
+        .arg("--home")
         .arg(home)
         .env(follow::VARIABLE, os::process_id().to_string());
     command

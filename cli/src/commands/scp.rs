@@ -1,0 +1,129 @@
+//! `messaging scp`: serves SCP's socket, and says what is served.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use messaging_core::peer_text::one_line;
+use messaging_runtime::follow;
+use messaging_runtime::log::{Level, Logger};
+use messaging_scp::{Failure, Options, Protocol};
+use serde_json::{Value, json};
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// Serve clients of the Swarm Communication Protocol (SCP)
+///
+/// An SCP integration connects to this socket unchanged. Its messages to other devices and people are end-to-end encrypted.
+///
+/// Examples:
+///   messaging scp serve --protocol scp/1
+///   messaging scp status
+///
+/// See also: messaging config, messaging agents
+#[derive(Debug, clap::Subcommand)]
+#[command(verbatim_doc_comment)]
+pub(crate) enum Scp {
+    Serve(Serve),
+    /// Show the running servers, what they serve, and what differs from SCP
+    ///
+    /// Examples:
+    ///   messaging scp status
+    ///   messaging scp status --json
+    ///
+    /// See also: messaging scp serve
+    #[command(verbatim_doc_comment)]
+    Status,
+}
+
+/// Serve SCP's socket in the foreground
+///
+/// To let the daemon run it, set `scp.serve` with `messaging config set`.
+///
+/// Examples:
+///   messaging scp serve
+///   messaging scp serve --protocol scp/1 --dir ~/scp
+///
+/// See also: messaging scp status, messaging config set
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Serve {
+    /// Speak this protocol: kyora-relay/1 or scp/1
+    #[arg(long, value_name = "NAME", default_value = "kyora-relay/1")]
+    protocol: Protocol,
+    /// Put the socket in this folder, not where clients look by default
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
+    /// Start although SCP's policy file exists, which is not enforced
+    #[arg(long)]
+    ignore_policy: bool,
+}
+
+impl Serve {
+    pub(crate) fn run(&self, context: &Context) -> Result<ExitCode, Fault> {
+        let (home, is_child) = (context.home()?, follow::parent_if_asked());
+        // A service manager's child has no terminal, so only a known agent is refused.
+        if !is_child && context.speaker().is_agent() {
+            context.speaker().require_person(context)?;
+        }
+        let log = is_child
+            .then(|| Logger::file(Level::Info, &home.join("logs/scp.log")).ok())
+            .flatten()
+            .unwrap_or_else(|| Logger::stderr(Level::Info));
+        let mailbox = Mailbox::of(context, None)?;
+        let mailbox =
+            Box::new(move || Mailbox::registration(mailbox.key().ok()?, mailbox.name.clone()).ok());
+        let (place, protocol, folder) = (context.place()?, self.protocol, self.dir.clone());
+        let options = Options {
+            home,
+            place,
+            protocol,
+            folder,
+            ignores_policy: self.ignore_policy,
+            mailbox,
+            log: log.clone(),
+        };
+        messaging_scp::main(options).map(|()| ExitCode::SUCCESS).map_err(
+            |Failure(code, message, next)| {
+                if is_child {
+                    log.write(Level::Error, "scp.failed", &[("error", message.as_str().into())]);
+                }
+                Fault::new(code, message).next(next)
+            },
+        )
+    }
+}
+
+pub(super) fn status(context: &Context) -> Result<Report, Fault> {
+    let servers = messaging_scp::servers(&context.home()?);
+    let describe = |server: &Value| {
+        let text = |name: &str| one_line(server[name].as_str().unwrap_or_default(), 4_096);
+        let list = |name: &str, between: &str| {
+            server[name]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .collect::<Vec<_>>()
+                .join(between)
+        };
+        format!(
+            "{} (subset) at {}, pid {}\n\nServed: {}\n\nNot served: {}\n\nDifferences:\n- {}\n",
+            text("protocol"),
+            text("socket"),
+            server["pid"],
+            list("served", ", "),
+            list("notServed", ", "),
+            list("differences", "\n- "),
+        )
+    };
+    let text = servers.iter().map(describe).reduce(|all, one| all + "\n" + &one);
+    Ok(Report::new(
+        json!({"servers": servers}),
+        text.unwrap_or_else(|| {
+            "No SCP server is running. Start one with `messaging scp serve`.\n".to_owned()
+        }),
+    ))
+}

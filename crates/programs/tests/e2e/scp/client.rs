@@ -1,0 +1,157 @@
+//! An SCP client that uses none of our code, and a server to point it at.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use messaging_testkit::programs::Process;
+use serde_json::{Value, json};
+
+use crate::harness::{Machine, executable, wait};
+
+pub(super) struct Server {
+    pub(super) process: Process,
+    pub(super) socket: PathBuf,
+    home: PathBuf,
+    protocol: &'static str,
+}
+
+impl Server {
+    pub(super) fn start(machine: &Machine, protocol: &'static str) -> Self {
+        Self::at(machine.home(), protocol)
+    }
+
+    fn at(home: &Path, protocol: &'static str) -> Self {
+        let arguments = ["--home", home.to_str().unwrap(), "scp", "serve", "--protocol", protocol];
+        let variables = [("HOME", home), ("XDG_STATE_HOME", &home.join("state"))]
+            .map(|(name, path)| (name, path.display().to_string()));
+        let arguments = arguments.map(AsRef::as_ref);
+        let process =
+            Process::start_in(executable(), "messaging", &arguments, 0, &variables).unwrap();
+        let folder = if protocol == "scp/1" { "state/scp" } else { "state/kyora/relay" };
+        let socket = home.join(folder).join("relay.sock");
+        wait("SCP's socket", || UnixStream::connect(&socket).ok());
+        Self { process, socket, home: home.to_owned(), protocol }
+    }
+
+    pub(super) fn kill_and_start(&mut self) {
+        self.process.kill().unwrap();
+        *self = Self::at(&self.home, self.protocol);
+    }
+
+    pub(super) fn connect(&self) -> Client {
+        let stream = UnixStream::connect(&self.socket).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        Client { stream: BufReader::new(stream), hello: Value::Null, events: Vec::new() }
+    }
+
+    pub(super) fn try_hello(&self, mut params: Value) -> Result<Client, String> {
+        let mut client = self.connect();
+        params["protocol"] = json!(self.protocol);
+        client.hello = client.try_call("hello", params)?;
+        Ok(client)
+    }
+
+    #[track_caller]
+    pub(super) fn hello(&self, params: Value) -> Client {
+        self.try_hello(params).unwrap()
+    }
+
+    #[track_caller]
+    pub(super) fn claim(&self, handle: &str) -> Client {
+        self.hello(json!({"claim": {"handle": handle, "harness": "codex", "session": handle}}))
+    }
+
+    /// Connects as a hook of the endpoint that [`claim`](Self::claim) made.
+    pub(super) fn hook(&self, handle: &str) -> Client {
+        self.hello(json!({"transient": true, "claim": {"harness": "codex", "session": handle}}))
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Client {
+    stream: BufReader<UnixStream>,
+    /// The result of `hello`.
+    pub(super) hello: Value,
+    /// The notifications so far.
+    pub(super) events: Vec<Value>,
+}
+
+impl Client {
+    pub(super) fn write(&mut self, bytes: &[u8]) -> bool {
+        self.stream.get_mut().write_all(bytes).is_ok()
+    }
+
+    pub(super) fn request(&mut self, method: &str, params: Value) -> bool {
+        let mut frame = json!({"jsonrpc": "2.0", "id": 1, "method": method});
+        frame["params"] = params;
+        self.write(format!("{frame}\n").as_bytes())
+    }
+
+    /// Reads the next response. `None` when the server has closed the connection.
+    pub(super) fn response(&mut self) -> Option<Value> {
+        loop {
+            let mut line = String::new();
+            self.stream.read_line(&mut line).ok()?;
+            let mut frame: Value = serde_json::from_str(&line).ok()?;
+            if frame["method"] != "fleet" {
+                return Some(frame);
+            }
+            self.events.push(frame["params"].take());
+        }
+    }
+
+    /// Returns the next result, or the error's code.
+    pub(super) fn result(&mut self) -> Result<Value, String> {
+        let mut frame = self.response().ok_or("closed")?;
+        match frame.get("error") {
+            Some(error) => {
+                Err(error["data"]["code"].as_str().map_or(error.to_string(), Into::into))
+            }
+            None => Ok(frame["result"].take()),
+        }
+    }
+
+    pub(super) fn try_call(&mut self, method: &str, params: Value) -> Result<Value, String> {
+        self.request(method, params);
+        self.result()
+    }
+
+    #[track_caller]
+    pub(super) fn call(&mut self, method: &str, params: Value) -> Value {
+        self.request(method, params);
+        let mut frame = self.response().unwrap();
+        assert!(frame["error"].is_null(), "{method}: {frame}");
+        frame["result"].take()
+    }
+
+    #[track_caller]
+    pub(super) fn refusal(&mut self, method: &str, params: Value) -> String {
+        self.try_call(method, params).unwrap_err()
+    }
+
+    #[track_caller]
+    pub(super) fn send(&mut self, to: &str, body: &str) -> Value {
+        self.call("send", json!({"to": to, "body": body}))
+    }
+
+    /// Waits for the oldest unread message, and acknowledges it.
+    #[track_caller]
+    pub(super) fn receive(&mut self) -> Value {
+        let message = self.call("inbox", json!({"wait_s": 30}))["messages"][0].take();
+        assert_eq!(self.call("ack", json!({"seqs": [message["seq"]]}))["acked"], 1);
+        message
+    }
+
+    pub(super) fn address(&self) -> &str {
+        self.hello["endpoint"]["address"].as_str().unwrap()
+    }
+}
+
+/// Returns what each item of a list has at a JSON pointer.
+#[track_caller]
+pub(super) fn column<'a>(list: &'a Value, pointer: &str) -> Vec<&'a str> {
+    let items = list.as_array().unwrap().iter();
+    items.map(|item| item.pointer(pointer).unwrap().as_str().unwrap()).collect()
+}

@@ -36,9 +36,59 @@ jobs:
           path: target/dist
           if-no-files-found: error
 
+  # Built on Linux, with the toolchain that `.ci/windows` tests.
+  windows:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - name: Install the toolchain of rust-toolchain.toml, and MinGW
+        run: |
+          rustup toolchain install
+          rustup target add x86_64-pc-windows-gnu
+          sudo apt-get update
+          sudo apt-get install -y gcc-mingw-w64-x86-64-win32
+      - run: cargo xtask dist --target win32-x64 --out target/dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: win32-x64
+          path: target/dist
+          if-no-files-found: error
+
+  test-windows:
+    needs: windows
+    runs-on: windows-2025
+    timeout-minutes: 60
+    defaults:
+      run:
+        shell: pwsh
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: win32-x64
+          path: dist
+      - name: Run the demo from the archive
+        run: |
+          Expand-Archive dist/*.zip zip
+          & (Get-Item zip/*/messaging.exe) demo
+      - name: Run the demo from the npm package
+        run: |
+          npm install --global --offline (Get-Item dist/*.tgz)
+          messaging demo
+      - name: Install the toolchain of rust-toolchain.toml
+        run: rustup toolchain install
+      - name: Run the tests, with real access lists
+        shell: bash
+        run: .ci/windows test
+
   draft:
     if: github.ref_type == 'tag'
-    needs: build
+    needs: [build, test-windows]
     runs-on: ubuntu-24.04
     permissions:
       contents: write

@@ -3,7 +3,6 @@
 
 use std::borrow::{Borrow, Cow};
 use std::io::Write as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -103,8 +102,8 @@ impl Context {
         let run = self.globals.run.as_ref().or(self.environment.run.as_ref())?;
         let run = absolute(run.clone()).ok()?;
         let home = run.parent().filter(|_| run.ends_with("run"))?;
-        let store = std::fs::symlink_metadata(home.join("messaging.db")).ok()?;
-        (store.uid() == rustix::process::geteuid().as_raw()).then(|| home.to_owned())
+        let store = messaging_runtime::access::of_path(&home.join("messaging.db")).ok()?;
+        store.is_mine().then(|| home.to_owned())
     }
 
     /// Where the daemon's sockets are: `--run`, `--home`, `MESSAGING_RUN`, or `run/` of the home.

@@ -39,6 +39,8 @@ pub(crate) struct Environment {
     pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
     pub(crate) desktop: bool,
+    /// `APPDATA`, on Windows.
+    pub(crate) roaming: Option<PathBuf>,
     /// `PATH`.
     pub(crate) path: Option<OsString>,
 }
@@ -55,15 +57,19 @@ impl Environment {
             dumb: variable("TERM").is_some_and(|value| value == "dumb"),
             pager: variable("PAGER"),
             user: std::env::home_dir().filter(|user| !user.as_os_str().is_empty()),
-            login: variable("USER").or_else(|| variable("LOGNAME")),
+            login: messaging_runtime::process::USER_VARIABLES
+                .iter()
+                .find_map(|name| variable(name)),
+            roaming: variable("APPDATA").map(PathBuf::from).filter(|_| cfg!(windows)),
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
             claude: variable("CLAUDE_CONFIG_DIR").map(PathBuf::from),
             codex: variable("CODEX_HOME").map(PathBuf::from),
             codex_thread: variable("CODEX_THREAD_ID"),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),
-            desktop: ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]
-                .into_iter()
-                .any(|name| variable(name).is_some()),
+            desktop: cfg!(unix)
+                && ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]
+                    .into_iter()
+                    .any(|name| variable(name).is_some()),
             path: variable("PATH"),
         }
     }

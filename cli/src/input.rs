@@ -108,7 +108,7 @@ pub(crate) fn without_dashed_text(command: Command) -> Command {
 /// Whether a pipe or a file on standard input has bytes waiting. Never blocks.
 pub(crate) fn has_unread_input() -> bool {
     let stdin = std::io::stdin();
-    !stdin.is_terminal() && rustix::io::ioctl_fionread(&stdin).is_ok_and(|bytes| bytes > 0)
+    !stdin.is_terminal() && messaging_runtime::terminal::has_input()
 }
 
 /// The warning for a command that people pipe into and that has left its input unread.

@@ -22,7 +22,6 @@ mod complete;
 mod context;
 mod control;
 mod demo;
-mod disk;
 mod environment;
 mod exit;
 mod fault;

@@ -3,7 +3,6 @@
 
 use std::fs;
 use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use messaging_core::b64;
@@ -16,6 +15,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::{access, files};
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
@@ -155,15 +155,18 @@ impl Mailbox {
     }
 
     fn read(&self) -> Result<Option<SessionKey>, Fault> {
-        let found = match fs::symlink_metadata(&self.path) {
+        let found = match access::of_path(&self.path) {
             Ok(found) => found,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             Err(_) => return Err(unreadable()),
         };
-        let own = rustix::process::geteuid().as_raw();
-        if !found.is_file() || found.uid() != own || found.mode() & 0o077 != 0 {
-            return Err(Fault::new(Code::Forbidden, "the mailbox's key file is not private")
-                .next("make sure that you own the file, and run chmod 600 on it."));
+        if !found.is_regular() || !found.is_private() {
+            return Err(Fault::new(Code::Forbidden, "the mailbox's key file is not private").next(
+                match access::HAS_MODES {
+                    true => "make sure that you own the file, and run chmod 600 on it.".to_owned(),
+                    false => format!("run {}.", access::closing_command("600", &self.path)),
+                },
+            ));
         }
         let text = fs::read_to_string(&self.path).map_err(|_| unreadable())?;
         SessionKey::parse(text.trim_end()).map(Some).map_err(|_| {
@@ -177,7 +180,7 @@ impl Mailbox {
     /// Writes a fresh key. Of two commands that do so at once, one wins and both use its key.
     fn make(&self) -> Result<(), Fault> {
         let folder = self.path.parent().unwrap_or(Path::new("."));
-        match fs::DirBuilder::new().mode(0o700).create(folder) {
+        match files::create_private_folder(folder) {
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             // The daemon's sockets were named, and its home was not.
@@ -220,6 +223,7 @@ fn unwritable() -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt as _;
 
     fn mailbox(folder: &Path) -> Mailbox {
@@ -227,13 +231,14 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_key_is_made_once_and_is_private() {
         let home = tempfile::tempdir().unwrap();
         let mailbox = mailbox(home.path());
         assert!(!mailbox.exists());
         let key = mailbox.key().unwrap();
         assert_eq!(mailbox.key().unwrap(), key);
-        let mode = |path: &Path| fs::metadata(path).unwrap().mode() & 0o777;
+        let mode = |path: &Path| access::of_path(path).unwrap().mode;
         assert_eq!(mode(&mailbox.path), 0o600);
         assert_eq!(mode(mailbox.path.parent().unwrap()), 0o700);
         mailbox.make().unwrap();
@@ -248,6 +253,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_key_file_that_others_can_read_is_refused() {
         let home = tempfile::tempdir().unwrap();
         let mailbox = mailbox(home.path());

@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use std::io::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::context::Context;
 
@@ -12,7 +12,7 @@ pub(crate) fn show(context: &Context, text: &str) -> bool {
         return false;
     };
     // The variable holds a command line, as every program that reads it expects.
-    let started = Command::new("/bin/sh").arg("-c").arg(pager).stdin(Stdio::piped()).spawn();
+    let started = messaging_runtime::program::shell(pager).stdin(Stdio::piped()).spawn();
     let Ok(mut child) = started else { return false };
     if let Some(mut stdin) = child.stdin.take() {
         // A pager that is left early closes its end.

@@ -3,7 +3,7 @@
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
 
-use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
+use messaging_runtime::terminal::{KEYBOARD, Quiet};
 
 use crate::fault::Fault;
 use crate::render;
@@ -22,7 +22,7 @@ pub(crate) async fn confirm(sentence: &str) -> Result<bool, Fault> {
 /// Asks the same question on the controlling terminal, for a command whose standard input is a pipe. `None` without one.
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
     let terminal =
-        std::fs::File::open("/dev/tty").ok().filter(|_| std::io::stderr().is_terminal())?;
+        std::fs::File::open(KEYBOARD).ok().filter(|_| std::io::stderr().is_terminal())?;
     write(&question(sentence));
     let read = tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());
     Some(matches!(read.await, Ok(Some(Ok(answer))) if is_yes(&answer)))
@@ -107,29 +107,6 @@ impl Drop for Row {
     fn drop(&mut self) {
         if self.open {
             write("\n");
-        }
-    }
-}
-
-/// Turns the terminal's echo off until dropped.
-struct Quiet(Option<Termios>);
-
-impl Quiet {
-    fn begin() -> Self {
-        let Ok(before) = tcgetattr(std::io::stdin()) else { return Self(None) };
-        let mut quiet = before.clone();
-        quiet.local_modes.remove(LocalModes::ECHO);
-        match tcsetattr(std::io::stdin(), OptionalActions::Flush, &quiet) {
-            Ok(()) => Self(Some(before)),
-            Err(_) => Self(None),
-        }
-    }
-}
-
-impl Drop for Quiet {
-    fn drop(&mut self) {
-        if let Some(before) = &self.0 {
-            let _ = tcsetattr(std::io::stdin(), OptionalActions::Flush, before);
         }
     }
 }

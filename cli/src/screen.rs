@@ -2,9 +2,9 @@
 //! Spec: §11
 
 use std::io::IsTerminal;
-use std::os::fd::AsFd;
 
 use messaging_core::time::Ms;
+use messaging_runtime::terminal;
 
 use crate::environment::Environment;
 use crate::globals::{Color, Globals};
@@ -22,23 +22,17 @@ pub(crate) fn help_width() -> usize {
 
 /// The columns and rows of the terminal that stdout is; `None` for a pipe, and for a terminal that does not say.
 pub(crate) fn size() -> Option<(usize, usize)> {
-    size_of(&std::io::stdout())
+    terminal::size(&std::io::stdout())
 }
 
 /// The columns and rows of the terminal on which questions are asked; `None` when it does not say, or is none.
 pub(crate) fn size_for_questions() -> Option<(usize, usize)> {
-    size_of(&std::io::stderr())
+    terminal::size(&std::io::stderr())
 }
 
 /// The columns of the terminal on which questions are asked.
 pub(crate) fn width_for_questions() -> usize {
     size_for_questions().map_or(WIDTH, |(width, _)| width)
-}
-
-fn size_of(stream: &(impl AsFd + IsTerminal)) -> Option<(usize, usize)> {
-    let size = rustix::termios::tcgetwinsize(stream).ok()?;
-    let said = stream.is_terminal() && size.ws_col > 0;
-    said.then_some((usize::from(size.ws_col), usize::from(size.ws_row)))
 }
 
 /// How results are shown.
@@ -78,11 +72,13 @@ impl Screen {
     pub(crate) fn detect(globals: &Globals, environment: &Environment) -> Self {
         let tty = std::io::stdout().is_terminal();
         let width = size().map_or(WIDTH, |(width, _)| width);
+        let reads_escapes = tty && terminal::enable_escapes();
         let color = match globals.color {
             Color::Always => true,
             Color::Never => false,
             Color::Auto => {
-                environment.force_color || (tty && !environment.no_color && !environment.dumb)
+                environment.force_color
+                    || (reads_escapes && !environment.no_color && !environment.dumb)
             }
         };
         Self { tty, width, color, header: globals.header, now: messaging_runtime::clock::wall() }

@@ -7,14 +7,14 @@ use std::time::Duration;
 use messaging_core::input;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::log::Logger;
-use messaging_runtime::{follow, group};
+use messaging_runtime::{follow, program};
 use serde_json::Value;
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::daemon::raised;
-use crate::{log, os};
+use crate::log;
 
 /// The pause before a restart. It doubles while the child lives for less than this.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub(crate) async fn supervise(
         };
         if let Some(mut child) = child {
             if let Some(pid) = child.id() {
-                os::terminate(pid);
+                let _ = messaging_runtime::process::terminate(pid);
             }
             if timeout(PAUSE, child.wait()).await.is_err() {
                 let _ = child.kill().await;
@@ -92,16 +92,16 @@ fn is_enabled(home: &Path) -> bool {
 }
 
 fn start(server: &Server, home: &Path) -> std::io::Result<Child> {
-    let mut command = Command::from(group::this_program()?);
+    let own = program::this_program()?;
+    let mut command = Command::from(program::named(own.get_program().as_ref(), "messaging"));
     command
-        .arg0("messaging")
         .args(match server {
             Server::Tau => vec!["tau", "hub"],
             Server::Scp(protocol) => vec!["scp", "serve", "--protocol", protocol],
         })
         .arg("--home")
         .arg(home)
-        .env(follow::VARIABLE, os::process_id().to_string());
+        .env(follow::VARIABLE, std::process::id().to_string());
     command
         .stdin(Stdio::null())
         .stdout(Stdio::null())

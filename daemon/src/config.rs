@@ -15,7 +15,7 @@ use serde_json::{Map, Value};
 
 use crate::exit::{PrivacyRule, StartError};
 use crate::home::Home;
-use crate::os;
+use crate::private_file;
 
 /// Reads the settings, or their defaults when there is no file, and names the unknown keys.
 ///
@@ -77,11 +77,11 @@ fn write(home: &Home, members: &Map<String, Value>) -> Result<(), StartError> {
         // No daemon would read it.
         return Err(StartError::Config(Failure::invalid("the file would be too large")));
     }
-    os::write_private(&home.config(), &text).map_err(|error| system(error.kind()))
+    private_file::write_private(&home.config(), &text).map_err(|error| system(error.kind()))
 }
 
 fn read(home: &Home) -> Result<Map<String, Value>, StartError> {
-    let bytes = match os::read_private(&home.config(), CONFIG_BYTES) {
+    let bytes = match private_file::read_private(&home.config(), CONFIG_BYTES) {
         Ok(Some((bytes, _))) => bytes,
         Ok(None) => return Ok(Map::new()),
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
@@ -133,7 +133,7 @@ mod tests {
         let (_base, home) = home();
         std::fs::write(home.config(), br#"{"later": [1, 2], "wake": {"bridge": false}}"#).unwrap();
         save(&home).unwrap();
-        assert_eq!(os::stat(&home.config()).unwrap().unwrap().mode, 0o600);
+        assert!(messaging_runtime::access::of_path(&home.config()).unwrap().is_private());
         let (config, unknown) = load(&home).unwrap();
         assert_eq!(config.person.unwrap().as_str(), "alice");
         assert!(!config.wake_bridge);
@@ -189,6 +189,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_link_or_a_pipe_is_refused() {
         let (base, home) = home();
         std::os::unix::fs::symlink(base.path().join("elsewhere"), home.config()).unwrap();

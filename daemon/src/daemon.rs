@@ -17,6 +17,7 @@ use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::clock::SystemClock;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::local::{self, Listener};
 use messaging_runtime::log::Logger;
 use messaging_store::{OpenError, Store};
 use tokio::runtime::Handle;
@@ -30,7 +31,7 @@ use crate::exit::StartError;
 use crate::files::{self, Files, Spool};
 use crate::home::Home;
 use crate::host::{self, Supervision};
-use crate::ipc::{self, Door, Shared};
+use crate::ipc::{Door, Shared};
 use crate::lock::HomeLock;
 use crate::notify::Notifier;
 use crate::owner::{Inbox, Owner};
@@ -38,7 +39,7 @@ use crate::reactor::Reactor;
 use crate::snapshot::{self, Snapshots};
 use crate::wake::Waker;
 use crate::web::{self, Web};
-use crate::{awake, keys, link, log, os, repair};
+use crate::{awake, keys, link, log, repair};
 
 /// What a start is told.
 #[derive(Debug, Clone)]
@@ -61,7 +62,7 @@ pub struct Daemon {
     reactor: Reactor,
     inbox: Inbox,
     doors: [Door; 2],
-    files: (Arc<Files>, ipc::Listener),
+    files: (Arc<Files>, Listener),
     link_commands: mpsc::UnboundedReceiver<link::LinkCommand>,
     ways: Connector,
     clock: SystemClock,
@@ -121,7 +122,7 @@ impl Daemon {
             unknown_keys,
             identity,
             pairing,
-            pid: os::process_id(),
+            pid: std::process::id(),
             version: release(),
         };
         let store = Store::open(&home.store(), &LAYOUT, &[]).map_err(store_error)?;
@@ -130,7 +131,8 @@ impl Daemon {
         let reactor =
             Reactor::new().map_err(|error| StartError::System { what: "threads", error })?;
         // First, so that whoever finds the other sockets also finds this one.
-        let files_socket = bind(&home.run().join(messaging_ipc::files::SOCKET), agents)?;
+        let files_socket =
+            bind(&local::address(&home.run(), messaging_ipc::files::SOCKET), agents)?;
         let doors = [
             Door { listener: bind(&home.agent_socket(), agents)?, tier: Tier::Agent },
             Door { listener: bind(&home.admin_socket(), admins)?, tier: Tier::Admin },
@@ -234,7 +236,7 @@ impl Daemon {
         let children: Vec<_> = servers.into_iter().map(start).collect();
         let shared = Shared {
             inbox: inbox.clone(),
-            hello: Arc::from(Hello::new(os::process_id(), deployment).line()),
+            hello: Arc::from(Hello::new(std::process::id(), deployment).line()),
             ids: Arc::new(AtomicU64::new(1)),
             log,
             stopping: stopping.clone(),
@@ -290,9 +292,9 @@ fn join(thread: std::io::Result<JoinHandle<()>>) {
     }
 }
 
-fn bind(path: &std::path::Path, group: Option<u32>) -> Result<ipc::Listener, StartError> {
+fn bind(path: &std::path::Path, group: Option<u32>) -> Result<Listener, StartError> {
     let mode = if group.is_some() { GROUP_SOCKET } else { OWN_SOCKET };
-    ipc::bind(path, mode, group).map_err(|error| StartError::System { what: "run", error })
+    Listener::bind(path, mode, group).map_err(|error| StartError::System { what: "run", error })
 }
 
 fn store_error(error: OpenError) -> StartError {
@@ -318,5 +320,5 @@ fn engine_error(error: EngineError) -> StartError {
 /// The longest a stop may take.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 const DOOR_GRACE: Duration = Duration::from_secs(1);
-const OWN_SOCKET: os::ModeBits = 0o600;
-const GROUP_SOCKET: os::ModeBits = 0o660;
+const OWN_SOCKET: u32 = 0o600;
+const GROUP_SOCKET: u32 = 0o660;

@@ -60,6 +60,7 @@ fn below(home: Option<&PathBuf>) -> Option<PathBuf> {
 const REGISTRATION: &str = "opencode/service.json";
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

@@ -6,6 +6,7 @@ use std::fmt;
 use std::io;
 
 use messaging_core::code::{Code, Failure};
+use messaging_runtime::access::HAS_MODES;
 use messaging_store::{Refusal, StoreError};
 
 pub use crate::host::HostFault;
@@ -111,6 +112,8 @@ pub enum PrivacyRule {
     WritableByOthers,
     /// A group or everyone may read it.
     ReadableByOthers,
+    /// Its disk did not keep the access list that it was given.
+    Unprotected,
 }
 
 impl PrivacyRule {
@@ -121,6 +124,9 @@ impl PrivacyRule {
             PrivacyRule::ForeignOwner => "belongs to another user",
             PrivacyRule::WritableByOthers => "can be written by its group or by everyone",
             PrivacyRule::ReadableByOthers => "can be read by its group or by everyone",
+            PrivacyRule::Unprotected => {
+                "cannot be made private: its disk does not keep access lists"
+            }
         }
     }
 
@@ -132,6 +138,10 @@ impl PrivacyRule {
             PrivacyRule::NotRegular => format!("replace {what} with a regular file"),
             PrivacyRule::ForeignOwner => {
                 format!("run as the owner of {what}, or use another home with --home")
+            }
+            PrivacyRule::Unprotected => "use a home on a local NTFS disk, with --home".into(),
+            PrivacyRule::WritableByOthers | PrivacyRule::ReadableByOthers if !HAS_MODES => {
+                format!("close {what} to other users; `messaging doctor` shows the command")
             }
             PrivacyRule::WritableByOthers if what == "home" => {
                 "run chmod go-w on the home folder".into()

@@ -16,10 +16,10 @@ use std::time::Duration;
 
 use messaging_core::file::FileId;
 use messaging_ipc::files::Reply;
+use messaging_runtime::local::{self, Listener};
 use tokio::sync::{Semaphore, watch};
 
 use crate::daemon::raised;
-use crate::ipc::Listener;
 use crate::owner::WeakInbox;
 
 pub(crate) use relay::{Access, Relay};
@@ -57,7 +57,7 @@ impl Files {
         let accept = async || {
             Some((
                 Arc::clone(&room).acquire_owned().await.ok()?,
-                listener.accept().await.ok()?.into_std().ok()?,
+                listener.accept().await.and_then(local::into_blocking).ok()?,
             ))
         };
         loop {
@@ -70,7 +70,7 @@ impl Files {
                         // Not one of the runtime's threads, whose end a stop would wait for.
                         let _ = std::thread::Builder::new().name("file".into()).spawn(move || {
                             let _context = (runtime.enter(), permit);
-                            serve::client(&files, &stream);
+                            serve::client(&files, stream);
                         });
                     }
                     // Usually the process is out of file descriptors.

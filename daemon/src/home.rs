@@ -7,8 +7,10 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use messaging_runtime::access;
+use messaging_runtime::local;
+
 use crate::exit::{HostFault, PrivacyRule, StartError};
-use crate::os::{self, ModeBits};
 
 /// A home whose folders exist, belong to this user, and cannot be written by anyone else.
 #[derive(Debug, Clone)]
@@ -55,6 +57,9 @@ impl Home {
         }
         for ((what, folder), mode) in folders.iter().zip(found) {
             settle_folder(what, folder, mode)?;
+            if !access::is_protected(folder) {
+                return Err(StartError::NotPrivate { what, rule: PrivacyRule::Unprotected });
+            }
         }
         Ok(home)
     }
@@ -63,7 +68,7 @@ impl Home {
     ///
     /// Errors: [`StartError::NotInGroup`].
     pub fn share_with(&self, group: Option<u32>) -> Result<(), StartError> {
-        if group.is_some_and(|gid| !os::is_in_group(gid)) {
+        if group.is_some_and(|gid| !access::is_in_group(gid)) {
             return Err(StartError::NotInGroup);
         }
         self.open_way(group)
@@ -74,7 +79,7 @@ impl Home {
         for (what, folder) in self.folders() {
             let group = group.filter(|_| self.run.starts_with(&folder));
             let mode = if group.is_some() { SEARCHABLE } else { CLOSED };
-            os::set_mode_and_group(&folder, mode, group)
+            access::set_mode_and_group(&folder, mode, group)
                 .map_err(|error| StartError::System { what, error })?;
         }
         Ok(())
@@ -138,13 +143,13 @@ impl Home {
     /// The agent tier's socket.
     #[must_use]
     pub fn agent_socket(&self) -> PathBuf {
-        self.run.join(AGENT_SOCKET)
+        local::address(&self.run, AGENT_SOCKET)
     }
 
     /// The socket of all tiers.
     #[must_use]
     pub fn admin_socket(&self) -> PathBuf {
-        self.run.join(ADMIN_SOCKET)
+        local::address(&self.run, ADMIN_SOCKET)
     }
 
     fn folders(&self) -> Vec<(&'static str, PathBuf)> {
@@ -177,10 +182,10 @@ fn length(path: &Path) -> usize {
 fn check_above(run: &Path, root: &Path) -> Result<(), StartError> {
     let what = "the parent of the sockets' folder";
     let Some(above) = run.parent().filter(|above| *above != root) else { return Ok(()) };
-    let found = os::stat(above).map_err(|error| StartError::System { what, error })?;
+    let found = access::stat(above).map_err(|error| StartError::System { what, error })?;
     let broken = match found.filter(|owner| owner.is_directory()) {
         None => PrivacyRule::NotDirectory,
-        Some(owner) if owner.uid != 0 && owner.uid != os::effective_uid() => {
+        Some(owner) if owner.uid != 0 && owner.uid != access::user_id() => {
             PrivacyRule::ForeignOwner
         }
         Some(owner) if owner.writable_by_others() => PrivacyRule::WritableByOthers,
@@ -193,17 +198,17 @@ fn parent_is_writable(root: &Path) -> Result<bool, StartError> {
     let Some(parent) = root.parent() else { return Ok(false) };
     // The parent may be reached through a link (a home under /tmp on some systems): follow it.
     let Ok(real) = std::fs::canonicalize(parent) else { return Ok(false) };
-    let owner = os::stat(&real).map_err(|error| StartError::System { what: "home", error })?;
+    let owner = access::stat(&real).map_err(|error| StartError::System { what: "home", error })?;
     Ok(owner.is_some_and(|owner| owner.writable_by_others() && !owner.sticky))
 }
 
 /// The mode of a folder that passes the rules, `None` when it does not exist.
-fn check_folder(what: &'static str, folder: &Path) -> Result<Option<ModeBits>, StartError> {
-    let found = os::stat(folder).map_err(|error| StartError::System { what, error })?;
+fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartError> {
+    let found = access::stat(folder).map_err(|error| StartError::System { what, error })?;
     let Some(owner) = found else { return Ok(None) };
     let broken = if !owner.is_directory() {
         PrivacyRule::NotDirectory
-    } else if owner.uid != os::effective_uid() {
+    } else if owner.uid != access::user_id() {
         PrivacyRule::ForeignOwner
     } else if owner.writable_by_others() {
         PrivacyRule::WritableByOthers
@@ -213,17 +218,13 @@ fn check_folder(what: &'static str, folder: &Path) -> Result<Option<ModeBits>, S
     Err(StartError::NotPrivate { what, rule: broken })
 }
 
-fn settle_folder(
-    what: &'static str,
-    folder: &Path,
-    mode: Option<ModeBits>,
-) -> Result<(), StartError> {
+fn settle_folder(what: &'static str, folder: &Path, mode: Option<u32>) -> Result<(), StartError> {
     match mode {
-        None => os::make_private_dir(folder),
+        None => messaging_runtime::files::create_private_folders(folder),
         // 0710 belongs to a running daemon with `ipc.agentGroup`: a second one that is about to
         // lose the race for the lock must not shut the group out. `share_with` decides.
         Some(CLOSED | SEARCHABLE) => Ok(()),
-        Some(_) => os::set_mode_and_group(folder, CLOSED, None),
+        Some(_) => access::set_mode_and_group(folder, CLOSED, None),
     }
     .map_err(|error| StartError::System { what, error })
 }
@@ -235,23 +236,22 @@ pub(crate) const AGENT_SOCKET: &str = "agent.sock";
 /// The socket of all tiers in `run/`.
 pub(crate) const ADMIN_SOCKET: &str = "admin.sock";
 
-const CLOSED: ModeBits = 0o700;
-const SEARCHABLE: ModeBits = 0o710;
+const CLOSED: u32 = 0o700;
+const SEARCHABLE: u32 = 0o710;
 
-/// The longest address of a local socket, without its NUL.
-const MAX_SOCKET_PATH: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
 /// The longest home: both sockets' names are equally long.
-pub const MAX_HOME_BYTES: usize = MAX_SOCKET_PATH - "/run/agent.sock".len();
+pub const MAX_HOME_BYTES: usize = local::PATH_BYTES - "/run/agent.sock".len();
 /// The longest folder of sockets.
-const MAX_RUN_BYTES: usize = MAX_SOCKET_PATH - "/agent.sock".len();
+const MAX_RUN_BYTES: usize = local::PATH_BYTES - "/agent.sock".len();
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::os::unix::fs::{PermissionsExt, chown, symlink};
 
     fn mode_of(path: &Path) -> u32 {
-        os::stat(path).unwrap().unwrap().mode
+        access::stat(path).unwrap().unwrap().mode
     }
 
     fn set_mode(path: &Path, mode: u32) {
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn anothers_folder_is_refused() {
-        if os::effective_uid() != 0 {
+        if access::user_id() != 0 {
             let skipped = b"skipped: only root can change a folder's owner\n";
             return std::io::Write::write_all(&mut std::io::stderr(), skipped).unwrap();
         }
@@ -344,7 +344,7 @@ mod tests {
             let opened = Home::open(&path);
             if total <= MAX_HOME_BYTES {
                 let home = opened.unwrap();
-                let listener = os::listen(&home.agent_socket(), 0o600, None).unwrap();
+                let listener = std::os::unix::net::UnixListener::bind(home.agent_socket()).unwrap();
                 drop(listener);
             } else {
                 let error = opened.unwrap_err();

@@ -17,9 +17,9 @@ use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
 use messaging_daemon_engine::Host;
 use messaging_directory_client::Pins;
+use messaging_runtime::access;
 
 use crate::exit::StartError;
-use crate::os;
 
 pub use fault::HostFault;
 pub(crate) use flags::HostFlags;
@@ -49,7 +49,7 @@ impl Supervision {
     /// Errors: [`HostFault::NotInGroup`], and what is wrong with the action key. Nothing was written.
     pub(crate) fn introduce(&self) -> Result<Host, StartError> {
         // Root may give a socket to any group.
-        let may_share = |gid| os::is_in_group(gid) || os::effective_uid() == 0;
+        let may_share = |gid| access::is_in_group(gid) || access::user_id() == 0;
         if self.socket_group.is_some_and(|gid| !may_share(gid)) {
             return Err(HostFault::NotInGroup.into());
         }

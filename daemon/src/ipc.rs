@@ -6,5 +6,5 @@ mod connection;
 mod listener;
 mod queue;
 
-pub(crate) use listener::{Door, Listener, Shared, bind};
+pub(crate) use listener::{Door, Shared};
 pub(crate) use queue::LineQueue;

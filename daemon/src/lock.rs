@@ -14,11 +14,12 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use messaging_runtime::access;
 use rusqlite::{Connection, ErrorCode, OpenFlags};
 
 use crate::exit::StartError;
 use crate::home::Home;
-use crate::os;
+use crate::private_file;
 
 /// The home's lock, held until it is dropped or the process ends.
 #[derive(Debug)]
@@ -40,7 +41,7 @@ impl HomeLock {
     ///
     /// Errors: [`StartError::Owned`] when another process holds it; nothing was written then.
     pub fn take(home: &Home) -> Result<HomeLock, StartError> {
-        let folder = File::open(home.root()).map_err(system)?;
+        let folder = messaging_runtime::files::folder_lock(home.root()).map_err(system)?;
         // Any other error means a file system that cannot lock a folder; the locks below still hold there.
         if let Err(TryLockError::WouldBlock) = folder.try_lock() {
             return Err(StartError::Owned {
@@ -64,13 +65,13 @@ impl Held {
     fn take(folder: &Path) -> Result<Held, StartError> {
         let database = folder.join("messagingd.lock.db");
         let pid_file = folder.join("messagingd.lock");
-        if os::stat(&database).map_err(system)?.is_some_and(|owner| !owner.is_regular()) {
+        if access::stat(&database).map_err(system)?.is_some_and(|owner| !owner.is_regular()) {
             return Err(StartError::NotPrivate {
                 what: "run/messagingd.lock.db",
                 rule: crate::exit::PrivacyRule::NotRegular,
             });
         }
-        os::make_private_file(&database).map_err(system)?;
+        private_file::make_private_file(&database).map_err(system)?;
         let transaction = match begin_exclusive(&database) {
             Ok(transaction) => transaction,
             Err(error) if is_busy(&error) => {
@@ -79,7 +80,7 @@ impl Held {
             Err(_) => return Err(system(std::io::ErrorKind::InvalidData.into())),
         };
         let held = Held { pid_file, _transaction: transaction };
-        os::write_private(&held.pid_file, format!("{}\n", os::process_id()).as_bytes())
+        private_file::write_private(&held.pid_file, format!("{}\n", std::process::id()).as_bytes())
             .map_err(system)?;
         Ok(held)
     }
@@ -89,7 +90,7 @@ impl Held {
 /// decimal pid reads as none.
 #[must_use]
 pub fn read_pid(path: &Path) -> Option<u32> {
-    let (bytes, _) = os::read_private(path, 16).ok()??;
+    let (bytes, _) = private_file::read_private(path, 16).ok()??;
     let text = std::str::from_utf8(&bytes).ok()?;
     let digits = text.strip_suffix('\n').unwrap_or(text);
     let plain = digits.bytes().all(|byte| byte.is_ascii_digit()) && !digits.starts_with('0');
@@ -174,7 +175,7 @@ mod tests {
         let (_base, home) = home();
         let _lock = HomeLock::take(&home).unwrap();
         let path = home.run().join("messagingd.lock.db");
-        assert_eq!(os::stat(&path).unwrap().unwrap().mode, 0o600);
+        assert!(access::of_path(&path).unwrap().is_private());
         assert_eq!(std::fs::symlink_metadata(&path).unwrap().len(), 0);
     }
 
@@ -213,6 +214,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_link_or_a_foreign_file_in_the_locks_place_is_refused() {
         let (base, home) = home();
         let path = home.run().join("messagingd.lock.db");

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_ipc::hello::release;
+use messaging_runtime::access;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
 use messaging_runtime::{fatal, files};
@@ -17,7 +18,6 @@ use crate::daemon::{Daemon, Options};
 use crate::environment::Environment;
 use crate::exit::{StartError, status};
 use crate::keys;
-use crate::os;
 use crate::repair;
 
 /// Runs `messagingd` with a command line whose first word is the program's name.
@@ -38,7 +38,7 @@ pub fn run_as_program(words: impl IntoIterator<Item = OsString>) -> ExitCode {
             Err(_) => ExitCode::from(status::FATAL),
         };
     }
-    os::hold_umask();
+    access::hold_umask();
     fatal::exit_on_panic(Logger::stderr(Level::Error), FATAL_EVENT);
     let served = if args.repair || args.migrates() { maintain(&args) } else { start(&args) };
     match served {
@@ -87,7 +87,8 @@ fn start(args: &Args) -> Result<(), StartError> {
     let served = runtime.block_on(async {
         let mut stop =
             StopSignal::listen().map_err(|error| StartError::System { what: "signals", error })?;
-        os::ignore_hangup().map_err(|error| StartError::System { what: "signals", error })?;
+        messaging_runtime::stop::Hangups::listen()
+            .map_err(|error| StartError::System { what: "signals", error })?;
         files::survive_size_limit()
             .map_err(|error| StartError::System { what: "signals", error })?;
         let daemon = tokio::select! {

@@ -9,12 +9,14 @@
 //! A process that dies on the way leaves either the old store or the repaired one: a daemon does not start between the two,
 //! and the next repair goes on from there.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
 use messaging_daemon_engine::{LAYOUT, repair};
+use messaging_runtime::access;
 use messaging_runtime::clock;
+use messaging_runtime::files;
 use messaging_store::{OpenError, Store};
 use serde_json::{Value, json};
 
@@ -22,7 +24,6 @@ use crate::exit::StartError;
 use crate::home::Home;
 use crate::keys;
 use crate::lock::HomeLock;
-use crate::os;
 
 /// Repairs the store of a home whose daemon does not run, if it needs it, and says what came of it.
 ///
@@ -74,9 +75,9 @@ fn salvaged(home: &Home, staged: &Path) -> Result<Value, StartError> {
     store.checkpoint().map_err(StartError::Store)?;
     drop(store);
     let finish = || {
-        File::open(staged)?.sync_all()?;
-        fs::rename(staged, beside(home, DONE))?;
-        File::open(home.root())?.sync_all()?;
+        files::sync(staged)?;
+        files::rename(staged, beside(home, DONE))?;
+        files::sync(home.root())?;
         swap(home)
     };
     let aside = finish().map_err(system)?;
@@ -107,14 +108,14 @@ fn swap(home: &Home) -> io::Result<String> {
     // The log first: it must never stand beside the new store, and the old one is read with it only under its new name.
     for suffix in ["-wal", ""] {
         let (from, to) = (with(&home.store(), suffix), with(&aside, suffix));
-        if os::stat(&from)?.is_some() {
-            fs::rename(from, to)?;
+        if access::stat(&from)?.is_some() {
+            files::rename(from, to)?;
         }
     }
     remove(&with(&home.store(), "-shm"))?;
-    File::open(home.root())?.sync_all()?;
-    fs::rename(beside(home, DONE), home.store())?;
-    File::open(home.root())?.sync_all()?;
+    files::sync(home.root())?;
+    files::rename(beside(home, DONE), home.store())?;
+    files::sync(home.root())?;
     Ok(name)
 }
 

@@ -4,9 +4,8 @@
 //! It is written as `run/snapshot.new` and gets its name once everything in it is on disk. What a process left behind is
 //! deleted by the next start.
 
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, File};
 use std::io::{self, Read as _};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,6 +14,8 @@ use std::thread::JoinHandle;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::{Copied, In, LAYOUT, SaveToken};
 use messaging_ipc::results::daemon::SnapshotFile;
+use messaging_runtime::access;
+use messaging_runtime::files as disk;
 use messaging_store::Store;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -22,8 +23,8 @@ use tokio::runtime::Handle;
 
 use crate::exit::StartError;
 use crate::home::Home;
-use crate::os;
 use crate::owner::WeakInbox;
+use crate::private_file;
 
 /// Makes and deletes copies, one act after the other.
 pub(crate) struct Snapshots {
@@ -143,7 +144,7 @@ fn copy(
 ) -> io::Result<Copied> {
     clear(home)?;
     let (staged, folder) = places(home);
-    DirBuilder::new().mode(0o700).create(&staged)?;
+    disk::create_private_folder(&staged)?;
     let stop = {
         let gives_up = Arc::clone(gives_up);
         move || gives_up.load(Ordering::Relaxed)
@@ -151,25 +152,25 @@ fn copy(
     let store = staged.join(STORE);
     Store::copy(&home.store(), &store, &LAYOUT, &NOT_COPIED, stop).map_err(io::Error::other)?;
     let mut files = vec![listed(STORE, &store, gives_up)?];
-    if let Some((bytes, _)) = os::read_private(&home.config(), CONFIG_BYTES)? {
+    if let Some((bytes, _)) = private_file::read_private(&home.config(), CONFIG_BYTES)? {
         let config = staged.join(CONFIG);
-        os::write_new(&config, &bytes)?;
+        private_file::write_new(&config, &bytes)?;
         files.push(listed(CONFIG, &config, gives_up)?);
     }
     let manifest = json!({"storeSchema": LAYOUT.schema, "at": at, "files": files});
-    os::write_new(&staged.join(MANIFEST), format!("{manifest}\n").as_bytes())?;
+    private_file::write_new(&staged.join(MANIFEST), format!("{manifest}\n").as_bytes())?;
     if readers.is_some() {
         for name in files.iter().map(|file| &*file.name).chain([MANIFEST]) {
-            os::set_mode_and_group(&staged.join(name), 0o640, readers)?;
+            access::set_mode_and_group(&staged.join(name), 0o640, readers)?;
         }
-        os::set_mode_and_group(&staged, 0o750, readers)?;
+        access::set_mode_and_group(&staged, 0o750, readers)?;
     }
-    File::open(&staged)?.sync_all()?;
+    disk::sync(&staged)?;
     if gives_up.load(Ordering::Relaxed) {
         return Err(io::ErrorKind::Interrupted.into());
     }
-    fs::rename(&staged, &folder)?;
-    File::open(home.run())?.sync_all()?;
+    disk::rename(&staged, &folder)?;
+    disk::sync(&home.run())?;
     Ok(Copied { folder: folder.to_string_lossy().into_owned(), files })
 }
 
@@ -196,7 +197,7 @@ fn listed(name: &str, path: &Path, gives_up: &AtomicBool) -> io::Result<Snapshot
 fn clear(home: &Home) -> io::Result<()> {
     let (staged, folder) = places(home);
     for path in [staged, folder] {
-        match os::stat(&path)? {
+        match access::stat(&path)? {
             None => {}
             Some(found) if found.is_directory() => fs::remove_dir_all(&path)?,
             // Whatever was put there is not ours to follow.
@@ -221,6 +222,7 @@ const CONFIG_BYTES: usize = 1 << 20;
 const CHUNK: usize = 256 * 1_024;
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 
@@ -229,14 +231,14 @@ mod tests {
         let base = tempfile::tempdir().unwrap();
         let home = Home::open(&base.path().join("home")).unwrap();
         drop(Store::open(&home.store(), &LAYOUT, &[]).unwrap());
-        os::write_private(&home.config(), b"{}").unwrap();
+        private_file::write_private(&home.config(), b"{}").unwrap();
         let own = rustix::process::getegid().as_raw();
         for (readers, folder_mode, file_mode) in [(None, 0o700, 0o600), (Some(own), 0o750, 0o640)] {
             let copied = copy(&home, Ms(1), readers, &Arc::default()).unwrap();
             let folder = PathBuf::from(copied.folder);
-            assert_eq!(os::stat(&folder).unwrap().unwrap().mode, folder_mode);
+            assert_eq!(access::stat(&folder).unwrap().unwrap().mode, folder_mode);
             for name in [STORE, CONFIG, MANIFEST] {
-                let file = os::stat(&folder.join(name)).unwrap().unwrap();
+                let file = access::stat(&folder.join(name)).unwrap().unwrap();
                 assert_eq!((file.mode, file.gid), (file_mode, own), "{name}");
             }
         }

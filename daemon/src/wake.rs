@@ -85,4 +85,5 @@ impl Waker {
 pub(crate) const LIMIT: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests;

@@ -5,19 +5,21 @@
 //! migration need that.
 
 use std::io::Write as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
+
+use messaging_runtime::program;
 
 /// Runs `messaging daemon start`, which does nothing while a daemon answers. A failure goes to standard error, and the server
 /// still starts: its tools then say that the daemon is not running.
 ///
 /// That command exits once the daemon answers, so the daemon is no descendant of the harness and outlives it.
 pub(crate) fn start_daemon(home: &Path) {
-    let beside = std::env::current_exe().map(|own| own.with_file_name(PROGRAM));
-    let program = beside.ok().filter(|file| file.is_file()).unwrap_or_else(|| PROGRAM.into());
-    let started = Command::new(program)
-        .arg0(PROGRAM)
+    let beside = std::env::current_exe().map(|own| own.with_file_name(program::file_name(PROGRAM)));
+    let file = beside.ok().filter(|file| file.is_file()).unwrap_or_else(|| PROGRAM.into());
+    // The daemon must not keep the harness's pipes open.
+    program::withhold_open_files();
+    let started = program::named(&file, PROGRAM)
         .args(["daemon", "start", "--quiet", "--wait", WAIT_SECONDS, "--home"])
         .arg(home)
         // Wake commands inherit the daemon's environment, and are not this session.

@@ -20,6 +20,7 @@ mod push;
 mod replace;
 mod server;
 mod spawn;
+mod stdio;
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -170,8 +171,8 @@ impl Prepared {
             host.spoke().await;
             staying.link().stay().await;
         });
-        let (reader, whole) = pipes::input();
-        let pipes = Pipes::new(handover.answered.clone(), pipes::output());
+        let (reader, whole) = stdio::input();
+        let pipes = Pipes::new(handover.answered.clone(), stdio::output());
         let (inside, running) = pipes.run(reader, handover.said());
         let replacing = Replacing {
             asks,

@@ -7,6 +7,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use messaging_runtime::process::parent_id as parent;
 use tokio::sync::Notify;
 
 /// How often the parent is looked at.
@@ -60,9 +61,4 @@ impl Met {
             tokio::time::sleep(EVERY).await;
         }
     }
-}
-
-/// The process id of the parent; `None` when there is none in sight.
-fn parent() -> Option<i32> {
-    rustix::process::getppid().map(|pid| pid.as_raw_nonzero().get())
 }

@@ -4,82 +4,20 @@
 //! The server reads and writes a pipe inside the process. So this process can stop listening at the end of a line, with
 //! everything that it read and that was not answered in hand, and be replaced.
 
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
-use std::os::unix::net::UnixStream as StdStream;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use rustix::fs::OFlags;
 use tokio::io::{
-    AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
-    DuplexStream, ReadHalf, WriteHalf,
+    AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, DuplexStream, ReadHalf,
+    WriteHalf,
 };
-use tokio::net::UnixStream;
-use tokio::net::unix::pipe;
 use tokio::sync::{Mutex as Turn, Notify};
 
 use crate::journal::Journal;
 use crate::oversized::{LINE_BYTES, Oversized};
+use crate::stdio::{Reader, Writer};
 
 /// Bytes that wait inside the process.
 const INSIDE: usize = 64 * 1_024;
-
-type Reader = Box<dyn AsyncRead + Send + Unpin>;
-pub(crate) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
-
-/// Standard input; and whether a read of it can be called off without losing what it read.
-pub(crate) fn input() -> (Reader, bool) {
-    let stdin = std::io::stdin();
-    let file = stdin.as_fd().try_clone_to_owned().map(std::fs::File::from);
-    let kind =
-        file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
-    if kind.is_some_and(|kind| kind.is_fifo()) {
-        // Without `/proc` the inherited descriptor becomes non-blocking, as a socket does. A blocking read could not be
-        // cancelled, and the server could not replace itself.
-        let file = reopened(0, false).or(file.ok());
-        if let Some(reader) = file.and_then(|file| pipe::Receiver::from_file(file).ok()) {
-            return (Box::new(reader), true);
-        }
-    } else if kind.is_some_and(|kind| kind.is_socket())
-        && let Some(socket) = file.ok().and_then(socket)
-    {
-        return (Box::new(socket), true);
-    }
-    (Box::new(tokio::io::stdin()), false)
-}
-
-/// Standard output.
-pub(crate) fn output() -> Writer {
-    let stdout = std::io::stdout();
-    let file = stdout.as_fd().try_clone_to_owned().map(std::fs::File::from);
-    let kind =
-        file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
-    if kind.is_some_and(|kind| kind.is_fifo())
-        && let Some(writer) = reopened(1, true).and_then(|file| pipe::Sender::from_file(file).ok())
-    {
-        return Box::new(writer);
-    }
-    if kind.is_some_and(|kind| kind.is_socket())
-        && let Some(socket) = file.ok().and_then(socket)
-    {
-        return Box::new(socket);
-    }
-    Box::new(tokio::io::stdout())
-}
-
-/// Opens a pipe again, so that its non-blocking flag is not shared. `/dev/fd` on macOS would share the flag.
-fn reopened(number: u8, write: bool) -> Option<std::fs::File> {
-    let mut options = std::fs::OpenOptions::new();
-    options.read(!write).write(write);
-    options.custom_flags(i32::try_from(OFlags::NONBLOCK.bits()).ok()?);
-    options.open(format!("/proc/self/fd/{number}")).ok()
-}
-
-fn socket(file: std::fs::File) -> Option<UnixStream> {
-    let socket = StdStream::from(std::os::fd::OwnedFd::from(file));
-    socket.set_nonblocking(true).ok()?;
-    UnixStream::from_std(socket).ok()
-}
 
 /// What the two directions share.
 pub(crate) struct Pipes {

@@ -6,15 +6,14 @@
 
 use std::ffi::OsString;
 use std::io::{Seek as _, Write as _};
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command as StdCommand, Stdio};
+use std::process::Stdio;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use messaging_core::b64;
 use messaging_ipc::scalars::SessionKey;
-use rustix::io::{FdFlags, fcntl_setfd};
+use messaging_runtime::program;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::process::Command;
@@ -77,17 +76,13 @@ impl Handover {
             let mut file = tempfile::tempfile().ok()?;
             file.write_all(&serde_json::to_vec(self).ok()?).ok()?;
             file.rewind().ok()?;
-            fcntl_setfd(&file, FdFlags::empty()).ok()?;
             Some(file)
         };
         let Some(file) = write() else { return };
-        let number = std::os::fd::AsRawFd::as_raw_fd(&file);
         let mut args = std::env::args_os();
         let name = args.next().unwrap_or_else(|| "messaging-mcp".into());
-        let mut command = StdCommand::new(path);
-        command.arg0(name).args(args).env(VARIABLE, number.to_string());
         // It returns only when it failed, and then everything is as it was.
-        let _ = command.exec();
+        crate::stdio::exec_with(program::named(path, name).args(args), VARIABLE, &file);
     }
 }
 
@@ -123,8 +118,7 @@ fn candidates(name: Option<OsString>, path: Option<OsString>) -> Vec<PathBuf> {
 
 /// The release that a program says it is of.
 async fn release_of(path: &Path) -> Option<String> {
-    let mut command = Command::new(path);
-    command.as_std_mut().arg0("messaging-mcp");
+    let mut command = Command::from(program::named(path, "messaging-mcp"));
     command.arg("--version").stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
     let output = tokio::time::timeout(PATIENCE, command.output()).await.ok()?.ok()?;
     let text = String::from_utf8(output.stdout).ok()?;

@@ -47,6 +47,6 @@ pub(crate) async fn spawn(
 
 /// Resolves a path, with its links, if it stays at or below `folder`.
 fn below(folder: Option<&Path>, path: &str) -> Option<PathBuf> {
-    let folder = folder?.canonicalize().ok()?;
-    folder.join(path).canonicalize().ok().filter(|path| path.starts_with(&folder))
+    let folder = messaging_runtime::files::real(folder?).ok()?;
+    messaging_runtime::files::real(folder.join(path)).ok().filter(|path| path.starts_with(&folder))
 }

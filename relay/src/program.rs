@@ -6,9 +6,8 @@ use std::io::{IsTerminal as _, Write as _};
 use std::process::ExitCode;
 
 use messaging_runtime::log::{Level, Logger};
-use messaging_runtime::stop::StopSignal;
+use messaging_runtime::stop::{Hangups, StopSignal};
 use messaging_runtime::{fatal, files};
-use tokio::signal::unix::{SignalKind, signal};
 
 use crate::commands::Call;
 use crate::config::Config;
@@ -49,7 +48,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
 
 async fn run(config: Config, log: Logger) -> ExitCode {
     let signals = files::survive_size_limit().and_then(|()| {
-        let hangup = config.tls.as_ref().map(|_| signal(SignalKind::hangup())).transpose()?;
+        let hangup = config.tls.as_ref().map(|_| Hangups::listen()).transpose()?;
         Ok((StopSignal::listen()?, hangup))
     });
     let (mut stop, hangup) = match signals {

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use messaging_runtime::log::{Level, Logger};
+use messaging_runtime::stop::Hangups;
 use rustls::{InconsistentKeys, ServerConfig};
 use tokio::net::TcpStream;
-use tokio::signal::unix::Signal;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
@@ -75,8 +75,9 @@ impl Certificate {
     }
 
     /// Reloads the files at every signal. Open connections are not affected.
-    pub(crate) async fn reload_at(self: Arc<Self>, mut signal: Signal, log: Logger) {
-        while signal.recv().await.is_some() {
+    pub(crate) async fn reload_at(self: Arc<Self>, mut signal: Hangups, log: Logger) {
+        loop {
+            signal.next().await;
             let (certificate, log) = (Arc::clone(&self), log.clone());
             let _ = tokio::task::spawn_blocking(move || certificate.reload(&log)).await;
         }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, SessionName};
+use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -213,7 +214,8 @@ impl Setup {
             words.extend(self.wake.then(|| "--wake".to_owned()));
             words
         });
-        Ok(Want { program, server, hook, allow: self.allow, wake: self.wake })
+        let shell = Shell::of(self.harness == Harness::ClaudeCode);
+        Ok(Want { program, server, hook, allow: self.allow, wake: self.wake, shell })
     }
 
     /// The server's program and its arguments. Contacts see which harness it is.
@@ -259,19 +261,22 @@ pub(super) fn places(context: &Context) -> Result<Places, Fault> {
         claude: environment.claude.clone(),
         codex: environment.codex.clone(),
         mac: cfg!(target_os = "macos"),
+        roaming: environment.roaming.clone(),
         user,
     })
 }
 
 /// Looks a program up on PATH.
 pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
-    messaging_runtime::group::on_path(context.environment.path.as_ref()?, name)
+    messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)
 }
 
 /// A program's path: the first on PATH, because that one survives a package upgrade, or else beside this program.
 fn found(context: &Context, name: &str) -> Result<String, Fault> {
-    let beside = || Some(std::env::current_exe().ok()?.with_file_name(name));
-    let found = on_path(context, name).or_else(|| beside().filter(|file| file.is_file()));
+    // Harnesses cannot start the batch files that npm puts on PATH on Windows.
+    let file = messaging_runtime::program::file_name(name);
+    let beside = || Some(std::env::current_exe().ok()?.with_file_name(&file));
+    let found = on_path(context, &file).or_else(|| beside().filter(|file| file.is_file()));
     found.and_then(|file| file.to_str().map(str::to_owned)).ok_or_else(|| {
         Fault::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))
             .next("install it, or put it on PATH.")

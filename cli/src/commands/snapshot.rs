@@ -1,9 +1,8 @@
 //! `messaging snapshot`.
 //! Spec: §8.2 "Backups"
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
@@ -11,6 +10,7 @@ use messaging_ipc::call;
 use messaging_ipc::params::daemon::Snapshot as Ask;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
+use messaging_runtime::files as disk;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -113,9 +113,9 @@ impl Staged {
         let path = to.with_file_name(name);
         if let Some(above) = to.parent().filter(|above| !above.as_os_str().is_empty()) {
             // Mail is in a copy: whatever is made for it is the owner's alone.
-            DirBuilder::new().mode(0o700).recursive(true).create(above).map_err(|_| no_folder())?;
+            disk::create_private_folders(above).map_err(|_| no_folder())?;
         }
-        match DirBuilder::new().mode(0o700).create(&path) {
+        match disk::create_private_folder(&path) {
             Ok(()) => Ok(Self { path }),
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(Fault::usage(
                 "a backup to this folder is in progress, or was interrupted",
@@ -138,16 +138,12 @@ impl Staged {
             }
         }
         self.copy(from, MANIFEST).map_err(|_| unwritable())?;
-        File::open(&self.path).and_then(|folder| folder.sync_all()).map_err(|_| unwritable())
+        disk::sync(&self.path).map_err(|_| unwritable())
     }
 
     fn copy(&self, from: &Path, name: &str) -> io::Result<(u64, String)> {
         let mut source = File::open(from.join(name))?;
-        let mut target = OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(self.path.join(name))?;
+        let mut target = disk::create_new(&self.path.join(name))?;
         let mut hash = Sha256::new();
         let (mut bytes, mut chunk) = (0, vec![0; CHUNK]);
         loop {
@@ -164,10 +160,9 @@ impl Staged {
 
     /// It is whole, and gets its name.
     fn keep(self, to: &Path) -> Result<(), Fault> {
-        fs::rename(&self.path, to).map_err(|_| unwritable())?;
+        disk::rename(&self.path, to).map_err(|_| unwritable())?;
         // A name that is not on disk yet is, at worst, the first one after a crash.
-        let above = to.parent().filter(|above| !above.as_os_str().is_empty());
-        let _ = File::open(above.unwrap_or(Path::new("."))).and_then(|above| above.sync_all());
+        let _ = disk::sync(disk::folder_of(to));
         Ok(())
     }
 }
@@ -203,14 +198,17 @@ const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1_800);
 #[cfg(test)]
 mod tests {
     use super::*;
+    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt as _;
 
+    #[cfg(unix)]
     fn listed(name: &str, bytes: &[u8]) -> SnapshotFile {
         let sha256 = Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect();
         SnapshotFile { name: name.to_owned(), bytes: bytes.len() as u64, sha256 }
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_copy_has_its_name_once_it_is_whole_and_a_broken_one_leaves_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let (from, to) = (folder.path().join("held"), folder.path().join("backup/monday"));

@@ -90,7 +90,7 @@ impl Team {
 pub(in crate::commands) fn label(given: Option<Label>) -> Result<Label, Fault> {
     match given {
         Some(label) => Ok(label),
-        None => Ok(label_of(&rustix::system::uname().nodename().to_string_lossy())?),
+        None => Ok(label_of(&messaging_runtime::process::host_name())?),
     }
 }
 

@@ -3,8 +3,7 @@
 
 use std::path::Path;
 
-use messaging_runtime::process::is_zombie;
-use rustix::process::{Pid, test_kill_process};
+use messaging_runtime::process::{exists, is_zombie};
 
 /// The longest lock file that is read: a pid and a line feed.
 const LOCK_BYTES: usize = 16;
@@ -29,18 +28,7 @@ fn pid(text: &[u8]) -> Option<u32> {
 
 /// Whether a process of this pid runs. One that has ended and waits to be collected does not.
 pub(crate) fn is_alive(pid: u32) -> bool {
-    match process(pid) {
-        // A process of another user exists, though it may not be signalled.
-        Some(found) => {
-            !matches!(test_kill_process(found), Err(rustix::io::Errno::SRCH)) && !is_zombie(pid)
-        }
-        None => false,
-    }
-}
-
-/// The pid as a signal needs it: never 0 and never negative, which would mean whole groups.
-pub(super) fn process(pid: u32) -> Option<Pid> {
-    i32::try_from(pid).ok().and_then(Pid::from_raw)
+    exists(pid) && !is_zombie(pid)
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //! Spec: §8.2 "Hello", §11
 
 use std::borrow::Cow;
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use std::time::Duration;
 use messaging_client::{ClientError, Place, Socket, hello};
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
+use messaging_runtime::program::{in_background, named};
 use tokio::io::AsyncReadExt as _;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
@@ -146,16 +146,13 @@ fn program(home: &Path) -> Result<std::process::Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
         Fault::local("cannot find the path of this program", "start messagingd yourself.")
     })?;
-    let mut command = std::process::Command::new(program);
-    command
-        .arg0("messagingd")
+    let mut command = named(&program, "messagingd");
+    in_background(&mut command)
         .arg("--home")
         .arg(home)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        // Its own group: Ctrl-C in this terminal is not meant for it.
-        .process_group(0);
+        .stderr(Stdio::piped());
     Ok(command)
 }
 

@@ -10,10 +10,10 @@ use messaging_ipc::call;
 use messaging_ipc::hello::{Hello, Mismatch};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
-use rustix::process::{Signal, kill_process};
+use messaging_runtime::process::{inspect_and_kill_commands, terminate};
 use tokio::time::{Instant, sleep};
 
-use super::lock::{is_alive, locked_pid, process};
+use super::lock::{is_alive, locked_pid};
 use crate::context::Context;
 use crate::fault::Fault;
 
@@ -67,9 +67,9 @@ pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
 /// is no ground for a signal, so the person looks first.
 fn silent(locked: Option<u32>) -> Fault {
     let fault = Fault::from(ClientError::Mismatch(Mismatch::NotAHello));
-    match locked.filter(|pid| is_alive(*pid)) {
-        Some(pid) => fault.next(format!(
-            "inspect the process with `ps -p {pid}`; if it is the daemon, run `kill -9 {pid}`, then `messaging \
+    match locked.filter(|pid| is_alive(*pid)).map(inspect_and_kill_commands) {
+        Some([inspect, kill]) => fault.next(format!(
+            "inspect the process with `{inspect}`; if it is the daemon, run `{kill}`, then `messaging \
              daemon start`."
         )),
         None => fault.next("find the program that has the home's admin.sock open, and stop it."),
@@ -129,13 +129,12 @@ fn terminate_unanswered(
 }
 
 fn signal(pid: u32) -> Result<(), Fault> {
-    let Some(process) = process(pid) else {
-        return Err(Fault::new(Code::DaemonMismatch, "the daemon did not report a process id"));
-    };
-    match kill_process(process, Signal::TERM) {
-        Ok(()) | Err(rustix::io::Errno::SRCH) => Ok(()),
-        Err(_) => Err(Fault::new(Code::Forbidden, "the daemon belongs to another user")),
-    }
+    terminate(pid).map_err(|error| match error.kind() {
+        std::io::ErrorKind::InvalidInput => {
+            Fault::new(Code::DaemonMismatch, "the daemon did not report a process id")
+        }
+        _ => Fault::new(Code::Forbidden, "the daemon belongs to another user"),
+    })
 }
 
 /// Waits until the process is gone, or the lock names a third one.
@@ -167,7 +166,11 @@ mod tests {
     fn a_daemon_that_hangs_is_named_and_not_sent_round_in_a_circle() {
         let own = std::process::id();
         let fault = silent(Some(own));
-        assert!(fault.remedy.contains(&format!("`kill -9 {own}`")), "{}", fault.remedy);
+        assert!(
+            fault.remedy.contains(&format!("`{}`", inspect_and_kill_commands(own)[1])),
+            "{}",
+            fault.remedy
+        );
         for locked in [None, Some(u32::MAX)] {
             let fault = silent(locked);
             assert!(!fault.remedy.contains("kill") && !fault.remedy.contains("restart"));

@@ -3,8 +3,6 @@
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
-use std::os::unix::fs::PermissionsExt as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
@@ -13,7 +11,7 @@ use std::time::Duration;
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::json;
-use rustix::process::{Pid, Signal, kill_process};
+use messaging_runtime::{files, local, process, program};
 use tokio::time::{Instant, sleep};
 
 use crate::fault::Fault;
@@ -22,7 +20,7 @@ use crate::fault::Fault;
 const PATIENCE: Duration = Duration::from_secs(15);
 const POLL: Duration = Duration::from_millis(20);
 /// A temporary folder with a longer path leaves no room for a socket's.
-const BASE_BYTES: usize = 48;
+const BASE_BYTES: usize = if local::PATH_BYTES > 107 { local::PATH_BYTES } else { 48 };
 /// What is kept of a program's own words, bytes.
 const WORDS: usize = 4_096;
 
@@ -52,12 +50,7 @@ impl Household {
                 "set TMPDIR to a folder that you can write to.",
             )
         };
-        // The folder is made with mode 0700 from the start.
-        let folder = tempfile::Builder::new()
-            .prefix("messaging-")
-            .permissions(std::fs::Permissions::from_mode(0o700))
-            .tempdir_in(base)
-            .map_err(unwritable)?;
+        let folder = files::private_temporary_folder("messaging-", &base).map_err(unwritable)?;
         let path = folder.path().to_owned();
         Ok(Self { folder: Some(folder), path, keep, programs: Vec::new() })
     }
@@ -168,10 +161,8 @@ impl Program {
     /// Asks the program to stop; false when it had to be killed, or did not end well.
     async fn end(&mut self) -> bool {
         let until = Instant::now() + PATIENCE;
-        if let Some(pid) = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw) {
-            // A program that has ended by itself cannot be signalled, and was not collected yet, so its pid is its own.
-            let _ = kill_process(pid, Signal::TERM);
-        }
+        // A program that has ended by itself was not collected yet, so its pid is its own.
+        let _ = process::terminate(self.child.id());
         while Instant::now() < until {
             match self.child.try_wait() {
                 Ok(Some(status)) => return status.success(),
@@ -203,7 +194,7 @@ fn command(name: &str) -> Result<Command, Fault> {
     let program = std::env::current_exe().map_err(|_| {
         Fault::local("cannot find the path of this program", "run this program by its full path.")
     })?;
-    let mut command = Command::new(program);
+    let mut command = program::named(&program, name);
     // Settings of the person's own daemon and relay have no place here.
     for (variable, _) in std::env::vars_os() {
         let name = variable.to_string_lossy();
@@ -211,7 +202,7 @@ fn command(name: &str) -> Result<Command, Fault> {
             command.env_remove(&variable);
         }
     }
-    command.arg0(name).env(messaging_runtime::follow::VARIABLE, std::process::id().to_string());
+    command.env(messaging_runtime::follow::VARIABLE, std::process::id().to_string());
     Ok(command)
 }
 
@@ -267,7 +258,7 @@ mod tests {
     fn the_folder_is_private_and_short_and_goes_with_the_household() {
         let household = Household::found(false).unwrap();
         let path = household.path().to_owned();
-        let mode = std::fs::metadata(&path).unwrap().permissions().mode();
+        let mode = messaging_runtime::access::of_path(&path).unwrap().mode;
         assert_eq!(mode & 0o777, 0o700);
         assert!(path.as_os_str().len() + "/alice/run/admin.sock".len() < 100);
         drop(household);

@@ -5,17 +5,17 @@
 //! What a file was before is kept in the folder `setup` of the home, which is private: such files hold keys. While a file
 //! is still what was written, taking the settings out gives back its former bytes.
 
-use std::fs::{self, Permissions};
+use std::fs::{self};
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use messaging_runtime::access;
+use messaging_runtime::files as disk;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
 use super::options::Added;
-use crate::disk;
 
 /// The largest file of settings that is edited, bytes.
 const LARGEST: u64 = 64 * 1024 * 1024;
@@ -76,7 +76,7 @@ pub(crate) fn replace(
         return Err(Problem::Changed);
     }
     // People keep links to the files where they really are.
-    let real = fs::canonicalize(path).unwrap_or_else(|_| path.to_path_buf());
+    let real = disk::real(path).unwrap_or_else(|_| path.to_path_buf());
     let Some(after) = after else {
         fs::remove_file(&real).map_err(|_| Problem::Unwritable)?;
         return Ok(Vec::new());
@@ -86,19 +86,18 @@ pub(crate) fn replace(
     let missing = folder.ancestors().take_while(|folder| !folder.exists());
     made.extend(missing.map(Path::to_path_buf));
     fs::create_dir_all(folder).map_err(|_| Problem::Unwritable)?;
-    let mode = fs::metadata(&real).map_or(0o666, |found| found.permissions().mode() & 0o7777);
+    let kept = fs::metadata(&real).ok().map(|found| found.permissions());
     let mut builder = Builder::new();
-    builder.permissions(Permissions::from_mode(mode));
+    // Where files have no modes, the new one inherits its folder's access list.
+    access::permissions(0o666).map(|usual| builder.permissions(kept.clone().unwrap_or(usual)));
     let mut file = builder.tempfile_in(folder).map_err(|_| Problem::Unwritable)?;
     let written = file.write_all(after.as_bytes()).and_then(|()| {
-        if before.is_some() {
-            // The umask has taken bits away that the old file had.
-            file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        }
+        // The umask has taken bits away that the old file had.
+        kept.map_or(Ok(()), |kept| file.as_file().set_permissions(kept))?;
         file.as_file().sync_all()
     });
     written.map_err(|_| Problem::Unwritable)?;
-    file.persist(&real).map_err(|_| Problem::Unwritable)?;
+    disk::persist(file, &real).map_err(|_| Problem::Unwritable)?;
     Ok(made)
 }
 
@@ -156,7 +155,7 @@ impl Kept {
         former: &Former,
         after: &str,
     ) -> Result<(), Problem> {
-        disk::make_private_folder(&self.folder).map_err(|_| Problem::Unwritable)?;
+        disk::create_private_folders(&self.folder).map_err(|_| Problem::Unwritable)?;
         if let Some(now) = now {
             private(&self.backup(), now)?;
         }
@@ -193,5 +192,5 @@ pub(crate) fn sha256(text: &str) -> String {
 }
 
 fn private(path: &Path, text: &str) -> Result<(), Problem> {
-    disk::write_private(path, text.as_bytes()).map_err(|_| Problem::Unwritable)
+    disk::replace(path, text.as_bytes()).map_err(|_| Problem::Unwritable)
 }

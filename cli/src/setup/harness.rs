@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::ValueEnum;
-use messaging_harness::wake::quoted;
+use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
@@ -54,6 +54,8 @@ pub(crate) struct Places {
     pub(crate) codex: Option<PathBuf>,
     /// Whether applications keep their settings where macOS wants them.
     pub(crate) mac: bool,
+    /// `%APPDATA%`, on Windows.
+    pub(crate) roaming: Option<PathBuf>,
 }
 
 /// What is to be written.
@@ -69,6 +71,8 @@ pub(crate) struct Want {
     pub(crate) allow: bool,
     /// Whether mail wakes an idle agent.
     pub(crate) wake: bool,
+    /// The shell that runs the hook.
+    pub(crate) shell: Shell,
 }
 
 impl Want {
@@ -79,8 +83,7 @@ impl Want {
 
     /// The hook as a shell command.
     pub(super) fn hook_command(&self) -> Option<String> {
-        let words: Vec<String> = self.hook.as_ref()?.iter().map(|word| quoted(word)).collect();
-        Some(words.join(" "))
+        Some(self.shell.line(self.hook.as_ref()?))
     }
 
     /// The shell command that waits for mail; `None` without `--wake`.
@@ -184,10 +187,13 @@ impl Harness {
             Self::Opencode => places.config.join("opencode"),
             Self::Cursor => user.join(".cursor"),
             Self::Vscode if places.mac => user.join("Library/Application Support/Code/User"),
-            Self::Vscode => places.config.join("Code/User"),
+            Self::Vscode => places.roaming.as_ref().unwrap_or(&places.config).join("Code/User"),
             // On macOS Zed ignores XDG_CONFIG_HOME.
             Self::Zed if places.mac => user.join(".config/zed"),
-            Self::Zed => places.config.join("zed"),
+            Self::Zed => places
+                .roaming
+                .as_ref()
+                .map_or(places.config.join("zed"), |roaming| roaming.join("Zed")),
         }
     }
 

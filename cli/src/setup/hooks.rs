@@ -2,6 +2,7 @@
 //!
 //! Spec: §11
 
+use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
@@ -106,7 +107,7 @@ pub(super) fn find(text: &str, harness: Harness, event: &Event) -> Result<Vec<Fo
         for (hook, entry) in entries.iter().enumerate() {
             let command = entry.get("command").and_then(Value::as_str).unwrap_or_default();
             let Some((program, _)) = command.split_once(&mark) else { continue };
-            let program = program.trim_matches(['\'', '"']).replace(r"'\''", "'");
+            let program = Shell::program(program);
             if is_ours(&program) {
                 all.push(Found {
                     group,

@@ -2,8 +2,10 @@
 
 use super::*;
 use std::fs;
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
+use messaging_harness::shell::Shell;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -27,7 +29,7 @@ impl Machine {
         let folder = tempfile::tempdir().unwrap();
         let user = folder.path().join("user");
         let config = user.join(".config");
-        let places = Places { user, config, claude: None, codex: None, mac: false };
+        let places = Places { user, config, claude: None, codex: None, mac: false, roaming: None };
         Self { folder, places }
     }
 
@@ -66,6 +68,7 @@ fn want(harness: Harness) -> Want {
         hook: harness.has_hooks().then(|| hook.to_vec()),
         allow: false,
         wake: false,
+        shell: Shell::Posix,
     }
 }
 
@@ -422,6 +425,7 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
 }
 
 #[test]
+#[cfg(unix)]
 fn links_and_modes_are_kept_and_what_is_kept_is_private() {
     let machine = Machine::new();
     let real = machine.folder.path().join("dotfiles.json");
@@ -442,6 +446,7 @@ fn links_and_modes_are_kept_and_what_is_kept_is_private() {
 }
 
 #[test]
+#[cfg(unix)]
 fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
     let machine = Machine::new();
     let path = machine.places.user.join(".cursor/mcp.json");
@@ -493,4 +498,24 @@ fn the_plugin_for_claude_code_says_what_setup_writes() {
         json_of(&project.join(".claude/settings.json"))["hooks"]
     );
     assert_eq!(plugin(".claude-plugin/plugin.json")["name"], "messaging");
+}
+
+#[test]
+fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
+    let mut machine = Machine::new();
+    let roaming = machine.folder.path().join("Roaming");
+    machine.places.roaming = Some(roaming.clone());
+    assert_eq!(machine.targets(Harness::Vscode), [roaming.join("Code/User/mcp.json")]);
+    assert_eq!(machine.targets(Harness::Zed), [roaming.join("Zed/settings.json")]);
+
+    let hook = [r"C:\O'Neil tools\messaging.exe", "hook", "gemini"].map(str::to_owned).to_vec();
+    let want = Want { hook: Some(hook), shell: Shell::PowerShell, ..want(Harness::Gemini) };
+    let text = || fs::read_to_string(&machine.targets(Harness::Gemini)[0]);
+    for _ in 0..2 {
+        machine.set_up(Harness::Gemini, &want);
+        let command = r#""& 'C:/O''Neil tools/messaging.exe' hook gemini"#;
+        assert_eq!(text().unwrap().matches(command).count(), 6);
+    }
+    machine.plan(Harness::Gemini, &Scope::User, None).unwrap().apply().unwrap();
+    assert!(text().is_err());
 }

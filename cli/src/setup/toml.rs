@@ -217,6 +217,7 @@ mod tests {
             hook: hooks.then(Vec::new),
             allow: false,
             wake: false,
+            shell: messaging_harness::shell::Shell::Posix,
         };
         super::set(text, &want, &mut Added::new())
     }

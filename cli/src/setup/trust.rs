@@ -135,7 +135,7 @@ fn gemini_trusts(rules: &Value, folder: &Path) -> bool {
 }
 
 fn real(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+    messaging_runtime::files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 
 fn text_of(path: &Path) -> String {

@@ -5,9 +5,6 @@
 //! none because it is stopped.
 
 use std::io::{ErrorKind, Read as _, Write as _};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
 use messaging_core::{jcs, json};
@@ -16,8 +13,9 @@ use messaging_ipc::hello::{HELLO_BYTES, Hello, Mismatch};
 use messaging_ipc::line::{LINE_BYTES, Lines};
 use messaging_ipc::reply::Incoming;
 use messaging_ipc::request::{Request, RequestId};
-use rustix::net::{AddressFamily, SocketAddrUnix, SocketType};
+use messaging_runtime::local;
 
+use crate::connection::unreached;
 use crate::{ClientError, Place, Socket};
 
 /// Bytes read at a time.
@@ -29,7 +27,7 @@ const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the conn
 /// One connection, and the moment after which it is of no use.
 #[derive(Debug)]
 pub struct Blocking {
-    socket: UnixStream,
+    socket: local::Blocking,
     lines: Lines,
     calls: i64,
     until: Instant,
@@ -54,8 +52,8 @@ impl Blocking {
         until: Instant,
     ) -> Result<(Self, Hello), ClientError> {
         let path = place.check(socket)?;
-        let socket =
-            dial(&path).ok_or(ClientError::Unavailable("no daemon is listening on the socket"))?;
+        let socket = local::dial(&path, until.saturating_duration_since(Instant::now()))
+            .map_err(|error| unreached(&error))?;
         let mut connection = Self { socket, lines: Lines::new(HELLO_BYTES), calls: 0, until };
         let hello = connection.line()?.ok_or(LATE)?;
         let hello = Hello::parse(&hello).map_err(ClientError::Mismatch)?;
@@ -124,17 +122,6 @@ impl Blocking {
             }
         }
     }
-}
-
-/// Connects without waiting: the queue of a daemon that is stopped fills, and then a connect that waits never ends.
-fn dial(path: &Path) -> Option<UnixStream> {
-    let socket: OwnedFd =
-        rustix::net::socket(AddressFamily::UNIX, SocketType::STREAM, None).ok()?;
-    let socket = UnixStream::from(socket);
-    socket.set_nonblocking(true).ok()?;
-    rustix::net::connect(&socket, &SocketAddrUnix::new(path).ok()?).ok()?;
-    socket.set_nonblocking(false).ok()?;
-    Some(socket)
 }
 
 fn is_late(error: &std::io::Error) -> bool {

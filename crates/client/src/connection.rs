@@ -5,6 +5,7 @@
 //! line behind, and an answer finds its caller by its id.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind::PermissionDenied;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -17,10 +18,10 @@ use messaging_ipc::hello::{HELLO_BYTES, Hello, Mismatch};
 use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::reply::Incoming;
 use messaging_ipc::request::{Request, RequestId};
+use messaging_runtime::access::HAS_MODES;
+use messaging_runtime::local::{self, ReadHalf, Stream, WriteHalf};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::UnixStream;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -198,17 +199,27 @@ fn lock(pending: &Pending) -> std::sync::MutexGuard<'_, Waiting> {
     pending.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Explains why a connection could not be made.
+pub(crate) fn unreached(error: &std::io::Error) -> ClientError {
+    match error.kind() {
+        PermissionDenied if !HAS_MODES => ClientError::Untrusted(
+            "the pipe's pointer in run is not private, or names another process's pipe",
+        ),
+        _ => ClientError::Unavailable("no daemon is listening on the socket"),
+    }
+}
+
 async fn open(
     place: &Place,
     socket: Socket,
     patience: Duration,
-) -> Result<(Hello, UnixStream, Lines), ClientError> {
+) -> Result<(Hello, Stream, Lines), ClientError> {
     let path = place.check(socket)?;
     let greet = async {
-        let mut stream = UnixStream::connect(&path).await.map_err(|error| match error.kind() {
+        let mut stream = local::connect(&path).await.map_err(|error| match error.kind() {
             // Somebody may be there: whoever cannot reach them must not take their place.
-            std::io::ErrorKind::PermissionDenied => ClientError::Untrusted(CLOSED_TO_US),
-            _ => ClientError::Unavailable("no daemon is listening on the socket"),
+            PermissionDenied if HAS_MODES => ClientError::Untrusted(CLOSED_TO_US),
+            _ => unreached(&error),
         })?;
         let mut lines = Lines::new(HELLO_BYTES);
         let mut chunk = vec![0; HELLO_BYTES];
@@ -234,7 +245,7 @@ async fn open(
     timeout(patience, greet).await.unwrap_or(Err(ClientError::Silent))
 }
 
-async fn write_all(mut socket: OwnedWriteHalf, mut lines: mpsc::Receiver<Vec<u8>>) {
+async fn write_all(mut socket: WriteHalf, mut lines: mpsc::Receiver<Vec<u8>>) {
     while let Some(line) = lines.recv().await {
         if socket.write_all(&line).await.is_err() {
             break;
@@ -243,7 +254,7 @@ async fn write_all(mut socket: OwnedWriteHalf, mut lines: mpsc::Receiver<Vec<u8>
 }
 
 async fn read_all(
-    mut socket: OwnedReadHalf,
+    mut socket: ReadHalf,
     lines: Lines,
     pending: Pending,
     events: mpsc::Sender<Event>,

@@ -3,14 +3,13 @@
 
 use std::fs::{File, Metadata};
 use std::io::{self, BufRead as _, BufReader, Read, Write as _};
-use std::os::unix::fs::MetadataExt as _;
-use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_core::file::{Hex, Layout, SEGMENT_BYTES, StoredFile};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::files::{LINE_BYTES, Reply, Request};
+use messaging_runtime::local;
 use sha2::{Digest as _, Sha256};
 
 use crate::Place;
@@ -198,9 +197,7 @@ fn put(
         Source::Bytes(bytes) => Ok((bytes.len() as u64, [0; 4])),
         Source::File(open) => open
             .metadata()
-            .map(|it: Metadata| {
-                (it.len(), [it.mtime(), it.mtime_nsec(), it.ctime(), it.ctime_nsec()])
-            })
+            .map(|it: Metadata| (it.len(), messaging_runtime::files::stamp(&it)))
             .map_err(unreadable),
     };
     let mut reader: Box<dyn Read> = match &file.source {
@@ -240,7 +237,7 @@ fn pieces(bytes: u64) -> impl Iterator<Item = usize> {
         .map(move |at| usize::try_from(bytes - at).map_or(PIECE, |rest| rest.min(PIECE)))
 }
 
-struct Connection(BufReader<UnixStream>);
+struct Connection(BufReader<local::Blocking>);
 
 impl Connection {
     fn open(place: &Place, request: &Request) -> Result<Self, Error> {
@@ -248,7 +245,7 @@ impl Connection {
             Error::new(error.code(), error.message(), "run `messaging doctor`.")
         })?;
         let open = || {
-            let mut socket = UnixStream::connect(path)?;
+            let mut socket = local::dial(&path, SILENCE)?;
             socket.set_read_timeout(Some(SILENCE)).and(socket.set_write_timeout(Some(SILENCE)))?;
             socket
                 .write_all(format!("{}\n", serde_json::json!(request)).as_bytes())

@@ -1,16 +1,15 @@
 //! Where a daemon's sockets are, and whether this process may trust what it finds there.
 //! Spec: §8.2
 
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
+use messaging_runtime::access::{self, Status};
+use messaging_runtime::local;
 
 use crate::ClientError;
 
-/// The longest path a Unix socket can have, bytes.
-const SOCKET_PATH_BYTES: usize = if cfg!(target_os = "linux") { 107 } else { 103 };
+const ABSENT: &str = "no daemon is running";
 
 /// Which of the daemon's two sockets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +75,7 @@ impl Place {
 
     /// The path of a socket.
     pub fn socket(&self, socket: Socket) -> PathBuf {
-        self.run.join(socket.file())
+        local::address(&self.run, socket.file())
     }
 
     /// Whether a socket may be connected to. The folders must be real, owned by this user or the daemon's, and closed to
@@ -90,31 +89,38 @@ impl Place {
 
     /// The same for the socket of [stored files](crate::files).
     pub(crate) fn check_files(&self) -> Result<PathBuf, ClientError> {
-        self.check_path(self.run.join(messaging_ipc::files::SOCKET))
+        self.check_path(local::address(&self.run, messaging_ipc::files::SOCKET))
     }
 
     fn check_path(&self, path: PathBuf) -> Result<PathBuf, ClientError> {
-        if path.as_os_str().as_bytes().len() > SOCKET_PATH_BYTES {
+        if path.as_os_str().len() > local::PATH_BYTES {
             return Err(ClientError::Unfit {
                 code: Code::InvalidRequest,
                 message: "the home's path is too long for a socket; use a shorter one",
             });
         }
+        if self.daemon_uid.is_some() && !access::HAS_MODES {
+            let message = "MESSAGING_DAEMON_UID is not supported on Windows; unset it";
+            return Err(ClientError::Unfit { code: Code::InvalidRequest, message });
+        }
         self.check_above()?;
         let run = lstat(&self.run, "no daemon has run here: the socket folder is missing")?;
-        if !run.is_dir() {
+        if !run.is_directory() {
             return Err(ClientError::Untrusted("the socket folder is not a real directory"));
         }
-        if !self.trusts(run.uid()) || is_open(&run) {
+        if !self.trusts(run.uid) || run.writable_by_others() {
             return Err(ClientError::Untrusted(
                 "the socket folder is owned or writable by another user",
             ));
         }
-        let found = lstat(&path, "no daemon is running")?;
-        if !found.file_type().is_socket() {
+        // Windows denies access to a pointer while a daemon that stops removes it.
+        let found = lstat(&path, ABSENT).map_err(|error| {
+            if access::HAS_MODES { error } else { ClientError::Unavailable(ABSENT) }
+        })?;
+        if found.kind != local::KIND {
             return Err(ClientError::Untrusted("the daemon's socket path is not a socket"));
         }
-        if !self.trusts(found.uid()) {
+        if !self.trusts(found.uid) {
             return Err(ClientError::Untrusted("the daemon's socket is owned by another user"));
         }
         Ok(path)
@@ -128,23 +134,23 @@ impl Place {
         };
         let above = lstat(&self.above, missing)?;
         // A folder of its own often stands in one of the system's, such as /run.
-        let owned = self.trusts(above.uid()) || (!self.is_home && above.uid() == 0);
-        if !above.is_dir() {
+        let owned = self.trusts(above.uid) || (!self.is_home && above.uid == 0);
+        if !above.is_directory() {
             return Err(ClientError::Untrusted("the home is not a real directory"));
         }
-        if !owned || is_open(&above) {
+        if !owned || above.writable_by_others() {
             return Err(ClientError::Untrusted("the home is owned or writable by another user"));
         }
         Ok(())
     }
 
     fn trusts(&self, uid: u32) -> bool {
-        uid == rustix::process::getuid().as_raw() || self.daemon_uid == Some(uid)
+        uid == access::user_id() || self.daemon_uid == Some(uid)
     }
 }
 
-fn lstat(path: &Path, missing: &'static str) -> Result<std::fs::Metadata, ClientError> {
-    std::fs::symlink_metadata(path).map_err(|error| match error.kind() {
+fn lstat(path: &Path, missing: &'static str) -> Result<Status, ClientError> {
+    access::of_path(path).map_err(|error| match error.kind() {
         std::io::ErrorKind::PermissionDenied => {
             ClientError::Untrusted("this user has no access to the daemon's socket folder")
         }
@@ -152,11 +158,8 @@ fn lstat(path: &Path, missing: &'static str) -> Result<std::fs::Metadata, Client
     })
 }
 
-fn is_open(found: &std::fs::Metadata) -> bool {
-    found.mode() & 0o022 != 0
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::fs::{Permissions, create_dir, set_permissions};

@@ -2,8 +2,6 @@
 //! Spec: §8.2
 
 use std::io::{Read as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
-use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -13,6 +11,7 @@ use messaging_ipc::hello::Hello;
 use messaging_ipc::line::{LINE_BYTES, Lines};
 use messaging_ipc::reply;
 use messaging_ipc::request::Request;
+use messaging_runtime::{files, local};
 use serde_json::Value;
 
 /// What the scripted daemon does with one request.
@@ -64,13 +63,20 @@ impl FakeDaemon {
         script: impl Fn(&str, &Value) -> Step + Send + Sync + 'static,
     ) -> Self {
         let home = private_home();
-        let listener = UnixListener::bind(home.path().join("run/admin.sock"))
-            .unwrap_or_else(|error| fail("bind", &error));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
+        let runtime = runtime.unwrap_or_else(|error| fail("runtime", &error));
+        let path = crate::Place::home(home.path()).socket(crate::Socket::Admin);
+        let listener = {
+            let _context = runtime.enter();
+            local::Listener::bind(&path, 0o600, None).unwrap_or_else(|error| fail("bind", &error))
+        };
         let seen = Arc::default();
         let script = Arc::new(script);
         let log: Arc<Mutex<Vec<Seen>>> = Arc::clone(&seen);
         std::thread::spawn(move || {
-            for stream in listener.incoming().map_while(Result::ok) {
+            while let Ok(stream) =
+                runtime.block_on(listener.accept()).and_then(local::into_blocking)
+            {
                 let (greeting, script, log) = (greeting(), Arc::clone(&script), Arc::clone(&log));
                 std::thread::spawn(move || serve(stream, &greeting, &*script, &log));
             }
@@ -91,15 +97,15 @@ impl FakeDaemon {
 
 /// A temporary home with a private `run/` and nothing in it.
 pub fn private_home() -> tempfile::TempDir {
-    let home = tempfile::tempdir().unwrap_or_else(|error| fail("temporary folder", &error));
-    std::fs::set_permissions(home.path(), std::fs::Permissions::from_mode(0o700))
-        .and_then(|()| std::fs::DirBuilder::new().mode(0o700).create(home.path().join("run")))
+    let home = files::private_temporary_folder(".tmp", &std::env::temp_dir());
+    let home = home.unwrap_or_else(|error| fail("temporary folder", &error));
+    files::create_private_folder(&home.path().join("run"))
         .unwrap_or_else(|error| fail("private folder", &error));
     home
 }
 
 fn serve(
-    mut stream: UnixStream,
+    mut stream: local::Blocking,
     greeting: &[u8],
     script: &dyn Fn(&str, &Value) -> Step,
     log: &Mutex<Vec<Seen>>,

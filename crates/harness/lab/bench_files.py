@@ -41,7 +41,7 @@ def finish(process: subprocess.Popen) -> int:
 
 
 def daemon(person: Person) -> int:
-    return person.cli("daemon", "status")["pid"]
+    return int((person.home / ".messaging/run/messagingd.lock").read_text())
 
 
 def check_and_clear(lab: Lab) -> None:

@@ -6,13 +6,12 @@
 
 use std::fs::File;
 use std::io::Read as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use messaging_client::{Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::limits::PLAINTEXT_BYTES;
-use rustix::fs::{Mode, OFlags};
+use messaging_runtime::files;
 
 /// The files that an agent may attach: those at or below its working folder.
 #[derive(Clone, Debug)]
@@ -82,7 +81,7 @@ impl Attachable {
     /// The files at or below `folder`, except those of the daemon at `place`. Nothing is attachable if `folder` or the
     /// user's home folder is unknown, or if `folder` contains the user's home folder.
     pub fn new(folder: Option<&Path>, user_home: Option<&Path>, place: &Place) -> Self {
-        let root = folder.and_then(|folder| folder.canonicalize().ok());
+        let root = folder.and_then(|folder| files::real(folder).ok());
         let root = root.filter(|root| {
             root.parent().is_some() && user_home.is_some_and(|home| !real(home).starts_with(root))
         });
@@ -119,7 +118,7 @@ impl Attachable {
     /// Errors: see [`Refusal`].
     pub fn open(&self, path: &Path) -> Result<File, Refusal> {
         let root = self.folder()?;
-        let resolved = root.join(path).canonicalize().map_err(|_| Refusal::NotInFolder)?;
+        let resolved = files::real(root.join(path)).map_err(|_| Refusal::NotInFolder)?;
         let inside = resolved.strip_prefix(root).map_err(|_| Refusal::NotInFolder)?;
         if is_hidden(inside) || is_hidden(path.strip_prefix(root).unwrap_or(path)) {
             return Err(Refusal::Hidden);
@@ -134,27 +133,17 @@ impl Attachable {
         if !resolved.is_file() {
             return Err(Refusal::NotRegular);
         }
-        let file = open_without_links(root, inside).map_err(|_| Refusal::Unreadable)?;
+        // A link that is swapped in after the checks fails the open.
+        let file = files::open_without_links(root, inside).map_err(|_| Refusal::Unreadable)?;
         let metadata = file.metadata().map_err(|_| Refusal::Unreadable)?;
         if !metadata.is_file() {
             return Err(Refusal::NotRegular);
         }
-        if metadata.nlink() > 1 {
+        if files::number_and_links(&file).map_err(|_| Refusal::Unreadable)?.1 > 1 {
             return Err(Refusal::HardLinked);
         }
         Ok(file)
     }
-}
-
-/// Opens a path one name at a time and follows no link, so a link that is swapped in after the checks fails the open.
-fn open_without_links(root: &Path, inside: &Path) -> rustix::io::Result<File> {
-    let flags =
-        OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
-    let mut opened = rustix::fs::open(root, flags, Mode::empty())?;
-    for name in inside {
-        opened = rustix::fs::openat(&opened, name, flags, Mode::empty())?;
-    }
-    Ok(opened.into())
 }
 
 fn is_hidden(path: &Path) -> bool {
@@ -164,10 +153,11 @@ fn is_hidden(path: &Path) -> bool {
 }
 
 fn real(path: &Path) -> PathBuf {
-    path.canonicalize().unwrap_or_else(|_| path.to_owned())
+    files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::os::unix::fs::symlink;
@@ -175,7 +165,7 @@ mod tests {
     /// A user's home with a secret, and a project in a dot-folder, where harnesses keep worktrees.
     fn tree() -> (tempfile::TempDir, PathBuf) {
         let home = tempfile::tempdir().unwrap();
-        let work = home.path().canonicalize().unwrap().join(".trees/work");
+        let work = files::real(home.path()).unwrap().join(".trees/work");
         for file in [
             "src/a.txt",
             ".env",
@@ -272,9 +262,9 @@ mod tests {
         let (_home, work) = tree();
         symlink("..", work.join("up")).unwrap();
         symlink("../secret", work.join("outer")).unwrap();
-        assert!(open_without_links(&work, Path::new("src/a.txt")).is_ok());
+        assert!(files::open_without_links(&work, Path::new("src/a.txt")).is_ok());
         for path in ["up/secret", "outer"] {
-            assert!(open_without_links(&work, Path::new(path)).is_err(), "{path}");
+            assert!(files::open_without_links(&work, Path::new(path)).is_err(), "{path}");
         }
     }
 }

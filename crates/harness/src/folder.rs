@@ -2,13 +2,13 @@
 //! Spec: §8.1
 
 use std::ffi::OsString;
-use std::fs::{DirBuilder, File, Metadata, OpenOptions};
+use std::fs::File;
 use std::io::Read as _;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
-use rustix::fs::OFlags;
+use messaging_runtime::access::{self, Status};
+use messaging_runtime::files;
 
 /// The folder's name, in a home or under the user's state.
 const NAME: &str = "harness";
@@ -23,7 +23,7 @@ pub fn of(place: &Place) -> Option<PathBuf> {
 }
 
 fn of_with(place: &Place, state: Option<OsString>, user: Option<PathBuf>) -> Option<PathBuf> {
-    let is_own = |home: &&Path| std::fs::symlink_metadata(home).is_ok_and(|found| own(&found));
+    let is_own = |home: &&Path| access::of_path(home).is_ok_and(Status::is_mine);
     if let Some(home) = place.home_folder().filter(is_own) {
         return Some(home.join(NAME));
     }
@@ -36,15 +36,14 @@ fn of_with(place: &Place, state: Option<OsString>, user: Option<PathBuf>) -> Opt
 #[must_use]
 pub fn prepare(folder: &Path) -> bool {
     // Whether it is there is looked at next.
-    let _ = DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    let _ = files::create_private_folders(folder);
     is_usable(folder)
 }
 
 /// Whether a folder is a real one that is this user's alone.
 #[must_use]
 pub fn is_usable(folder: &Path) -> bool {
-    std::fs::symlink_metadata(folder)
-        .is_ok_and(|found| found.is_dir() && own(&found) && found.mode() & 0o077 == 0)
+    access::of_path(folder).is_ok_and(|found| found.is_directory() && found.is_private())
 }
 
 /// The text of a private file of the folder; `None` for one that is not there, not private, or too long.
@@ -56,12 +55,10 @@ pub fn read(path: &Path) -> Option<String> {
 /// Opens a private file of the folder, for writing too and made if need be when `write` says so.
 #[must_use]
 pub fn open(path: &Path, write: bool) -> Option<File> {
-    let mut options = OpenOptions::new();
-    options.read(true).write(write).create(write).mode(0o600);
-    options.custom_flags(i32::try_from((OFlags::NOFOLLOW | OFlags::CLOEXEC).bits()).ok()?);
-    let file = options.open(path).ok()?;
-    let found = file.metadata().ok()?;
-    (found.is_file() && own(&found) && found.mode() & 0o077 == 0).then_some(file)
+    let file = files::open_unfollowed(files::private().read(true).write(write).create(write), path)
+        .ok()?;
+    let found = access::of_file(&file).ok()?;
+    (found.is_regular() && found.is_private()).then_some(file)
 }
 
 /// The text of an open file, from where it stands.
@@ -72,11 +69,8 @@ pub fn read_open(file: &mut File) -> Option<String> {
     (u64::try_from(read).ok()? <= FILE_BYTES).then_some(text)
 }
 
-fn own(found: &Metadata) -> bool {
-    found.uid() == rustix::process::geteuid().as_raw()
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use messaging_client::testing::private_home;

@@ -423,9 +423,8 @@ impl Hook<'_> {
     /// Asks Gemini CLI's model to start the waiter, which only the model can do there.
     fn waiter_request(&self, seat: &Found) -> Option<String> {
         let command = self.options.waiter.as_ref().filter(|_| self.harness == Harness::Gemini)?;
-        let words: Vec<String> = command.iter().map(|word| wake::quoted(word)).collect();
         (!seat.record.is_worker && !wake::is_headless(self.harness, seat.host()?))
-            .then(|| note::start_waiter(&words.join(" ")))
+            .then(|| note::start_waiter(&crate::shell::Shell::of(false).line(command)))
     }
 }
 
@@ -446,5 +445,6 @@ fn close(mut daemon: Blocking, seat: &Found) -> Option<()> {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 #[path = "hook_tests.rs"]
 mod tests;

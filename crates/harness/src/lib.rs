@@ -18,6 +18,7 @@ pub mod input;
 pub mod note;
 pub mod save;
 pub mod seat;
+pub mod shell;
 pub mod shown;
 #[cfg(test)]
 mod testing;

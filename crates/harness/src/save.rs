@@ -6,9 +6,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::MetadataExt as _;
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::Path;
 
 use messaging_client::Place;
@@ -19,17 +17,15 @@ use messaging_core::peer_text::{is_hidden, one_line};
 use messaging_core::{b64, random};
 use messaging_ipc::shapes::{A2aObject, Content, Part};
 use messaging_runtime::entropy::SystemRandom;
-use rustix::fs::{AtFlags, Mode, OFlags, RenameFlags};
-use rustix::io::Errno;
+use messaging_runtime::{access, files as disk};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 const RAW: &str = "read it with --raw instead.";
-const FOLDER: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
 
 /// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
 #[derive(Debug)]
-pub struct Folder(OwnedFd);
+pub struct Folder(disk::Folder);
 
 /// A file to be saved.
 #[derive(Debug)]
@@ -66,7 +62,10 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
             (Content::Url(url), _) => ("url", Body::Inline(url.into())),
             (Content::Data(data), _) => ("json", Body::Inline(data.to_string().into())),
         };
-        let name = match (part.get("filename").and_then(Value::as_str), &body) {
+        let chosen = part.get("filename").and_then(Value::as_str);
+        let chosen =
+            chosen.map(|name| if is_safe(name) { disk::plain_name(name) } else { name.to_owned() });
+        let name = match (chosen.as_deref(), &body) {
             (Some(name), Body::Stored(_))
                 if is_safe(name) && names.contains(&name.to_lowercase()) =>
             {
@@ -98,16 +97,12 @@ fn is_safe(name: &str) -> bool {
 impl Folder {
     /// Opens a folder that the caller chose, and creates it if it is missing.
     pub fn open(path: &Path) -> Result<Self, Error> {
-        let _ = rustix::fs::mkdir(path, Mode::RWXU);
-        rustix::fs::open(path, FOLDER, Mode::empty()).map(Self).map_err(|_| no_folder())
+        disk::Folder::open(path).map(Self).map_err(|_| no_folder())
     }
 
     /// Opens or creates a folder in this one. A symbolic link is refused.
     pub fn child(&self, name: &str) -> Result<Self, Error> {
-        let _ = rustix::fs::mkdirat(&self.0, name, Mode::RWXU);
-        rustix::fs::openat(&self.0, name, FOLDER | OFlags::NOFOLLOW, Mode::empty())
-            .map(Self)
-            .map_err(|_| no_folder())
+        self.0.child(&disk::plain_name(name)).map(Self).map_err(|_| no_folder())
     }
 
     /// Saves the entries with mode 0600, and fetches the stored files among them from the daemon at `place`.
@@ -119,9 +114,7 @@ impl Folder {
         place: &Place,
         observer: Observer<'_>,
     ) -> Result<(), Error> {
-        if let Some(entry) = entries.iter().find(|entry| {
-            rustix::fs::statat(&self.0, &entry.name, AtFlags::SYMLINK_NOFOLLOW).is_ok()
-        }) {
+        if let Some(entry) = entries.iter().find(|entry| self.0.has(&entry.name)) {
             return Err(taken(&entry.name));
         }
         // Holds each hidden name, and its lock.
@@ -134,7 +127,7 @@ impl Folder {
             let name = format!(".{id}.{number}.part");
             let file = self.lock(&name)?;
             let written = match &entry.body {
-                Body::Stored(stored) => download(&file, stored, place, observer)
+                Body::Stored(stored) => download(&self.0, &file, stored, place, observer)
                     .map_err(|error| error.about(&entry.name)),
                 Body::Inline(bytes) => (&file).write_all(bytes).map_err(unwritable),
             };
@@ -152,25 +145,18 @@ impl Folder {
         });
         for ((name, _), entry) in staged.iter().zip(entries) {
             if !(may_resume && matches!(entry.body, Body::Stored(_))) {
-                let _ = rustix::fs::unlinkat(&self.0, name, AtFlags::empty());
+                let _ = self.0.remove(name);
             }
         }
         saved
     }
 
-    /// Opens a hidden file to append to it, unless another process has it or it is more than a plain file.
+    /// Opens a hidden file to continue it, unless another process has it or it is more than a plain file.
     fn lock(&self, name: &str) -> Result<File, Error> {
-        let flags = OFlags::RDWR
-            | OFlags::APPEND
-            | OFlags::CREATE
-            | OFlags::NOFOLLOW
-            | OFlags::NONBLOCK
-            | OFlags::CLOEXEC;
-        let file = File::from(
-            rustix::fs::openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR)
-                .map_err(|why| unwritable(why.into()))?,
-        );
-        if !file.metadata().is_ok_and(|found| found.is_file() && found.nlink() == 1) {
+        let file = self.0.file(name).map_err(unwritable)?;
+        if !file.metadata().is_ok_and(|found| found.is_file())
+            || !matches!(disk::number_and_links(&file), Ok((_, 1)))
+        {
             return Err(taken(name));
         }
         if matches!(file.try_lock(), Err(std::fs::TryLockError::WouldBlock)) {
@@ -181,42 +167,31 @@ impl Folder {
             ));
         }
         // Some file systems have no modes.
-        let _ = rustix::fs::fchmod(&file, Mode::RUSR | Mode::WUSR);
+        let _ = access::permissions(0o600).map(|mode| file.set_permissions(mode));
         Ok(file)
     }
 
     /// Gives every file its name, or none.
     fn publish(&self, entries: &[Entry], staged: &[(String, File)]) -> Result<(), Error> {
         for (done, (entry, (hidden, _))) in entries.iter().zip(staged).enumerate() {
-            let named = match rustix::fs::renameat_with(
-                &self.0,
-                hidden,
-                &self.0,
-                &entry.name,
-                RenameFlags::NOREPLACE,
-            ) {
-                Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
-                    rustix::fs::linkat(&self.0, hidden, &self.0, &entry.name, AtFlags::empty())
-                }
-                named => named,
-            };
-            if let Err(why) = named {
+            if let Err(why) = self.0.rename_new(hidden, &entry.name) {
                 for entry in entries.iter().take(done) {
-                    let _ = rustix::fs::unlinkat(&self.0, &entry.name, AtFlags::empty());
+                    let _ = self.0.remove(&entry.name);
                 }
-                return Err(if why == Errno::EXIST {
+                return Err(if why.kind() == io::ErrorKind::AlreadyExists {
                     taken(&entry.name)
                 } else {
-                    unwritable(why.into())
+                    unwritable(why)
                 });
             }
         }
-        rustix::fs::fsync(&self.0).map_err(|why| unwritable(why.into()))
+        self.0.sync().map_err(unwritable)
     }
 }
 
 /// Completes a hidden file, and checks its hash.
 fn download(
+    folder: &disk::Folder,
     mut file: &File,
     stored: &StoredFile,
     place: &Place,
@@ -226,12 +201,8 @@ fn download(
     let have = file.metadata().map_err(unwritable)?.len().min(stored.size);
     let from = u32::try_from(have / SEGMENT_BYTES).unwrap_or(0);
     let (mut hash, mut at, mut piece) = (Sha256::new(), layout.offset(from), vec![0; 1 << 16]);
-    file.set_len(at).map_err(unwritable)?;
-    if let Some(free) = rustix::fs::fstatvfs(file)
-        .ok()
-        .map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
-        .filter(|free| *free < stored.size - at)
-    {
+    file.set_len(at).and_then(|()| file.rewind()).map_err(unwritable)?;
+    if let Some(free) = folder.free_bytes().filter(|free| *free < stored.size - at) {
         let message =
             format!("it has {}, and the disk has {} free", size_text(stored.size), size_text(free));
         return Err(Error::new(
@@ -248,11 +219,7 @@ fn download(
         file.write_all(bytes).map_err(unwritable)?;
         at += bytes.len() as u64;
         if at.is_multiple_of(SEGMENT_BYTES) {
-            messaging_runtime::files::start_writeback(
-                file,
-                at.saturating_sub(SEGMENT_BYTES),
-                layout.length(0),
-            );
+            disk::start_writeback(file, at.saturating_sub(SEGMENT_BYTES), layout.length(0));
         }
         Ok(())
     };
@@ -263,7 +230,7 @@ fn download(
         false if from > 0 => file
             .set_len(0)
             .map_err(unwritable)
-            .and_then(|()| download(file, stored, place, observer)),
+            .and_then(|()| download(folder, file, stored, place, observer)),
         false => Err(Error::new(
             Code::BadSignature,
             "its hash is not the one in the message, so it was not saved",
@@ -343,6 +310,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_link_is_not_followed() {
         let folder = tempfile::tempdir().unwrap();
         let target = folder.path().join("target");

@@ -96,7 +96,7 @@ impl Record {
         // Temporary files are private from the start.
         let mut file = tempfile::NamedTempFile::new_in(path.parent()?).ok()?;
         file.write_all(&serde_json::to_vec(self).ok()?).ok()?;
-        file.persist(path).ok().map(drop)
+        messaging_runtime::files::persist(file, path).ok()
     }
 }
 
@@ -413,7 +413,13 @@ mod tests {
 
     impl Living {
         fn new() -> Self {
-            Self(Command::new("cat").stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap())
+            Self(
+                Command::new(if cfg!(windows) { "cmd" } else { "cat" })
+                    .stdin(Stdio::piped())
+                    .stdout(Stdio::null())
+                    .spawn()
+                    .unwrap(),
+            )
         }
 
         fn process(&self) -> Process {
@@ -590,6 +596,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not() {
         let scene = Scene::new();
         let worker = Worker::new(&scene);
@@ -613,6 +620,7 @@ mod tests {
     }
 
     /// Ends a process that is still borrowed.
+    #[cfg(unix)]
     fn end(living: &Living) {
         let pid = rustix::process::Pid::from_child(&living.0);
         rustix::process::kill_process(pid, rustix::process::Signal::KILL).unwrap();
@@ -664,6 +672,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_file_that_is_not_ours_is_passed_and_seats_are_private() {
         use std::os::unix::fs::MetadataExt as _;
         let scene = Scene::new();

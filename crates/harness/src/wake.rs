@@ -11,9 +11,8 @@
 //! The turn's prompt hook then shows the news. The daemon applies consent and the wake budget.
 
 use std::io::Write as _;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
@@ -23,6 +22,7 @@ use messaging_ipc::call::NewsWait;
 use messaging_ipc::params::news::WaitForNews;
 use messaging_ipc::results::news::Waited;
 use messaging_runtime::family::{Family, Process};
+use messaging_runtime::program;
 use serde_json::json;
 
 use crate::input::{Event, Harness};
@@ -104,14 +104,15 @@ fn has_parent() -> bool {
 
 /// Starts a detached waiter for a Codex conversation whose turn has ended.
 pub(crate) fn start_for_codex(command: &[String], seat: &Found, event: &Event) {
-    let (Ok(program), Some((name, args))) = (std::env::current_exe(), command.split_first()) else {
+    let (Ok(executable), Some((name, args))) = (std::env::current_exe(), command.split_first())
+    else {
         return;
     };
     if seat.record.is_worker || event.transcript.as_deref().is_some_and(codex::is_headless) {
         return;
     }
-    let mut waiter = Command::new(program);
-    waiter.arg0(name).args(args).env(SEAT, &seat.shown).process_group(0);
+    let mut waiter = program::named(&executable, name);
+    program::in_background(&mut waiter).args(args).env(SEAT, &seat.shown);
     // Codex waits for a hook's streams to close.
     waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // Without a waiter, senders are told that the agent is not woken.
@@ -130,8 +131,9 @@ fn wake_codex(place: &Place) -> Option<()> {
     if find().is_none() || (had_window && !has_window()) {
         return None;
     }
-    let program = host.program().filter(|file| file.is_file() && file.ends_with("codex"));
-    let mut queue = Command::new(program.unwrap_or_else(|| "codex".into()));
+    let own =
+        host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
+    let mut queue = program::command(own.unwrap_or_else(|| "codex".into()).as_os_str());
     queue.args(["queue", "--thread", &thread, "--message", NUDGE]).status().ok().map(drop)
 }
 

@@ -10,7 +10,7 @@ mod preset;
 mod tail;
 mod worktree;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
@@ -25,7 +25,7 @@ use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::group;
+use messaging_runtime::{files, program};
 use serde::{Deserialize, Serialize};
 
 use crate::seat;
@@ -176,8 +176,8 @@ pub fn run_if_keeper(args: &[OsString]) -> Option<ExitCode> {
 /// input, and the daemon's refusals. Nothing is created then.
 pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
     let plan = serde_json::to_vec(&plan(place, request)?).map_err(std::io::Error::other)?;
-    group::withhold_open_files();
-    let mut command = group::this_program()?;
+    let mut command = program::this_program()?;
+    program::will_detach(&mut command);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut keeper = command.spawn()?;
     let (input, output) = (keeper.stdin.take(), keeper.stdout.take());
@@ -193,7 +193,7 @@ pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
 
 fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
     let invalid = |words: &str| Refused::new(Code::InvalidRequest, words);
-    let cwd = request.cwd.canonicalize().ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
+    let cwd = files::real(&request.cwd).ok().filter(|cwd| cwd.is_dir()).ok_or_else(|| {
         Refused::new(Code::NotFound, format!("there is no folder {}", request.cwd.display()))
     })?;
     let (program, prompt, preset) = match &request.job {
@@ -202,7 +202,9 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
             (preset.program().into(), Some(checked(prompt)?), Some(*preset))
         }
     };
-    if !exists(&program, &cwd) || (request.worktree && !worktree::has_program(&cwd, &program)) {
+    if program::find(&program, &cwd).is_none()
+        || (request.worktree && !worktree::has_program(&cwd, &program))
+    {
         let why = if request.worktree {
             "is not executable, or is not committed"
         } else {
@@ -262,15 +264,6 @@ fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {
     Str::new(prompt).ok().filter(|_| prompt.len() <= PROMPT_BYTES).ok_or_else(|| {
         Refused::new(Code::TooLarge, format!("the prompt is longer than {PROMPT_BYTES} bytes"))
     })
-}
-
-/// Whether a program can be run from a folder: by its path, or by its name on `PATH`.
-fn exists(program: &OsStr, cwd: &Path) -> bool {
-    if Path::new(program).components().count() > 1 {
-        return group::is_executable(&cwd.join(program));
-    }
-    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
-    std::env::split_paths(&path).any(|folder| group::is_executable(&cwd.join(folder).join(program)))
 }
 
 /// Returns `<program>-<suffix>`, with the characters that a name cannot have left out.

@@ -29,8 +29,8 @@ impl Workspace {
             return Self { folder: cwd.to_owned(), repo: None, branch: None };
         };
         // A linked worktree names the main repository's git folder.
-        let common =
-            first_line(&git.join("commondir")).and_then(|to| git.join(to).canonicalize().ok());
+        let common = first_line(&git.join("commondir"))
+            .and_then(|to| messaging_runtime::files::real(git.join(to)).ok());
         let main = match &common {
             Some(common) if common.ends_with(".git") => common.parent(),
             Some(bare) => Some(bare.as_path()),
@@ -76,6 +76,7 @@ fn first_line(path: &Path) -> Option<String> {
 mod tests {
     use super::*;
 
+    #[cfg(unix)]
     fn git(folder: &Path, args: &[&str]) {
         let mut command = std::process::Command::new("git");
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).current_dir(folder);
@@ -84,9 +85,10 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn repositories_and_worktrees_are_read_as_git_writes_them() {
         let root = tempfile::tempdir().unwrap();
-        let root = root.path().canonicalize().unwrap();
+        let root = messaging_runtime::files::real(root.path()).unwrap();
         let (shop, fix) = (root.join("shop"), root.join("shop-fix"));
         std::fs::create_dir_all(shop.join("src/deep")).unwrap();
         git(&shop, &["init", "-q", "-b", "trunk"]);

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use messaging_cli::Siblings;
 use messaging_runtime::log::{Level, Logger};
-use messaging_runtime::{fatal, follow};
+use messaging_runtime::{fatal, follow, program};
 
 /// One of the programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,10 @@ impl Program {
 
 /// Runs the program that the arguments name, `built_as` when they name none. `args` begins with the program's name.
 pub fn main(built_as: Program, args: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let args: Vec<OsString> = args.into_iter().collect();
+    program::run(args.into_iter().collect(), |args| dispatch(built_as, args))
+}
+
+fn dispatch(built_as: Program, args: Vec<OsString>) -> ExitCode {
     if let Some(status) = messaging_cli::run_if_keeper(&args) {
         return status;
     }

@@ -2,31 +2,16 @@
 //! Spec: §8.6; decision 0023
 
 use std::ffi::OsString;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::Command;
 
-/// Enough to find programs, the user's files, their language and their session; no token that another program left.
-const FOR_COMMANDS: &[&str] = &[
-    "PATH",
-    "HOME",
-    "USER",
-    "LOGNAME",
-    "SHELL",
-    "LANG",
-    "LC_ALL",
-    "LC_CTYPE",
-    "TZ",
-    "TMPDIR",
-    "XDG_RUNTIME_DIR",
-    "DBUS_SESSION_BUS_ADDRESS",
-];
-const USUAL_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
+use crate::os::access::is_safe_program;
+use crate::os::group::Tree;
+use crate::os::program::{USUAL_PATH, VARIABLES};
 
 /// One run of a command.
 #[derive(Clone, Copy)]
@@ -67,17 +52,14 @@ pub fn inherited(variable: impl Fn(&str) -> Option<OsString>) -> Vec<(OsString, 
             .filter(|value| !value.is_empty())
             .or_else(|| (name == "PATH").then(|| USUAL_PATH.into()))
     };
-    FOR_COMMANDS.iter().filter_map(|&name| Some((name.into(), value(name)?))).collect()
+    VARIABLES.iter().filter_map(|&name| Some((name.into(), value(name)?))).collect()
 }
 
 /// Checks that a path is absolute, and leads to a plain file of this user or root that nobody else may write.
 pub fn check_program(path: &Path) -> Result<(), Failure> {
     let found =
         std::fs::metadata(path).ok().filter(|_| path.is_absolute()).ok_or(Failure::NotStarted)?;
-    let is_safe = found.is_file()
-        && [0, geteuid().as_raw()].contains(&found.uid())
-        && found.mode() & 0o022 == 0;
-    if is_safe { Ok(()) } else { Err(Failure::Unsafe) }
+    if found.is_file() && is_safe_program(path) { Ok(()) } else { Err(Failure::Unsafe) }
 }
 
 impl Invocation<'_> {
@@ -85,7 +67,10 @@ impl Invocation<'_> {
     pub async fn run(self) -> Result<Vec<u8>, Failure> {
         let [program, arguments @ ..] = self.argv else { return Err(Failure::NotStarted) };
         check_program(Path::new(program))?;
-        let mut child = Command::new(program)
+        let mut command = Command::new(program);
+        // With a group of its own, what it started ends with it when its time is over.
+        Tree::prepare(command.as_std_mut());
+        let mut child = command
             .args(arguments)
             .env_clear()
             .envs(self.variables.iter().cloned())
@@ -94,11 +79,9 @@ impl Invocation<'_> {
             .stdout(if self.output_bytes == 0 { Stdio::null() } else { Stdio::piped() })
             .stderr(Stdio::null())
             .kill_on_drop(true)
-            // With a group of its own, what it started ends with it when its time is over.
-            .process_group(0)
             .spawn()
             .map_err(|_| Failure::NotStarted)?;
-        let group = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
+        let group = child.id().and_then(Tree::adopt).ok_or(Failure::NotStarted)?;
         let (input, output) = (child.stdin.take(), child.stdout.take());
         // A command may read nothing. After an error its output is incomplete, and its reader refuses that.
         let tell = async { input?.write_all(self.input.as_bytes()).await.ok() };
@@ -119,11 +102,32 @@ impl Invocation<'_> {
             Ok(Ok(status)) if status.success() => Ok(printed),
             Ok(status) => Err(Failure::Status(status.ok().and_then(|status| status.code()))),
             Err(_) => {
-                // A group that is gone needs no end.
-                let _ = group.map(|group| kill_process_group(group, Signal::KILL));
+                group.kill();
                 let _ = child.wait().await;
                 Err(Failure::Killed)
             }
         }
+    }
+}
+
+#[cfg(test)]
+#[cfg(windows)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_command_runs_in_its_job_with_few_variables_until_its_time_is_over() {
+        let variables = inherited(|name| std::env::var_os(name));
+        let run = async |line: &str, time| {
+            let argv = [&std::env::var("ComSpec").unwrap(), "/c", line].map(str::to_owned);
+            let (argv, variables, folder) = (&argv, &variables, &std::env::temp_dir());
+            Invocation { argv, variables, folder, input: "", time, output_bytes: 99, drains: true }
+                .run()
+                .await
+        };
+        let long = Duration::from_secs(60);
+        assert_eq!(run("echo %CARGO%", long).await.unwrap(), b"%CARGO%\r\n");
+        assert_eq!(run("exit 3", long).await, Err(Failure::Status(Some(3))));
+        assert_eq!(run("ping -n 999 127.0.0.1", Duration::ZERO).await, Err(Failure::Killed));
     }
 }

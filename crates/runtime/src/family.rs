@@ -16,7 +16,7 @@ use crate::table::{Entry, System, Table};
 pub struct Process {
     /// Its id.
     pub pid: u32,
-    /// When it started: clock ticks since the boot on Linux, microseconds since 1970 on macOS.
+    /// When it started: clock ticks since the boot on Linux, microseconds since 1970 on macOS and Windows.
     pub start: u64,
 }
 
@@ -44,7 +44,7 @@ impl Process {
     /// Whether its standard input is a terminal.
     #[must_use]
     pub fn reads_terminal(&self) -> bool {
-        reads_terminal(&System, self.pid)
+        System.reads_terminal(self.pid)
     }
 }
 
@@ -129,13 +129,8 @@ pub fn windows(name: &str, folder: &Path) -> usize {
 
 fn windows_in(table: &impl Table, name: &str, folder: &Path) -> usize {
     let named = |pid: &u32| table.entry(*pid).is_some_and(|found| found.name == name);
-    let pids = table.pids().into_iter().filter(named).filter(|pid| reads_terminal(table, *pid));
+    let pids = table.pids().into_iter().filter(named).filter(|pid| table.reads_terminal(*pid));
     pids.filter(|pid| table.folder(*pid).is_some_and(|cwd| cwd == folder)).count()
-}
-
-fn reads_terminal(table: &impl Table, pid: u32) -> bool {
-    let input = table.input(pid).unwrap_or_default();
-    input.to_str().is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
 }
 
 /// Among which processes ids mean anything: this start of this machine, this container.
@@ -221,8 +216,14 @@ const PERSONS: &[&str] = &[
     "zellij",
 ];
 
+/// The same two kinds on Windows. Elsewhere these names are other programs.
+const BETWEEN_ON_WINDOWS: &[&str] = &["cmd", "powershell", "pwsh", "winpty", "winpty-agent"];
+const PERSONS_ON_WINDOWS: &[&str] =
+    &["conemuc64", "conhost", "explorer", "mintty", "openconsole", "windowsterminal"];
+
 fn is_between(name: &str) -> bool {
     BETWEEN.contains(&name.trim_start_matches('-'))
+        || (cfg!(windows) && BETWEEN_ON_WINDOWS.contains(&name))
 }
 
 /// Linux keeps this many bytes of a program's name; macOS keeps one more.
@@ -230,7 +231,9 @@ const NAME_BYTES: usize = 15;
 
 fn is_persons(name: &str) -> bool {
     // iTerm2's server has its version in its name.
-    PERSONS.contains(&name.get(..NAME_BYTES).unwrap_or(name)) || name.starts_with("iTermServer")
+    PERSONS.contains(&name.get(..NAME_BYTES).unwrap_or(name))
+        || name.starts_with("iTermServer")
+        || (cfg!(windows) && PERSONS_ON_WINDOWS.contains(&name))
 }
 
 #[cfg(test)]

@@ -1,83 +1,57 @@
-//! What the process may do with files: how many it may hold open, how large they may grow, which it may write.
-//! Spec: §7 "Limits" (raw sockets), "Store failures"
+//! Creates, replaces and syncs files in the way that each system allows, and reads the process's limits on them.
+//! Spec: §8.1, §7 "Limits" (raw sockets), "Store failures"
 
-use std::fs::OpenOptions;
-use std::path::Path;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
 
-/// Returns options that create a missing file with mode 0600.
+use tempfile::{NamedTempFile, TempDir};
+
+pub use crate::os::files::{
+    REPLACES_OPEN_FILES, allow, create_new, create_private_folder, folder_lock, free_bytes,
+    is_on_read_only_disk, lock_against_sqlite, may_write, number_and_links, open_unfollowed,
+    plain_name, private, rename, stamp, survive_size_limit, sync,
+};
+pub use crate::os::folder::{Folder, open_without_links};
+
+/// Returns the folder that holds a path.
 #[must_use]
-pub fn private() -> OpenOptions {
-    let mut options = OpenOptions::new();
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    options.create(true);
-    options
+pub fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Asks the system for `wanted` open files, and says how many are allowed now.
-///
-/// The soft limit is raised as far as the hard one lets it and never lowered. Where the system has no such limit, or does not
-/// tell, the answer is `wanted`.
-#[must_use]
-pub fn allow(wanted: u64) -> u64 {
-    #[cfg(unix)]
-    {
-        use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-        let held = getrlimit(Resource::Nofile);
-        let Some(current) = held.current else { return wanted };
-        if current >= wanted {
-            return current;
-        }
-        let raised = held.maximum.map_or(wanted, |most| wanted.min(most));
-        let limit = Rlimit { current: Some(raised), maximum: held.maximum };
-        match setrlimit(Resource::Nofile, limit) {
-            Ok(()) => raised,
-            Err(_) => current,
-        }
-    }
-    #[cfg(not(unix))]
-    wanted
+/// Resolves every link of a path. On Windows the result has no `\\?\`, which other programs do not expect, unless it needs one.
+pub fn real(path: impl AsRef<Path>) -> io::Result<PathBuf> {
+    dunce::canonicalize(path)
 }
 
-/// Makes a write past the process's file size limit fail like one on a full disk, which a store survives. Without it, the
-/// system ends the process there.
-///
-/// Call it inside a tokio runtime. Errors: the signal cannot be taken over.
-pub fn survive_size_limit() -> std::io::Result<()> {
-    #[cfg(unix)]
-    {
-        use rustix::process::Signal;
-        use tokio::signal::unix::{SignalKind, signal};
-        // That somebody listens is enough, and it stays so when the listener is dropped.
-        signal(SignalKind::from_raw(Signal::XFSZ.as_raw())).map(drop)
-    }
-    #[cfg(not(unix))]
-    Ok(())
+/// Creates a folder and those above it, where they are missing, for this user alone.
+pub fn create_private_folders(path: &Path) -> io::Result<()> {
+    let above = path.parent().filter(|above| !above.as_os_str().is_empty() && !above.exists());
+    above.map_or(Ok(()), create_private_folders)?;
+    create_private_folder(path).or_else(|error| if path.is_dir() { Ok(()) } else { Err(error) })
 }
 
-/// Whether this user may write the file at `path`, or make it where there is none, with others beside it.
-///
-/// Nothing is touched. Where the system cannot tell, the answer is yes.
-#[must_use]
-pub fn may_write(path: &Path) -> bool {
-    #[cfg(unix)]
-    {
-        use rustix::fs::{Access, access};
-        let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-        let folder = folder.unwrap_or(Path::new("."));
-        access(folder, Access::WRITE_OK | Access::EXEC_OK).is_ok()
-            && (!path.exists() || access(path, Access::READ_OK | Access::WRITE_OK).is_ok())
-    }
-    #[cfg(not(unix))]
-    {
-        let _ = path;
-        true
-    }
+/// Creates a temporary folder in `base`, for this user alone.
+pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir> {
+    let mut builder = tempfile::Builder::new();
+    crate::access::permissions(0o700).map(|mode| builder.permissions(mode));
+    let folder = builder.prefix(prefix).tempdir_in(base)?;
+    crate::access::set_mode_and_group(folder.path(), 0o700, None).map(|()| folder)
 }
 
-/// Returns the bytes that this user may still write to the file system of `path`.
-pub fn free_bytes(path: &Path) -> Option<u64> {
-    rustix::fs::statvfs(path).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+/// Replaces a file atomically and durably. The new one has mode 0600, or on Windows the access list of its folder.
+pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = NamedTempFile::new_in(folder_of(path))?;
+    file.write_all(bytes)?;
+    file.as_file().sync_all()?;
+    persist(file, path)?;
+    sync(folder_of(path))
+}
+
+/// Closes a temporary file and puts it in the place of `path`, by [`rename`].
+pub fn persist(file: NamedTempFile, path: &Path) -> io::Result<()> {
+    let staged = file.into_temp_path().keep()?;
+    rename(&staged, path).inspect_err(|_| drop(std::fs::remove_file(&staged)))
 }
 
 /// Starts writing a range to the disk, so that the final sync of a large file has little left to do. It is only a hint.
@@ -93,25 +67,56 @@ pub fn start_writeback(file: &std::fs::File, offset: u64, length: usize) {
     let _ = (file, offset, length);
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
+    use crate::access;
 
     #[test]
     fn a_file_is_made_in_a_folder_that_is_there() {
         let folder = tempfile::tempdir().unwrap();
         assert!(may_write(&folder.path().join("new")));
         assert!(!may_write(&folder.path().join("missing/new")));
-        std::fs::write(folder.path().join("file"), "").unwrap();
+        fs::write(folder.path().join("file"), "").unwrap();
         assert!(may_write(&folder.path().join("file")));
         assert!(!may_write(&folder.path().join("file/new")));
     }
 
     #[test]
-    fn the_limit_is_raised_and_never_lowered() {
-        let now = allow(0);
-        assert!(now > 0);
-        assert!(allow(now + 1) >= now);
-        assert!(allow(1) >= now);
+    fn a_private_file_is_replaced_and_synced_in_private_folders() {
+        let root = tempfile::tempdir().unwrap();
+        let (folder, file) = (root.path().join("a/b"), root.path().join("a/b/c"));
+        for text in ["one", "two"] {
+            create_private_folders(&folder).unwrap();
+            replace(&file, text.as_bytes()).unwrap();
+            sync(&file).unwrap();
+            assert_eq!(fs::read_to_string(&file).unwrap(), text);
+        }
+        assert!(file.ancestors().take(3).all(|path| access::of_path(path).unwrap().is_private()));
+        assert_eq!(fs::read_dir(&folder).unwrap().count(), 1);
+        assert!(create_private_folders(&file).is_err() && create_new(&file).is_err());
+        assert!(sync(&folder.join("missing")).is_err());
+        assert!(free_bytes(&folder).unwrap() > 0);
+        assert!(!real(&file).unwrap().to_str().unwrap().contains('?'));
+    }
+
+    #[test]
+    fn a_held_folder_never_replaces_a_name() {
+        let root = tempfile::tempdir().unwrap();
+        let folder = Folder::open(&root.path().join("a")).unwrap().child("b").unwrap();
+        let (one, two) = (folder.file("one").unwrap(), folder.file("two").unwrap());
+        assert_eq!(
+            folder.rename_new("one", "two").unwrap_err().kind(),
+            io::ErrorKind::AlreadyExists
+        );
+        folder.rename_new("one", "three").and_then(|()| folder.sync()).unwrap();
+        let three = open_without_links(root.path(), Path::new("a/b/three")).unwrap();
+        assert_eq!(number_and_links(&three).unwrap(), number_and_links(&one).unwrap());
+        assert_ne!(number_and_links(&three).unwrap(), number_and_links(&two).unwrap());
+        drop(two);
+        folder.remove("two").unwrap();
+        assert!(folder.has("three") && !folder.has("two") && folder.child("three").is_err());
     }
 }

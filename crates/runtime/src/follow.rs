@@ -20,15 +20,15 @@ fn follow(parent: i32) {
     }
 }
 
-/// macOS has no parent-death signal, so a thread watches the parent's id.
+/// macOS and Windows have no parent-death signal, so a thread watches the parent's id.
 #[cfg(not(any(target_os = "linux", target_os = "freebsd")))]
 fn follow(parent: i32) {
-    use rustix::process::{Signal, getpid, getppid, kill_process};
+    use crate::process::{parent_id, terminate};
     // Without the thread, the parent still ends its children unless it is killed.
     let _ = std::thread::Builder::new().spawn(move || {
-        while getppid().is_some_and(|pid| pid.as_raw_nonzero().get() == parent) {
+        while parent_id() == Some(parent) {
             std::thread::sleep(std::time::Duration::from_millis(200));
         }
-        kill_process(getpid(), Signal::TERM)
+        terminate(std::process::id())
     });
 }

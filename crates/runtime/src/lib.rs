@@ -3,25 +3,26 @@
 //!
 //! Shells use this crate, engines do not: an engine is lent time and randomness and never asks for them.
 //!
-//! [`clock`] reads time, [`entropy`] random bytes, [`log`] writes JSON lines, [`fatal`] ends the process when it can no
-//! longer trust itself, [`stop`] hears that it should end, [`files`] asks for room for sockets, [`process`] tells what this one
-//! uses, [`family`] who started whom, [`follow`] ends a child with its parent, [`group`] controls process groups,
-//! [`command`] runs a configured command; [`lock`] keeps others off a file; [`variables`] reads the environment.
+//! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`family`],
+//! [`program`], [`group`], [`command`], [`follow`], [`stop`] and [`terminal`] have the same items on Linux, macOS and Windows.
 #![forbid(unsafe_code)]
 
+pub mod access;
 pub mod clock;
-#[cfg(unix)]
 pub mod command;
 pub mod entropy;
 pub mod family;
 pub mod fatal;
 pub mod files;
-#[cfg(unix)]
 pub mod follow;
 pub mod group;
+pub mod local;
 pub mod lock;
 pub mod log;
+mod os;
 pub mod process;
+pub mod program;
 pub mod stop;
 mod table;
+pub mod terminal;
 pub mod variables;

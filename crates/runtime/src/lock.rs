@@ -15,7 +15,7 @@ impl Locked {
     ///
     /// Errors: [`TryLockError::WouldBlock`] while somebody else has it; the system's where it has no locks.
     pub fn take(file: File) -> Result<Self, TryLockError> {
-        file.try_lock()?;
+        crate::os::files::lock(&file)?;
         Ok(Self(file))
     }
 
@@ -39,7 +39,7 @@ impl Locked {
 impl Drop for Locked {
     fn drop(&mut self) {
         // Failing that, it ends with the last copy.
-        let _ = self.0.unlock();
+        let _ = crate::os::files::unlock(&self.0);
     }
 }
 
@@ -50,8 +50,10 @@ mod tests {
     #[test]
     fn it_is_free_when_dropped_whoever_holds_a_copy_of_the_descriptor() {
         let named = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(named.path(), "content").unwrap();
         let take = || Locked::take(named.reopen().unwrap());
         let mut first = take().unwrap();
+        assert_eq!(std::fs::read(named.path()).unwrap(), b"content", "others can still read it");
         let _inherited = first.file().try_clone().unwrap();
         assert!(matches!(take(), Err(TryLockError::WouldBlock)));
         drop(first);

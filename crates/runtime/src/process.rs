@@ -1,10 +1,13 @@
-//! What the system reports about a process: memory, open files, CPU time, and whether it still runs its installed program.
+//! Ends a process, and reads what the system reports about it: memory, open files, CPU time, and whether it runs its installed program.
 //! Spec: §7
 //!
 //! A figure is `None` where the system does not report it.
 
 use std::time::Duration;
 
+pub use crate::os::process::{
+    USER_VARIABLES, exists, host_name, inspect_and_kill_commands, kill, parent_id, terminate,
+};
 use crate::table::{System, Table as _, Usage as _};
 
 /// Returns the resident memory of this process, in bytes.
@@ -50,6 +53,7 @@ pub fn is_replaced(pid: u32) -> bool {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::process::{Command, Stdio};
 

@@ -3,83 +3,64 @@
 
 use std::io;
 
-/// Hears SIGTERM and SIGINT from the moment it is made, so that none between start and wait is missed.
+use crate::os::signals::Signals;
+
+/// Hears SIGTERM and SIGINT from the moment it is made, so that none between start and wait is missed. On Windows it hears Ctrl+C,
+/// Ctrl+Break and the closing of the console.
 #[derive(Debug)]
-pub struct StopSignal {
-    #[cfg(unix)]
-    terminate: tokio::signal::unix::Signal,
-    #[cfg(unix)]
-    interrupt: tokio::signal::unix::Signal,
-}
+pub struct StopSignal(Signals);
 
 impl StopSignal {
     /// Starts to listen. Call it inside a tokio runtime.
     ///
     /// Errors: the handlers cannot be installed.
     pub fn listen() -> io::Result<Self> {
-        #[cfg(unix)]
-        {
-            use tokio::signal::unix::{SignalKind, signal};
-            Ok(Self {
-                terminate: signal(SignalKind::terminate())?,
-                interrupt: signal(SignalKind::interrupt())?,
-            })
-        }
-        #[cfg(not(unix))]
-        Ok(Self {})
+        Signals::stop().map(Self)
     }
 
     /// Waits for the first of them.
     pub async fn requested(&mut self) {
-        #[cfg(unix)]
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            _ = self.interrupt.recv() => {}
-        }
-        #[cfg(not(unix))]
-        if tokio::signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await;
-        }
+        self.0.next().await;
     }
 }
 
 /// Hears the signals that would end an interactive program before it has cleaned up: also SIGHUP and SIGQUIT.
 #[derive(Debug)]
-pub struct Endings {
-    #[cfg(unix)]
-    signals: Vec<tokio::signal::unix::Signal>,
-}
+pub struct Endings(Signals);
 
 impl Endings {
     /// Starts to listen. Call it inside a tokio runtime. A signal that cannot be handled keeps its default action.
     #[must_use]
     pub fn listen() -> Self {
-        #[cfg(unix)]
-        {
-            use tokio::signal::unix::{SignalKind as Kind, signal};
-            let kinds = [Kind::terminate(), Kind::interrupt(), Kind::hangup(), Kind::quit()];
-            Self { signals: kinds.into_iter().filter_map(|kind| signal(kind).ok()).collect() }
-        }
-        #[cfg(not(unix))]
-        Self {}
+        Self(Signals::endings())
     }
 
     /// Waits for one of them.
     pub async fn next(&mut self) {
-        #[cfg(unix)]
-        std::future::poll_fn(|cx| {
-            let heard = self.signals.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
-            if heard { std::task::Poll::Ready(()) } else { std::task::Poll::Pending }
-        })
-        .await;
-        #[cfg(not(unix))]
-        if tokio::signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await;
-        }
+        self.0.next().await;
     }
 }
 
-#[cfg(all(test, unix))]
+/// Hears SIGHUP, which from then on never ends the process. Windows has no such signal.
+#[derive(Debug)]
+pub struct Hangups(Signals);
+
+impl Hangups {
+    /// Starts to listen. Call it inside a tokio runtime.
+    ///
+    /// Errors: the handler cannot be installed.
+    pub fn listen() -> io::Result<Self> {
+        Signals::hangup().map(Self)
+    }
+
+    /// Waits for the next one.
+    pub async fn next(&mut self) {
+        self.0.next().await;
+    }
+}
+
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::process::Command;

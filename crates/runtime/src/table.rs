@@ -1,10 +1,14 @@
-//! The system's process table behind one interface, so that the code above it is the same on Linux and macOS.
+//! The system's process table behind one interface, so that the code above it is the same on every system.
 //! Spec: §8.2 "Sessions"
 
+#[cfg(any(target_os = "macos", windows))]
+mod details;
 #[cfg(target_os = "macos")]
 mod macos;
-#[cfg(not(target_os = "macos"))]
+#[cfg(not(any(target_os = "macos", windows)))]
 mod procfs;
+#[cfg(windows)]
+mod windows;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -22,10 +26,11 @@ pub(crate) struct Entry {
     /// The parent's id; 0 if there is none.
     pub(crate) parent: u32,
     /// The process group's id; 0 if it is unknown.
+    #[cfg(unix)]
     pub(crate) group: u32,
     /// The session's id; 0 if it is unknown.
     pub(crate) session: u32,
-    /// The program's name, cut after 15 bytes on Linux and 16 on macOS.
+    /// The program's name, cut after 15 bytes on Linux and 16 on macOS. On Windows it is in lower case, without `.exe`.
     pub(crate) name: String,
     /// Whether the process has ended and waits for its parent to collect it.
     pub(crate) is_zombie: bool,
@@ -49,6 +54,13 @@ pub(crate) trait Table {
     fn arguments(&self, pid: u32) -> Vec<OsString>;
     /// The file that is open as standard input.
     fn input(&self, pid: u32) -> Option<PathBuf>;
+    /// Whether standard input is a terminal.
+    fn reads_terminal(&self, pid: u32) -> bool {
+        let input = self.input(pid).unwrap_or_default();
+        input
+            .to_str()
+            .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
+    }
     /// The working folder.
     fn folder(&self, pid: u32) -> Option<PathBuf>;
 }

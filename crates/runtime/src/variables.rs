@@ -18,12 +18,16 @@ pub fn variable(name: &str) -> Option<OsString> {
 pub fn path(typed: PathBuf) -> PathBuf {
     let Some(text) = typed.to_str() else { return typed };
     let trimmed = input::value(text);
-    let below_home = trimmed.strip_prefix("~/").and_then(|it| Some(std::env::home_dir()?.join(it)));
+    let below_home = trimmed
+        .strip_prefix('~')
+        .and_then(|it| it.strip_prefix(std::path::is_separator))
+        .and_then(|it| Some(std::env::home_dir()?.join(it)));
     let clean = below_home.unwrap_or_else(|| trimmed.into());
     if clean.as_os_str() == typed.as_os_str() || typed.exists() { typed } else { clean }
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

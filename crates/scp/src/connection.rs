@@ -4,9 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use messaging_runtime::local::{self, ReadHalf, Stream};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::UnixStream;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tokio::time::{Duration, sleep, timeout};
@@ -68,8 +68,8 @@ impl Connection {
     }
 }
 
-pub(crate) async fn serve(broker: Rc<Broker>, stream: UnixStream) {
-    let pid = stream.peer_cred().ok().and_then(|peer| u32::try_from(peer.pid()?).ok());
+pub(crate) async fn serve(broker: Rc<Broker>, stream: Stream) {
+    let pid = local::peer(&stream);
     let ((reader, mut writer), (output, mut lines)) =
         (stream.into_split(), mpsc::unbounded_channel::<String>());
     let (binding, queued, is_closing, overflow) = Default::default();
@@ -117,7 +117,7 @@ pub(crate) async fn serve(broker: Rc<Broker>, stream: UnixStream) {
 async fn read(
     broker: Rc<Broker>,
     connection: Rc<Connection>,
-    mut reader: BufReader<tokio::net::unix::OwnedReadHalf>,
+    mut reader: BufReader<ReadHalf>,
     room: Arc<Semaphore>,
 ) {
     let refuse = |id: &Value, number, error| connection.answer(Some(id), &Err(error), Some(number));
@@ -172,6 +172,7 @@ async fn read(
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use messaging_client::Place;
     use messaging_runtime::log::{Level, Logger};
@@ -195,7 +196,7 @@ mod tests {
         };
         let db = Db::open(&home.path().join("db")).unwrap();
         let broker = Rc::new(Broker::load(options, Value::Null, db).unwrap());
-        let (mut client, server) = UnixStream::pair().unwrap();
+        let (mut client, server) = Stream::pair().unwrap();
         client.write_all(b"{").await.unwrap();
         let (began, mut answer) = (Instant::now(), String::new());
         let both =

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use messaging_core::output;
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
+use messaging_runtime::process::{kill, terminate};
 use serde_json::{Value, json};
 
 use crate::broker::{Broker, HUMAN};
@@ -202,12 +203,8 @@ fn keep(broker: &Rc<Broker>, row: &Endpoint, grant: String) {
         drop(broker.claiming.lock().await);
         let row = broker.endpoint(&id)?;
         if let Some(process) = row.seat.filter(|_| !row.is_gone) {
-            for (signal, waits) in
-                [(rustix::process::Signal::TERM, 50), (rustix::process::Signal::KILL, 10)]
-            {
-                let pid = rustix::process::Pid::from_raw(process.pid.cast_signed())
-                    .filter(|_| process.lives());
-                pid.map(|pid| rustix::process::kill_process(pid, signal));
+            for (signal, waits) in [(terminate as fn(u32) -> _, 50), (kill, 10)] {
+                let _ = process.lives().then(|| signal(process.pid));
                 for _ in (0..waits).take_while(|_| process.lives()) {
                     tokio::time::sleep(std::time::Duration::from_millis(100)).await;
                 }

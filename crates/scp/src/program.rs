@@ -1,8 +1,7 @@
 //! Starts a server: its folder, lock and socket. Also finds the servers that run.
 
-use std::fs::{self, DirBuilder, Permissions, TryLockError};
+use std::fs::{self, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -14,9 +13,8 @@ use messaging_runtime::family::{Family, Process};
 use messaging_runtime::lock::Locked;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
-use messaging_runtime::{fatal, files};
+use messaging_runtime::{access, fatal, files, local};
 use serde_json::{Value, json};
-use tokio::net::UnixListener;
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{Duration, sleep};
 
@@ -77,6 +75,10 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> Failure {
 
 /// Serves until SIGTERM or SIGINT.
 pub fn main(options: Options) -> Result<(), Failure> {
+    if local::KIND != access::Kind::Socket {
+        let cause = "SCP defines only a Unix socket, so it cannot be served on Windows".to_owned();
+        return Err(Failure(Code::InvalidState, cause, "run the client and messaging in WSL."));
+    }
     fatal::exit_on_panic(options.log.clone(), "scp.fatal");
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -113,7 +115,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
         let short = PathBuf::from(format!(
             "/tmp/{}-{}-{:.12}",
             protocol.slug(),
-            rustix::process::geteuid().as_raw(),
+            access::user_id(),
             hash(&folder.to_string_lossy())
         ));
         private_folder(&short)?;
@@ -139,8 +141,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
     let accept = async {
         let _ = first_attempt.await;
         let _ = fs::remove_file(&socket);
-        let listener = UnixListener::bind(&socket).map_err(unusable(&socket))?;
-        fs::set_permissions(&socket, Permissions::from_mode(0o600)).map_err(unusable(&socket))?;
+        let listener = local::Listener::bind(&socket, 0o600, None).map_err(unusable(&socket))?;
         let running = json!({"socket": broker.about["socket"], "process": Family::mine().map(|family| family.me)});
         fs::write(&record, running.to_string()).map_err(unusable(&record))?;
         broker.options.log.write(
@@ -150,7 +151,7 @@ async fn serve(options: Options) -> Result<(), Failure> {
         );
         loop {
             match listener.accept().await {
-                Ok((stream, _)) => drop(spawn_local(connection::serve(Rc::clone(&broker), stream))),
+                Ok(stream) => drop(spawn_local(connection::serve(Rc::clone(&broker), stream))),
                 Err(_) => sleep(Duration::from_millis(100)).await,
             }
         }
@@ -161,19 +162,19 @@ async fn serve(options: Options) -> Result<(), Failure> {
         failed = accept => failed,
         () = stop.requested() => Ok(()),
     };
-    let _ = (fs::remove_file(&socket), fs::remove_file(&record), locks.0.file().set_len(0));
+    let _ = (fs::remove_file(&record), locks.0.file().set_len(0));
     served
 }
 
 /// Creates a folder that only this user can enter, and refuses a link or somebody else's folder.
 fn private_folder(path: &Path) -> Result<(), Failure> {
     let create = || {
-        DirBuilder::new().recursive(true).mode(0o700).create(path)?;
-        let found = path.symlink_metadata()?;
-        if !found.is_dir() || found.uid() != rustix::process::geteuid().as_raw() {
+        files::create_private_folders(path)?;
+        let found = access::of_path(path)?;
+        if !found.is_directory() || !found.is_mine() {
             return Err(io::Error::other("it is a link, or belongs to another user"));
         }
-        fs::set_permissions(path, Permissions::from_mode(0o700))
+        access::set_mode_and_group(path, 0o700, None)
     };
     create().map_err(unusable(path))
 }

@@ -2,7 +2,6 @@
 //! Spec: §8.2 "Backups"
 
 use std::ffi::c_int;
-use std::fs::File;
 use std::path::Path;
 
 use rusqlite::Connection;
@@ -34,7 +33,7 @@ impl Store {
         conn.execute("VACUUM INTO ?1", [name])?;
         drop(conn);
         forget(to, layout, without)?;
-        File::open(to).and_then(|file| file.sync_all()).map_err(|_| StoreError::Io)?;
+        crate::file_identity::sync(to)?;
         Ok(())
     }
 }

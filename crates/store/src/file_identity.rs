@@ -109,10 +109,19 @@ fn remove(path: &Path) -> Result<(), StoreError> {
     }
 }
 
-fn sync(path: &Path) -> Result<(), StoreError> {
+pub(crate) fn sync(path: &Path) -> Result<(), StoreError> {
     // A path of one name has an empty parent: the present folder.
     let path = if path.as_os_str().is_empty() { Path::new(".") } else { path };
-    File::open(path).and_then(|file| file.sync_all()).map_err(|_| StoreError::Io)
+    // Windows syncs only what is open for writing, which a folder cannot be in this way.
+    if cfg!(windows) && path.is_dir() {
+        return Ok(());
+    }
+    File::options()
+        .read(true)
+        .write(cfg!(windows))
+        .open(path)
+        .and_then(|file| file.sync_all())
+        .map_err(|_| StoreError::Io)
 }
 
 #[cfg(test)]

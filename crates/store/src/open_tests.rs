@@ -48,7 +48,7 @@ impl Folder {
         Self(tempfile::tempdir().unwrap())
     }
     fn db(&self) -> PathBuf {
-        self.0.path().join("a store?#%.db")
+        self.0.path().join(if cfg!(windows) { "a store#%.db" } else { "a store?#%.db" })
     }
     fn raw(&self, sql: &str) -> Connection {
         let conn = Connection::open(self.db()).unwrap();

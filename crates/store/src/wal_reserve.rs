@@ -84,6 +84,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn most_commits_leave_the_logs_file_as_long_as_it_is() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("x.db");

@@ -1,13 +1,13 @@
 //! The folder `tau/` of a home: settings, keys, the spine's token and the database.
 
-use std::io::{ErrorKind, Write as _};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::input;
 use messaging_egress::Trust;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::files;
 use messaging_runtime::variables::variable;
 use messaging_store::{Store, StoreError, Tx, View};
 use messaging_tau::{Address, Identity};
@@ -68,11 +68,7 @@ impl Node {
     /// Opens the tau of a home, and creates its private folder and its database if they are missing.
     pub fn create(home: &Path, variables: Variables) -> Result<Self, Error> {
         let folder = home.join("tau");
-        std::fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&folder)
-            .map_err(|why| Error::file(&folder, why))?;
+        files::create_private_folders(&folder).map_err(|why| Error::file(&folder, why))?;
         let path = folder.join(DATABASE);
         let store =
             Store::open(&path, &store::LAYOUT, &[]).map_err(|why| Error::file(&path, why))?;
@@ -236,14 +232,7 @@ impl Node {
 
     /// Replaces a file durably, with mode 0600.
     fn replace(&self, name: &str, bytes: &[u8]) -> Result<(), Error> {
-        let replace = || {
-            let mut file = tempfile::NamedTempFile::new_in(&self.folder)?;
-            file.write_all(bytes)?;
-            file.as_file().sync_all()?;
-            file.persist(self.path(name))?;
-            std::fs::File::open(&self.folder)?.sync_all()
-        };
-        replace().map_err(|why| Error::file(&self.path(name), why))
+        files::replace(&self.path(name), bytes).map_err(|why| Error::file(&self.path(name), why))
     }
 }
 

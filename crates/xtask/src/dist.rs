@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: builds the release packages for this machine.
+//! `cargo xtask dist`: builds the release packages for this machine, or for Windows.
 //! Spec: §8.10
 //!
 //! Every package holds the one multi-call executable under the names of the four programs (decision 0061).
@@ -20,14 +20,15 @@ use system::{Platform, at};
 #[derive(Debug, PartialEq, Eq)]
 struct Options {
     out: PathBuf,
+    platform: Platform,
     /// The folder of an executable that is built already.
     programs: Option<PathBuf>,
     formats: Vec<Format>,
 }
 
 impl Options {
-    fn parse(words: &[&str], platform: Platform) -> Result<Self, String> {
-        let (mut out, mut programs, mut formats) = (None, None, Format::all(platform));
+    fn parse(words: &[&str], mut platform: Platform) -> Result<Self, String> {
+        let (mut out, mut programs, mut formats) = (None, None, None);
         let mut words = words.iter().copied();
         while let Some(word) = words.next() {
             let (flag, inline) = word.split_once('=').map_or((word, None), |(f, v)| (f, Some(v)));
@@ -39,15 +40,23 @@ impl Options {
             match flag {
                 "--out" => out = Some(value()?.into()),
                 "--programs" => programs = Some(value()?.into()),
-                "--formats" => formats = Format::select(value()?, platform)?,
+                "--formats" => formats = Some(value()?),
+                "--target" => platform = platform.target(value()?)?,
                 _ => {
                     return Err(format!(
-                        "Unknown option \"{word}\": expected --out, --programs or --formats."
+                        "Unknown option \"{word}\": expected --out, --programs, --formats or --target."
                     ));
                 }
             }
         }
-        Ok(Self { out: out.ok_or("Name the output folder with --out DIR.")?, programs, formats })
+        let formats =
+            formats.map_or(Ok(Format::all(platform)), |list| Format::select(list, platform))?;
+        Ok(Self {
+            out: out.ok_or("Name the output folder with --out DIR.")?,
+            platform,
+            programs,
+            formats,
+        })
     }
 }
 
@@ -64,19 +73,19 @@ pub(crate) fn run(words: &[&str]) -> Outcome {
 }
 
 fn build(words: &[&str]) -> Result<String, String> {
-    let platform = Platform::host()?;
-    let options = Options::parse(words, platform)?;
+    let options = Options::parse(words, Platform::host()?)?;
+    let platform = options.platform;
     // Before the long build, so that a missing tool or a wrong folder is reported at once.
     options.formats.iter().try_for_each(|format| format.check_tools())?;
     std::fs::create_dir_all(&options.out).map_err(at(&options.out))?;
-    let out = options.out.canonicalize().map_err(at(&options.out))?;
+    let out = messaging_runtime::files::real(&options.out).map_err(at(&options.out))?;
     let work = tempfile::Builder::new().prefix(".dist").tempdir_in(&out).map_err(at(&out))?;
     let work = work.path();
 
     let source = Source::read();
     let executable = Executable::obtain(options.programs.as_deref(), platform, work)?;
     let release = Release { platform, source, executable };
-    let mut names = vec![format!("messaging-{}", platform.name())];
+    let mut names = vec![platform.program(&format!("messaging-{}", platform.name()))];
     system::copy(&release.executable.path, &work.join(&names[0]))?;
     for format in &options.formats {
         names.push(format.pack(&release, work)?);
@@ -109,6 +118,7 @@ mod tests {
         let formats = |line, os| parse(line, os).unwrap().formats;
         assert_eq!(formats("--out d", "linux"), [Format::Tar, Format::Deb, Format::Npm]);
         assert_eq!(formats("--out=d", "macos"), [Format::Tar, Format::Npm]);
+        assert_eq!(formats("--out d --target win32-x64", "linux"), [Format::Zip, Format::Npm]);
         assert_eq!(formats("--out d --formats npm,tar,npm", "linux"), [Format::Tar, Format::Npm]);
     }
 
@@ -119,6 +129,7 @@ mod tests {
             ("--out", "--out needs a value"),
             ("--out --programs p", "--out needs a value"),
             ("--out d extra", "Unknown option \"extra\""),
+            ("--out d --target linux-x64-gnu", "expected darwin-arm64 or win32-x64"),
             ("--out d --formats deb", "Invalid format \"deb\": expected tar, npm"),
         ] {
             let error = parse(line, "macos").unwrap_err();

@@ -17,9 +17,10 @@ usage: cargo xtask <command>
   tidy           look for what the compiler does not: purpose lines, long files, banned names, sleeping tests
   gen            write every generated file anew
   gen --check    say which generated files are out of date
-  dist           build the release packages for this machine, with SHA256SUMS and provenance.json
+  dist           build the release packages for this machine or Windows, with SHA256SUMS and provenance.json
       --out DIR        the output folder
-      --formats LIST   only these, with commas: tar, deb (Linux), npm
+      --formats LIST   only these, with commas: tar, zip (Windows), deb (Linux), npm
+      --target NAME    win32-x64 builds for Windows, with MinGW
       --programs DIR   package the executable DIR/messaging instead of building one
 ";
 

@@ -5,7 +5,6 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::os::unix::net::UnixStream;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -14,6 +13,7 @@ use messaging_core::file::{FileCipher, FileId, Hex, Layout, MAX_BYTES};
 use messaging_core::{random, secrets};
 use messaging_ipc::files::{Error, LINE_BYTES, Reply, Request};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::local::Blocking;
 use tokio::runtime::Handle;
 
 use super::Files;
@@ -31,14 +31,11 @@ const OVERLAP: usize = 16 * 1_024;
 
 struct Client<'a> {
     files: &'a Arc<Files>,
-    socket: BufReader<&'a UnixStream>,
+    socket: BufReader<Blocking>,
 }
 
-pub(super) fn client(files: &Arc<Files>, stream: &UnixStream) {
-    let _ = stream
-        .set_nonblocking(false)
-        .and(stream.set_read_timeout(Some(IDLE)))
-        .and(stream.set_write_timeout(Some(IDLE)));
+pub(super) fn client(files: &Arc<Files>, stream: Blocking) {
+    let _ = stream.set_read_timeout(Some(IDLE)).and(stream.set_write_timeout(Some(IDLE)));
     let mut client = Client { files, socket: BufReader::new(stream) };
     let last = client.answer().unwrap_or_else(Reply::Error);
     let _ = client.say(&last);

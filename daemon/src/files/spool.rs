@@ -13,8 +13,6 @@ use messaging_core::limits::TTL_MS;
 use messaging_ipc::files::Error;
 use messaging_runtime::files;
 
-use crate::os;
-
 const PART: &str = "part";
 const UP: &str = "up";
 const LOCAL: &str = "local";
@@ -34,7 +32,7 @@ impl Spool {
     /// Creates the file for `size` bytes of plaintext. Errors: `too_large` without room for it.
     pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
         if !self.folder.is_dir() {
-            os::make_private_dir(&self.folder)
+            messaging_runtime::files::create_private_folders(&self.folder)
                 .or_else(|why| if self.folder.is_dir() { Ok(()) } else { Err(unwritable(&why)) })?;
         }
         let used: u64 = self.entries().map(|(.., found)| found.len()).sum();
@@ -74,7 +72,7 @@ impl Spool {
         fs::rename(self.path(id, PART), self.path(id, if upload { UP } else { LOCAL }))?;
         [&self.folder, &self.folder.join("..")]
             .into_iter()
-            .try_for_each(|folder| File::open(folder)?.sync_all())
+            .try_for_each(|folder| messaging_runtime::files::sync(folder))
     }
 
     /// Opens a whole file.

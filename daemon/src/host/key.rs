@@ -7,10 +7,11 @@ use std::path::Path;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::host_grant::ActionKey;
+use messaging_runtime::access;
 
 use super::HostFault;
 use crate::exit::{PrivacyRule, StartError};
-use crate::os;
+use crate::private_file;
 
 /// Reads the key file. It is read once: another key is another start.
 ///
@@ -18,7 +19,7 @@ use crate::os;
 /// [`HostFault::ActionKey`] for a file that is not there, or holds anything but a public Ed25519 key.
 pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
     let not_private = |rule| StartError::NotPrivate { what: WHAT, rule };
-    let (bytes, owner) = match os::read_private(path, KEY_BYTES) {
+    let (bytes, owner) = match private_file::read_private(path, KEY_BYTES) {
         Ok(Some(found)) => found,
         Ok(None) => {
             let missing = Failure::new(Code::NotFound, "the file does not exist");
@@ -29,7 +30,7 @@ pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
         }
         Err(error) => return Err(StartError::System { what: WHAT, error }),
     };
-    if owner.uid != 0 && owner.uid != os::effective_uid() {
+    if owner.uid != 0 && owner.uid != access::user_id() {
         return Err(not_private(PrivacyRule::ForeignOwner));
     }
     if owner.writable_by_others() {
@@ -43,6 +44,7 @@ const WHAT: &str = "the action key";
 const KEY_BYTES: usize = 4_096;
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 
@@ -70,7 +72,7 @@ mod tests {
             assert_eq!(read(&path).unwrap_err().exit_status(), 77, "{mode:o}");
         }
         chmod(0o644);
-        if os::effective_uid() == 0 {
+        if access::user_id() == 0 {
             chown(&path, Some(65534), None).unwrap();
             assert_eq!(read(&path).unwrap_err().exit_status(), 77, "another user's");
             chown(&path, Some(0), None).unwrap();

@@ -75,9 +75,9 @@ pub(crate) fn read(
     Ok((home, supervision))
 }
 
-/// One absolute path. systemd joins several folders with colons.
+/// One absolute path. systemd joins several folders with colons; on Windows a list has semicolons.
 fn path(value: Option<OsString>) -> Option<PathBuf> {
-    let value = value.filter(|value| !value.as_encoded_bytes().contains(&b':'))?;
+    let value = value.filter(|value| std::env::split_paths(value).count() == 1)?;
     Some(PathBuf::from(value)).filter(|path| path.is_absolute())
 }
 
@@ -109,6 +109,7 @@ const ED25519: &str = "the Ed25519 public key of the directory";
 const RESOURCES_BYTES: usize = 262_144;
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use std::collections::BTreeMap;
 

@@ -14,10 +14,9 @@ use messaging_ipc::reply::{error_line, result_line};
 use messaging_ipc::request::Request;
 use messaging_ipc::shapes::DaemonHealth;
 use messaging_runtime::family::{Family, Process};
+use messaging_runtime::local::{self, ReadHalf, Stream};
 use serde_json::{Map, Value};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::UnixStream;
-use tokio::net::unix::OwnedReadHalf;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -34,13 +33,7 @@ pub(super) struct Engine {
 }
 
 /// Serves one connection to its end. The owner hears of it only after the hello is written.
-pub(super) async fn serve(
-    stream: UnixStream,
-    conn: ConnId,
-    tier: Tier,
-    hello: &[u8],
-    engine: &Engine,
-) {
+pub(super) async fn serve(stream: Stream, conn: ConnId, tier: Tier, hello: &[u8], engine: &Engine) {
     // Asked before the hello: a client may be gone right after it.
     let lineage = lineage(&stream);
     let (read, mut write) = stream.into_split();
@@ -61,7 +54,7 @@ pub(super) async fn serve(
     let _ = engine.inbox.put(In::IpcClosed { conn }).await;
 }
 
-async fn talk(mut read: OwnedReadHalf, writer: Writer, conn: ConnId, engine: &Engine) {
+async fn talk(mut read: ReadHalf, writer: Writer, conn: ConnId, engine: &Engine) {
     let outlet = Arc::clone(&writer.outlet);
     let mut speak = pin!(writer.run());
     let ended = tokio::select! {
@@ -105,9 +98,8 @@ enum Ended {
 }
 
 /// Who started the client. The kernel names its process; an id that was used again in the meantime is another family.
-fn lineage(stream: &UnixStream) -> Lineage {
-    let pid = stream.peer_cred().ok().and_then(|peer| u32::try_from(peer.pid()?).ok());
-    let Some(family) = pid.and_then(Family::of) else { return Lineage::default() };
+fn lineage(stream: &Stream) -> Lineage {
+    let Some(family) = local::peer(stream).and_then(Family::of) else { return Lineage::default() };
     let id = |process: Process| ProcessId { pid: process.pid, start: process.start };
     Lineage {
         process: Some(id(family.me)),
@@ -119,7 +111,7 @@ fn lineage(stream: &UnixStream) -> Lineage {
 /// Reads requests and brings them to the owner, while slots are free. What is no request at all
 /// is answered here, and so is who asks for the health alone.
 async fn listen(
-    read: &mut OwnedReadHalf,
+    read: &mut ReadHalf,
     outlet: &Outlet,
     conn: ConnId,
     engine: &Engine,
@@ -159,7 +151,7 @@ fn asks_for_health(request: &Request) -> bool {
         && request.params.as_ref().is_none_or(has_nothing)
 }
 
-async fn discard(read: &mut OwnedReadHalf) {
+async fn discard(read: &mut ReadHalf) {
     let mut waste = vec![0; CHUNK];
     while read.read(&mut waste).await.is_ok_and(|bytes| bytes > 0) {}
 }
@@ -174,6 +166,7 @@ const LINGER: Duration = Duration::from_secs(1);
 const CHUNK: usize = 16 * 1024;
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use messaging_ipc::scalars::OrNull;
     use messaging_ipc::shapes::{DaemonState, DirectoryHealth, RelayState};
@@ -199,7 +192,7 @@ mod tests {
         let (inbox, mut arrivals) = Inbox::new();
         let (told, seen) = watch::channel(health(false));
         let engine = Engine { inbox, health: seen };
-        let (ours, theirs) = UnixStream::pair().unwrap();
+        let (ours, theirs) = Stream::pair().unwrap();
         let serving = tokio::spawn(async move {
             serve(theirs, ConnId(1), Tier::Agent, b"hello\n", &engine).await;
         });

@@ -2,8 +2,6 @@
 //!
 //! Spec: §8.2 "Two sockets", §8.1
 
-use std::io;
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,55 +10,19 @@ use messaging_daemon_engine::events::LogEvent;
 use messaging_daemon_engine::{ConnId, Tier};
 use messaging_ipc::line::CONNECTIONS;
 use messaging_ipc::shapes::DaemonHealth;
+use messaging_runtime::local::{Listener, Stream};
 use messaging_runtime::log::Logger;
-use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, watch};
 
 use super::connection::{self, Engine};
 use crate::daemon::raised;
 use crate::log;
-use crate::os::{self, ModeBits};
 use crate::owner::Inbox;
-
-/// A bound socket, which is removed when this is dropped.
-pub(crate) struct Listener {
-    socket: UnixListener,
-    path: PathBuf,
-}
 
 /// An IPC socket that is not served yet.
 pub(crate) struct Door {
     pub(crate) listener: Listener,
     pub(crate) tier: Tier,
-}
-
-/// Removes a stale socket and binds a new one. The caller holds the home's lock, so whatever
-/// lies there belongs to no living daemon.
-///
-/// Errors: something other than a socket lies there, or the system refuses.
-pub(crate) fn bind(path: &Path, mode: ModeBits, group: Option<u32>) -> io::Result<Listener> {
-    match os::stat(path)? {
-        None => {}
-        Some(owner) if owner.is_socket() => std::fs::remove_file(path)?,
-        Some(_) => return Err(io::ErrorKind::AlreadyExists.into()),
-    }
-    Ok(Listener {
-        socket: UnixListener::from_std(os::listen(path, mode, group)?)?,
-        path: path.to_path_buf(),
-    })
-}
-
-impl Listener {
-    pub(crate) async fn accept(&self) -> io::Result<UnixStream> {
-        Ok(self.socket.accept().await?.0)
-    }
-}
-
-impl Drop for Listener {
-    fn drop(&mut self) {
-        // A name that stays is removed by the next start.
-        let _ = std::fs::remove_file(&self.path);
-    }
 }
 
 /// What every connection of the daemon shares.
@@ -99,7 +61,7 @@ impl Door {
         }
     }
 
-    fn admit(&self, stream: UnixStream, room: &Arc<Semaphore>, shared: &mut Shared) {
+    fn admit(&self, stream: Stream, room: &Arc<Semaphore>, shared: &mut Shared) {
         let Ok(place) = Arc::clone(room).try_acquire_owned() else {
             // Closed without a hello: the client reads it as `daemon_unavailable`.
             log::write(&shared.log, &LogEvent::IpcRefused { reason: "full" });

@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use messaging_ipc::line::{BACKLOG_BYTES, IN_FLIGHT};
-use tokio::net::unix::OwnedWriteHalf;
+use messaging_runtime::local::WriteHalf;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 /// Where lines are put, by the owner and by the connection's task. Nothing here waits for the client.
@@ -15,7 +15,7 @@ pub(super) struct Outlet {
     /// Requests that may still be read. A slot is given back when its answer has been written.
     pub(super) slots: Semaphore,
     /// It is the [`Writer`]'s, and closes with it.
-    socket: Weak<OwnedWriteHalf>,
+    socket: Weak<WriteHalf>,
     queued: mpsc::UnboundedSender<Outgoing>,
     /// Held during a write, so that two lines never mix.
     backlog: Mutex<Backlog>,
@@ -44,14 +44,14 @@ pub(crate) struct LineQueue {
 /// Writes what had to be queued.
 pub(super) struct Writer {
     pub(super) outlet: Arc<Outlet>,
-    socket: Arc<OwnedWriteHalf>,
+    socket: Arc<WriteHalf>,
     queued: mpsc::UnboundedReceiver<Outgoing>,
 }
 
 /// Resolves when the owner has dropped its end.
 pub(super) type Cut = oneshot::Receiver<()>;
 
-pub(super) fn queue(socket: OwnedWriteHalf) -> (LineQueue, Writer, Cut) {
+pub(super) fn queue(socket: WriteHalf) -> (LineQueue, Writer, Cut) {
     let (sender, queued) = mpsc::unbounded_channel();
     let (cut, cut_off) = oneshot::channel();
     let socket = Arc::new(socket);
@@ -144,6 +144,7 @@ impl Writer {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use tokio::io::AsyncReadExt as _;
     use tokio::net::UnixStream;

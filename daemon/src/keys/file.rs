@@ -9,13 +9,14 @@ use messaging_core::code::Failure;
 use messaging_core::json;
 use messaging_daemon_engine::identity::{IDENTITY_BYTES, IdentityFile};
 use messaging_daemon_engine::pairing::PairingFile;
+use messaging_runtime::access;
 use serde_json::Value;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::pointer::Pointer;
 use crate::exit::{PrivacyRule, StartError};
 use crate::home::Home;
-use crate::os;
+use crate::private_file;
 
 /// The contents of `identity.json`.
 #[derive(Debug)]
@@ -70,20 +71,20 @@ pub(crate) fn save_pairing(home: &Home, pairing: &PairingFile) -> io::Result<()>
 
 /// Erases the keys that wait, from the disk too.
 pub(crate) fn erase_pairing(home: &Home) -> io::Result<()> {
-    os::erase_private(&home.pairing())
+    private_file::erase_private(&home.pairing())
 }
 
 /// Erases what a write left that a crash ended: it may hold keys that this home must not have any more.
 pub(crate) fn clear_leftovers(home: &Home) -> Result<(), StartError> {
     for (what, path) in [(IDENTITY, home.identity()), (PAIRING, home.pairing())] {
-        os::erase_staged(&path).map_err(|error| StartError::System { what, error })?;
+        private_file::erase_staged(&path).map_err(|error| StartError::System { what, error })?;
     }
     Ok(())
 }
 
 fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, StartError> {
     let not_private = |rule| StartError::NotPrivate { what, rule };
-    let (bytes, owner) = match os::read_private(path, IDENTITY_BYTES) {
+    let (bytes, owner) = match private_file::read_private(path, IDENTITY_BYTES) {
         Ok(Some((bytes, owner))) => (Zeroizing::new(bytes), owner),
         Ok(None) => return Ok(None),
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
@@ -91,7 +92,7 @@ fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, S
         }
         Err(error) => return Err(StartError::System { what, error }),
     };
-    if owner.uid != os::effective_uid() {
+    if owner.uid != access::user_id() {
         return Err(not_private(PrivacyRule::ForeignOwner));
     }
     if owner.mode & 0o077 != 0 {
@@ -110,7 +111,7 @@ pub(super) fn parse<T>(bytes: &[u8], read: fn(&Value) -> Result<T, Failure>) -> 
 fn write(path: &Path, mut value: Value) -> io::Result<()> {
     let text = serde_json::to_vec_pretty(&value).map(Zeroizing::new);
     wipe(&mut value);
-    os::write_secret(path, &text.map_err(io::Error::other)?)
+    private_file::write_secret(path, &text.map_err(io::Error::other)?)
 }
 
 /// Overwrites every text of a value that held private keys, before its memory is given back.
@@ -129,6 +130,7 @@ const PAIRING: &str = "pairing.json";
 #[cfg(test)]
 mod tests {
     use super::*;
+    #[cfg(unix)]
     use std::os::unix::fs::{PermissionsExt, symlink};
 
     use messaging_core::testing::SeededRandom;
@@ -143,6 +145,7 @@ mod tests {
         IdentityFile::generate(&mut SeededRandom::new(7))
     }
 
+    #[cfg(unix)]
     fn chmod(home: &Home, mode: u32) {
         std::fs::set_permissions(home.identity(), std::fs::Permissions::from_mode(mode)).unwrap();
     }
@@ -153,11 +156,12 @@ mod tests {
         assert!(load(&home).unwrap().is_none());
         let saved = identity();
         save(&home, saved.to_value()).unwrap();
-        assert_eq!(os::stat(&home.identity()).unwrap().unwrap().mode, 0o600);
+        assert!(access::of_path(&home.identity()).unwrap().is_private());
         assert!(matches!(load(&home), Ok(Some(Stored::Keys(loaded))) if same(&loaded, &saved)));
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_file_others_can_read_is_refused() {
         let (_base, home) = home();
         save(&home, identity().to_value()).unwrap();
@@ -170,6 +174,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn a_link_or_anothers_file_is_refused() {
         let (base, home) = home();
         save(&home, identity().to_value()).unwrap();
@@ -177,7 +182,7 @@ mod tests {
         std::fs::rename(home.identity(), &real).unwrap();
         symlink(&real, home.identity()).unwrap();
         assert_eq!(load(&home).unwrap_err().exit_status(), 77);
-        if os::effective_uid() == 0 {
+        if access::user_id() == 0 {
             std::fs::remove_file(home.identity()).unwrap();
             std::fs::rename(&real, home.identity()).unwrap();
             std::os::unix::fs::chown(home.identity(), Some(65534), None).unwrap();
@@ -192,7 +197,7 @@ mod tests {
         for member in ["signingKey", "encKey", "machine", "enc"] {
             let mut value = identity().to_value();
             value[member] = other[member].clone();
-            os::write_private(&home.identity(), value.to_string().as_bytes()).unwrap();
+            private_file::write_private(&home.identity(), value.to_string().as_bytes()).unwrap();
             let error = load(&home).unwrap_err();
             assert_eq!(error.exit_status(), 78);
             assert!(!error.to_string().contains(other[member].as_str().unwrap()));

@@ -126,6 +126,7 @@ fn add_line(item: &Pointer, secret: &str) -> Result<Zeroizing<String>, KeychainE
 const LINE_BYTES: usize = 4_095;
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use messaging_core::limits::RETAINED_KEYS;
     use messaging_core::time::Ms;

@@ -5,7 +5,7 @@
 //! It uses a program that the system has already, so the daemon needs no D-Bus or Cocoa library. Text is always an argument of its
 //! own, never part of a script.
 
-use messaging_runtime::group::on_path;
+use messaging_runtime::program::on_path;
 use serde_json::json;
 
 use crate::environment::Environment;

@@ -17,11 +17,12 @@ use messaging_core::ids::Ulid;
 use messaging_daemon_engine::wake::{
     REGISTRATION_BYTES, Registration, WakeEnd, wake_body, wake_path,
 };
+use messaging_runtime::access;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::LIMIT;
-use crate::os;
+use crate::private_file;
 
 /// Asks the service that is registered in `file`, if it is process `pid`, to load what the session lives in.
 pub(super) async fn call(
@@ -48,18 +49,18 @@ pub(super) async fn call(
 /// The registration of the live process `pid`, as nobody else can have written it.
 fn registered(file: Option<PathBuf>, pid: u32) -> Result<Registration, WakeEnd> {
     let file = file.ok_or(WakeEnd::NoRegistration)?;
-    let (bytes, owner) = match os::read_private(&file, REGISTRATION_BYTES) {
+    let (bytes, owner) = match private_file::read_private(&file, REGISTRATION_BYTES) {
         Ok(Some(found)) => found,
         Err(error) if error.kind() == io::ErrorKind::InvalidInput => {
             return Err(WakeEnd::NotPrivate);
         }
         Ok(None) | Err(_) => return Err(WakeEnd::NoRegistration),
     };
-    if owner.uid != os::effective_uid() || owner.writable_by_others() {
+    if owner.uid != access::user_id() || owner.writable_by_others() {
         return Err(WakeEnd::NotPrivate);
     }
     let registration = Registration::read(&bytes)?;
-    if !registration.is_of(pid) || !os::is_alive(pid) {
+    if !registration.is_of(pid) || !messaging_runtime::process::exists(pid) {
         return Err(WakeEnd::OtherProcess);
     }
     Ok(registration)

@@ -1,7 +1,6 @@
 //! `backup`: a copy of the database at one moment, while the relay runs.
 //! Spec: §8.8
 
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -106,7 +105,7 @@ fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
         std::fs::rename(part, to)?;
         let folder = to.parent().filter(|folder| !folder.as_os_str().is_empty());
         // The name has to survive a power cut too; where folders cannot be synced there is nothing to do.
-        let _ = File::open(folder.unwrap_or(Path::new("."))).and_then(|folder| folder.sync_all());
+        let _ = messaging_runtime::files::sync(folder.unwrap_or(Path::new(".")));
         Ok(size)
     };
     named().map_err(|_: std::io::Error| StoreError::Io.into())
@@ -136,7 +135,7 @@ mod tests {
         let [db, to] = ["relay.db", "copy.db"].map(|name| folder.path().join(name));
         drop(Store::open(&db, &TEAM_RELAY, &[]).unwrap());
         // The disk lost all but the first page.
-        File::options().write(true).open(&db).unwrap().set_len(4_096).unwrap();
+        std::fs::File::options().write(true).open(&db).unwrap().set_len(4_096).unwrap();
         let refusal = Backup { to: to.clone(), db, json: false }.run().unwrap_err();
         assert_eq!(refusal.status, 1);
         assert!(refusal.next.contains("damaged"), "{refusal:?}");

@@ -1,13 +1,14 @@
 //! Key files: one private Ed25519 key each, as a JWK that only its owner can read.
 //! Spec: §7
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read as _, Write as _};
 use std::path::Path;
 
 use messaging_core::ids::MachineId;
 use messaging_core::keys::SigningKey;
 use messaging_core::{b64, jcs, json};
+use messaging_runtime::{access, files};
 use serde_json::{Value, json};
 
 use crate::config::Wrong;
@@ -51,12 +52,16 @@ impl KeyFile {
             return Err(IRREGULAR);
         }
         let file = File::open(path).map_err(|_| UNREADABLE)?;
-        let about = file.metadata().map_err(|_| UNREADABLE)?;
-        if !about.is_file() {
+        let about = access::of_file(&file).map_err(|_| UNREADABLE)?;
+        if !about.is_regular() {
             return Err(IRREGULAR);
         }
-        if is_open_to_others(&about) {
-            return Err(Wrong("the file is readable by other users; run chmod 600 on it"));
+        if about.open_to_others() {
+            return Err(Wrong(if access::HAS_MODES {
+                "the file is readable by other users; run chmod 600 on it"
+            } else {
+                "the file is not private; close it to other users with icacls (see docs/windows.md)"
+            }));
         }
         let mut text = Vec::new();
         file.take(MOST_BYTES.saturating_add(1)).read_to_end(&mut text).map_err(|_| UNREADABLE)?;
@@ -107,23 +112,9 @@ impl KeyFile {
 
 /// Writes a new file that only its owner can read, and returns when it is on disk.
 fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path)?;
+    let mut file = files::create_new(path)?;
     file.write_all(bytes)?;
     file.sync_all()
-}
-
-#[cfg(unix)]
-fn is_open_to_others(about: &std::fs::Metadata) -> bool {
-    std::os::unix::fs::MetadataExt::mode(about) & 0o077 != 0
-}
-
-#[cfg(not(unix))]
-fn is_open_to_others(_: &std::fs::Metadata) -> bool {
-    false
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 //! Spec: §6.10
 
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -35,7 +34,11 @@ impl Objects {
                 let folder = std::path::absolute(folder).map_err(|_| "invalid folder")?;
                 // The library takes no `..`.
                 let real = |known: &std::path::Path| {
-                    Some(known.canonicalize().ok()?.join(folder.strip_prefix(known).ok()?))
+                    Some(
+                        messaging_runtime::files::real(known)
+                            .ok()?
+                            .join(folder.strip_prefix(known).ok()?),
+                    )
                 };
                 let folder = folder.ancestors().find_map(real).unwrap_or_else(|| folder.clone());
                 let prefix = Path::from_absolute_path(&folder).map_err(|_| "invalid folder")?;
@@ -56,10 +59,7 @@ impl Objects {
     /// Creates the folder, and returns the room in it. `None` if the store does not say.
     pub(super) fn room(&self) -> Result<Option<u64>, &'static str> {
         let Some(folder) = &self.folder else { return Ok(None) };
-        std::fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(folder)
+        messaging_runtime::files::create_private_folders(folder)
             .map_err(|_| "cannot create the folder")?;
         Ok(messaging_runtime::files::free_bytes(folder).map(|free| free.saturating_sub(RESERVE)))
     }

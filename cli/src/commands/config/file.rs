@@ -9,11 +9,11 @@ use messaging_core::code::Code;
 use messaging_core::input;
 use messaging_core::json as wire;
 use messaging_daemon_engine::config::{CONFIG_BYTES, Config};
+use messaging_runtime::files as disk;
 use serde_json::Value;
 
 use super::keys::Key;
 use crate::commands::setup::{describe, path_of};
-use crate::disk;
 use crate::fault::Fault;
 use crate::setup::{Refused, Trouble, edit};
 
@@ -52,7 +52,7 @@ impl<'a> ConfigFile<'a> {
     pub(super) fn change(home: &'a Path, key: &Key, value: Option<&Value>) -> Result<bool, Fault> {
         // The daemon holds the lock of the home folder itself.
         let run = home.join("run");
-        let lock = disk::make_private_folder(&run).and_then(|()| File::open(run));
+        let lock = disk::create_private_folders(&run).and_then(|()| disk::folder_lock(&run));
         let _turn = lock
             .and_then(|folder| folder.lock().map(|()| folder))
             .map_err(|error| failed(home, "written", &error))?;
@@ -77,7 +77,7 @@ impl<'a> ConfigFile<'a> {
                 "see the current settings with `messaging config get`.",
             ));
         }
-        let written = disk::write_private(&home.join(NAME), text.as_bytes());
+        let written = disk::replace(&home.join(NAME), text.as_bytes());
         written.map(|()| true).map_err(|error| failed(home, "written", &error))
     }
 

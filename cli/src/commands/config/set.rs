@@ -54,7 +54,7 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
     };
     let as_json = wire::parse(typed.as_bytes(), CONFIG_BYTES).ok();
     let text = input::value(typed);
-    let keeps_case = text.starts_with('/') || key.as_str() == "teamId";
+    let keeps_case = std::path::Path::new(text).has_root() || key.as_str() == "teamId";
     let word = if keeps_case { text.to_owned() } else { text.to_lowercase() };
     let days = input::duration(text, None)
         .ok()

@@ -9,7 +9,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Install the daemon as a systemd or launchd user service
+/// Start the daemon at login, through systemd, launchd or the Startup folder
 ///
 /// Writes the service file and shows the command that starts the service; `messaging init` does both. Each home gets
 /// its own service. A service file that this command did not write is never overwritten.

@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, ErrorKind};
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use clap::ValueEnum;
 use messaging_core::code::Code;
 use messaging_core::json;
 use messaging_core::time::Ms;
+use messaging_runtime::files::number_and_links;
 use serde_json::{Map, Value};
 
 use crate::context::Context;
@@ -108,7 +108,7 @@ impl Tail {
             }
             _ => Fault::local("the log could not be read", "check the `logs` folder in the home."),
         })?;
-        let inode = file.metadata().map_err(|_| unreadable())?.ino();
+        let inode = number_and_links(&file).map_err(|_| unreadable())?.0;
         Ok(Self { path: path.to_owned(), file: BufReader::new(file), inode, partial: Vec::new() })
     }
 
@@ -125,9 +125,9 @@ impl Tail {
     }
 
     fn reopen_if_rotated(&mut self) -> Result<(), Fault> {
-        let now = std::fs::metadata(&self.path).map(|found| found.ino());
+        let now = File::open(&self.path).and_then(|file| number_and_links(&file));
         match now {
-            Ok(inode) if inode != self.inode => {
+            Ok((inode, _)) if inode != self.inode => {
                 *self = Self::open(&self.path)?;
                 Ok(())
             }

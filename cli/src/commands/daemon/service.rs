@@ -10,9 +10,9 @@ use std::process::{Command, Stdio};
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
+use messaging_runtime::files as disk;
 
 use crate::context::Context;
-use crate::disk;
 use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::setup::sha256;
@@ -24,6 +24,8 @@ pub(in crate::commands) enum Manager {
     Systemd,
     /// A launchd user agent
     Launchd,
+    /// A script in the Startup folder of Windows
+    Startup,
 }
 
 /// One home's service.
@@ -95,7 +97,7 @@ impl Service {
             return Ok(false);
         }
         let made = self.file.parent().map_or(Ok(()), fs::create_dir_all);
-        made.and_then(|()| disk::write_private(&self.file, self.text.as_bytes())).map_err(|_| {
+        made.and_then(|()| disk::replace(&self.file, self.text.as_bytes())).map_err(|_| {
             Fault::local(
                 "the service file could not be written",
                 "print the file with `messaging daemon install --print`, and install it yourself.",
@@ -115,17 +117,18 @@ impl Service {
         match self.manager {
             Manager::Systemd => systemctl(&["show-environment"]),
             Manager::Launchd => succeeds("launchctl", &["print", &gui_domain()]),
+            Manager::Startup => cfg!(windows),
         }
     }
 
-    /// Whether the installed service starts at login. launchd loads every file in its folder.
+    /// Whether the installed service starts at login. launchd and Windows run every file in their folders.
     pub(in crate::commands) fn is_enabled(&self) -> bool {
         self.enabling_link().is_none_or(|link| link.is_symlink())
     }
 
     /// Makes the installed service start at login, and returns whether that worked.
     pub(in crate::commands) fn enable(&self) -> bool {
-        self.manager == Manager::Launchd
+        self.manager != Manager::Systemd
             || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
     }
 
@@ -133,6 +136,7 @@ impl Service {
     pub(in crate::commands) fn start(&self) -> bool {
         match self.manager {
             Manager::Systemd => systemctl(&["start", &self.name]),
+            Manager::Startup => succeeds(&self.file.to_string_lossy(), &[]),
             Manager::Launchd => {
                 let domain = gui_domain();
                 succeeds("launchctl", &["kickstart", &format!("{domain}/{}", self.name)])
@@ -151,6 +155,7 @@ impl Service {
             Manager::Launchd => {
                 format!("launchctl bootstrap gui/$(id -u) ~/Library/LaunchAgents/{name}.plist")
             }
+            Manager::Startup => "messaging daemon start".to_owned(),
         }
     }
 
@@ -162,17 +167,24 @@ impl Service {
                 format!("systemctl --user stop {name}; systemctl --user daemon-reload")
             }
             Manager::Launchd => format!("launchctl bootout gui/$(id -u)/{name}"),
+            Manager::Startup => "messaging daemon stop".to_owned(),
         }
     }
 }
 
 impl Manager {
     /// This system's.
-    const OWN: Self = if cfg!(target_os = "macos") { Self::Launchd } else { Self::Systemd };
+    const OWN: Self = if cfg!(target_os = "macos") {
+        Self::Launchd
+    } else if cfg!(windows) {
+        Self::Startup
+    } else {
+        Self::Systemd
+    };
 
     const fn plain_name(self) -> &'static str {
         match self {
-            Self::Systemd => "messagingd",
+            Self::Systemd | Self::Startup => "messagingd",
             Self::Launchd => "org.messaging.messagingd",
         }
     }
@@ -188,6 +200,19 @@ impl Manager {
             Self::Launchd => {
                 user.map(|user| user.join(format!("Library/LaunchAgents/{name}.plist")))
             }
+            Self::Startup => {
+                let roaming =
+                    environment.roaming.clone().or_else(|| Some(user?.join("AppData/Roaming")));
+                let startup = [
+                    "Microsoft",
+                    "Windows",
+                    "Start Menu",
+                    "Programs",
+                    "Startup",
+                    &format!("{name}.cmd"),
+                ];
+                roaming.map(|roaming| roaming.join(PathBuf::from_iter(startup)))
+            }
         };
         file.ok_or_else(|| Fault::usage("this user has no home folder", "set HOME."))
     }
@@ -196,6 +221,7 @@ impl Manager {
     fn filled(self, program: &Path, home: &Path, suffix: &str) -> Result<String, Fault> {
         let template = match self {
             Self::Systemd => UNIT.to_owned(),
+            Self::Startup => SCRIPT.to_owned(),
             Self::Launchd => {
                 PLIST.replace(self.plain_name(), &format!("{}{suffix}", self.plain_name()))
             }
@@ -212,7 +238,7 @@ impl Manager {
     fn home_argument(self, home: &Path) -> Result<String, Fault> {
         let word = self.word(home)?;
         Ok(match self {
-            Self::Systemd => format!("--home {word}"),
+            Self::Systemd | Self::Startup => format!("--home {word}"),
             Self::Launchd => format!("<string>{word}</string>"),
         })
     }
@@ -220,7 +246,11 @@ impl Manager {
     /// A path as one argument in the file.
     fn word(self, path: &Path) -> Result<String, Fault> {
         let text = path.to_str().filter(|text| !text.chars().any(char::is_control));
-        let escaped = text.map(if self == Self::Systemd { in_a_unit } else { in_a_plist });
+        let escaped = text.map(match self {
+            Self::Systemd => in_a_unit,
+            Self::Launchd => in_a_plist,
+            Self::Startup => in_a_script,
+        });
         escaped.ok_or_else(|| {
             Fault::usage(
                 "the path contains characters that a service file does not allow",
@@ -235,7 +265,9 @@ impl Manager {
             Self::Systemd => {
                 "The service stops when your last session ends. To keep it running: loginctl enable-linger"
             }
-            Self::Launchd => "The service stops when you log out, and starts when you log in.",
+            Self::Launchd | Self::Startup => {
+                "The service stops when you log out, and starts when you log in."
+            }
         }
     }
 }
@@ -250,10 +282,12 @@ fn systemctl(args: &[&str]) -> bool {
 }
 
 fn gui_domain() -> String {
-    format!("gui/{}", rustix::process::getuid().as_raw())
+    format!("gui/{}", messaging_runtime::access::user_id())
 }
 
 fn succeeds(program: &str, args: &[&str]) -> bool {
+    // A daemon that this starts must not keep our caller's pipes open.
+    messaging_runtime::program::withhold_open_files();
     let mut command = Command::new(program);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())
@@ -278,6 +312,13 @@ fn in_a_plist(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
+/// A Windows path has no quotation mark, and within quotes only `%` is special.
+fn in_a_script(text: &str) -> String {
+    format!("\"{}\"", text.replace('%', "%%"))
+}
+
+/// `chcp` makes the last line be read as UTF-8.
+const SCRIPT: &str = "@rem Written by `messaging daemon install`.\r\n@chcp 65001 >nul\r\n@@EXECUTABLE@ daemon start --quiet --home @HOME@\r\n";
 const UNIT: &str = include_str!("../../../assets/messagingd.service");
 const PLIST: &str = include_str!("../../../assets/org.messaging.messagingd.plist");
 
@@ -296,7 +337,11 @@ mod tests {
         ));
         let plist = filled(Manager::Launchd, program).unwrap();
         assert!(plist.contains("<string>/home/a&amp;b&lt;c&gt;</string>"));
-        for manager in [Manager::Systemd, Manager::Launchd] {
+        let script = filled(Manager::Startup, Path::new(r"C:\50% & more\m.exe")).unwrap();
+        assert!(script.ends_with(
+            "\n@\"C:\\50%% & more\\m.exe\" daemon start --quiet --home \"/home/a&b<c>\"\r\n"
+        ));
+        for manager in [Manager::Systemd, Manager::Launchd, Manager::Startup] {
             let text = filled(manager, program).unwrap();
             assert!(is_ours(&text) && !text.contains("@HOME") && !text.contains("@EXEC"));
             filled(manager, Path::new("/a\nExecStart=/evil")).unwrap_err();

@@ -1,14 +1,15 @@
 //! What can be seen without the daemon: folders, sockets, the lock, the settings, the keys, the store, the log.
 //! Spec: §11, §8.1
 
-use std::fs::{Metadata, symlink_metadata};
-use std::os::unix::fs::MetadataExt as _;
+use std::fs::symlink_metadata;
 use std::path::Path;
 
 use messaging_client::{Place, Socket};
 use messaging_core::json;
 use messaging_core::time::Ms;
 use messaging_daemon_engine::LAYOUT;
+use messaging_runtime::access::{self, HAS_MODES, Status, closing_command};
+use messaging_runtime::{files, process};
 use messaging_store::{OpenError, Store, StoreError};
 
 use super::Check;
@@ -23,8 +24,8 @@ const LARGE_LOG_MIB: u64 = 256;
 
 /// The home: there, a real folder, this user's alone.
 pub(super) fn home(path: &Path) -> Check {
-    match symlink_metadata(path) {
-        Ok(found) => private("home", path, &found),
+    match access::of_path(path) {
+        Ok(found) => private("home", path, found),
         Err(_) => Check::warn(
             "home",
             "does not exist yet",
@@ -35,33 +36,35 @@ pub(super) fn home(path: &Path) -> Check {
 
 /// A folder of the home.
 pub(super) fn folder(id: &'static str, path: &Path) -> Check {
-    match symlink_metadata(path) {
-        Ok(found) => private(id, path, &found),
+    match access::of_path(path) {
+        Ok(found) => private(id, path, found),
         Err(_) => {
             Check::warn(id, "does not exist yet", "run `messaging daemon start`, which creates it.")
         }
     }
 }
 
-fn private(id: &'static str, path: &Path, found: &Metadata) -> Check {
-    if !found.is_dir() {
+fn private(id: &'static str, path: &Path, found: Status) -> Check {
+    if !found.is_directory() {
         Check::fail(
             id,
             "not a real folder",
             "replace it with a real folder, or use another home with --home.",
         )
-    } else if found.uid() != own() {
+    } else if !found.is_mine() {
         Check::fail(
             id,
             "owned by another user",
             "run as its owner, or use another home with --home.",
         )
         .coded("not_private")
-    } else if found.mode() & 0o022 != 0 {
-        let next = format!("run `chmod go-w '{}'`.", path.display());
+    } else if found.writable_by_others() {
+        let next = format!("run {}.", closing_command("go-w", path));
         Check::fail(id, "writable by other users", next).coded("not_private")
+    } else if !HAS_MODES {
+        Check::ok(id, "only you can write to it")
     } else {
-        Check::ok(id, format!("owned by you, mode {:o}", found.mode() & 0o777))
+        Check::ok(id, format!("owned by you, mode {:o}", found.mode))
     }
 }
 
@@ -71,7 +74,8 @@ pub(super) fn sockets(place: &Place) -> Vec<Check> {
         .into_iter()
         .map(|(id, socket, modes)| match place.check(socket) {
             Err(error) => Check::fail(id, error.message(), "run `messaging daemon restart`."),
-            Ok(path) => match symlink_metadata(path).map(|found| found.mode() & 0o777) {
+            Ok(_) if !HAS_MODES => Check::ok(id, "a named pipe"),
+            Ok(path) => match access::of_path(&path).map(|found| found.mode) {
                 Ok(mode) if modes.contains(&mode) => Check::ok(id, format!("mode {mode:o}")),
                 Ok(mode) => Check::fail(
                     id,
@@ -105,9 +109,14 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
         (Some(locked), None) if is_alive(locked) => Check::warn(
             "lock",
             format!("held by process {locked}, which is running but not responding"),
-            format!(
-                "inspect it with `ps -p {locked}`; resume a suspended process with `kill -CONT {locked}`."
-            ),
+            match process::inspect_and_kill_commands(locked) {
+                [inspect, _] if HAS_MODES => format!(
+                    "inspect it with `{inspect}`; resume a suspended process with `kill -CONT {locked}`."
+                ),
+                [inspect, kill] => {
+                    format!("inspect it with `{inspect}`; if it is the daemon, run `{kill}`.")
+                }
+            },
         ),
         (Some(_), None) => Check::warn(
             "lock",
@@ -122,14 +131,14 @@ pub(super) fn lock(run: &Path, daemon: Option<u32>) -> Check {
 /// The disk of the home has room, and can be written.
 pub(super) fn disk(home: &Path) -> Check {
     let id = "disk";
-    let Ok(disk) = rustix::fs::statvfs(home) else {
+    let Some(free) = files::free_bytes(home) else {
         return Check::ok(id, "not checked: the home does not exist yet");
     };
-    if disk.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY) {
+    if files::is_on_read_only_disk(home) {
         let next = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
         return Check::fail(id, "the home's disk is read-only", next).coded("disk_read_only");
     }
-    match disk.f_bavail.saturating_mul(disk.f_frsize) {
+    match free {
         0..FULL => {
             let next = "free some space; the daemon resumes within a minute.";
             Check::fail(id, "the home's disk is full", next).coded("disk_full")
@@ -168,20 +177,20 @@ pub(super) fn config(home: &Path) -> Check {
 pub(super) fn keys(home: &Path) -> Check {
     let id = "keys";
     let path = home.join("identity.json");
-    match symlink_metadata(&path) {
+    match access::of_path(&path) {
         Err(_) => Check::ok(id, "none yet"),
-        Ok(found) if !found.is_file() => {
+        Ok(found) if !found.is_regular() => {
             Check::fail(id, "identity.json is not a regular file", "replace it with the real file.")
         }
-        Ok(found) if found.uid() != own() => {
+        Ok(found) if !found.is_mine() => {
             Check::fail(id, "identity.json is owned by another user", "run as its owner.")
         }
-        Ok(found) if found.mode() & 0o077 != 0 => Check::fail(
+        Ok(found) if found.open_to_others() => Check::fail(
             id,
             "identity.json is readable by other users",
             format!(
-                "run `chmod 600 '{}'`, and consider whether the keys were exposed.",
-                path.display()
+                "run {}, and consider whether the keys were exposed.",
+                closing_command("600", &path)
             ),
         )
         .coded("not_private"),
@@ -257,11 +266,8 @@ pub(super) fn log(home: &Path, now: Ms) -> Check {
     }
 }
 
-fn own() -> u32 {
-    rustix::process::geteuid().as_raw()
-}
-
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::super::State;
     use super::*;

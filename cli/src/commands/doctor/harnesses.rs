@@ -51,7 +51,9 @@ pub(in crate::commands) fn is_set_up(context: &Context, harness: &str, folder: &
         return false;
     };
     let has_hooks = |scope| matches!(Installed::read(harness, &scope, &places), Ok(Some(found)) if found.has_hooks);
-    scopes(&folder.canonicalize().unwrap_or_default(), &places).into_iter().any(has_hooks)
+    scopes(&messaging_runtime::files::real(folder).unwrap_or_default(), &places)
+        .into_iter()
+        .any(has_hooks)
 }
 
 /// The user's scope, the current folder, and its repository's top folder.
@@ -81,7 +83,7 @@ impl Subject<'_> {
         let again =
             format!("run `{}` again, with the options that you want to keep.", self.command());
         let mut checks = Vec::new();
-        let is_missing = |program: &str| match program.contains('/') {
+        let is_missing = |program: &str| match program.contains(std::path::is_separator) {
             true => !Path::new(program).is_file(),
             false => on_path(context, program).is_none(),
         };
@@ -90,7 +92,8 @@ impl Subject<'_> {
             checks.push(self.warn("harness_missing", &format!("`{program}` is not on PATH"), next));
         }
         for program in installed.programs.iter().filter(|program| is_missing(program)) {
-            let next = if program.contains('/') { &again } else { "put it on PATH." };
+            let next =
+                if program.contains(std::path::is_separator) { &again } else { "put it on PATH." };
             let message = format!("`{}` was not found", render::line(program));
             checks.push(self.warn("program_missing", &message, next));
         }

@@ -1,10 +1,10 @@
 //! The files of an export: private, new, hashed as they are written, and gone again when the export fails.
 
-use std::fs::{self, OpenOptions};
+use std::fs::{self};
 use std::io::{BufWriter, ErrorKind, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
+use messaging_runtime::files;
 use sha2::{Digest as _, Sha256};
 
 use crate::fault::Fault;
@@ -38,7 +38,7 @@ pub(super) struct Listed {
 impl Folder {
     /// The folder at `path`, made when it is missing.
     pub(super) fn open(path: &Path) -> Result<Self, Fault> {
-        let is_new = match fs::DirBuilder::new().mode(0o700).create(path) {
+        let is_new = match files::create_private_folder(path) {
             Ok(()) => true,
             Err(error) if error.kind() == ErrorKind::AlreadyExists && path.is_dir() => false,
             Err(_) => {
@@ -56,7 +56,7 @@ impl Folder {
     /// Errors: `invalid_request` for a name that is taken.
     pub(super) fn file(&mut self, name: &'static str) -> Result<File, Fault> {
         let path = self.path.join(name);
-        let file = match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path) {
+        let file = match files::create_new(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
                 return Err(Fault::usage(
@@ -72,9 +72,7 @@ impl Folder {
 
     /// The export is whole: its files stay.
     pub(super) fn keep(mut self) -> Result<(), Fault> {
-        fs::File::open(&self.path)
-            .and_then(|folder| folder.sync_all())
-            .map_err(|_| unwritable())?;
+        files::sync(&self.path).map_err(|_| unwritable())?;
         self.files.clear();
         self.is_new = false;
         Ok(())
@@ -117,9 +115,11 @@ fn unwritable() -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
+    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt as _;
 
     #[test]
+    #[cfg(unix)]
     fn a_file_is_private_and_its_hash_is_that_of_its_bytes() {
         let home = tempfile::tempdir().unwrap();
         let path = home.path().join("out");

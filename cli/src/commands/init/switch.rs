@@ -10,12 +10,11 @@
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use rustix::fs::{FlockOperation, fcntl_lock};
+use messaging_runtime::files as disk;
 
 use super::membership::{Invite, status};
 use super::refusal;
@@ -23,8 +22,8 @@ use super::startup::START;
 use crate::commands::config::ConfigFile;
 use crate::commands::setup::path_of;
 use crate::context::Context;
+use crate::control;
 use crate::fault::Fault;
-use crate::{control, disk};
 
 const STAGING: &str = "joining";
 const COMMITTED: &str = "joined";
@@ -44,8 +43,8 @@ pub(super) async fn join(
     let staging = context.with_home(folder.clone());
     if !folder.join("config.json").exists() {
         let settings = ConfigFile::read(&home)?.without_names()?;
-        disk::make_private_folder(&folder)
-            .and_then(|()| disk::write_private(&folder.join("config.json"), settings.as_bytes()))
+        disk::create_private_folders(&folder)
+            .and_then(|()| disk::replace(&folder.join("config.json"), settings.as_bytes()))
             .map_err(failed)?;
     }
     control::start(&staging, START).await?;
@@ -61,7 +60,7 @@ pub(super) async fn join(
     control::stop(context).await?;
     let _lock = lock(&home)?;
     let archive = archive(&home).map_err(failed)?;
-    fs::rename(&folder, home.join(COMMITTED)).and_then(|()| move_up(&home)).map_err(failed)?;
+    disk::rename(&folder, home.join(COMMITTED)).and_then(|()| move_up(&home)).map_err(failed)?;
     Ok(archive)
 }
 
@@ -76,7 +75,7 @@ pub(super) async fn leave(context: &Context) -> Result<PathBuf, Fault> {
     for name in [DATABASE, LOG, "messaging.db-shm", "identity.json"] {
         absent(fs::remove_file(home.join(name))).map_err(failed)?;
     }
-    disk::write_private(&home.join("config.json"), settings.as_bytes()).map_err(failed)?;
+    disk::replace(&home.join("config.json"), settings.as_bytes()).map_err(failed)?;
     Ok(archive)
 }
 
@@ -109,13 +108,11 @@ pub(super) async fn finish(context: &Context) -> Result<(), Fault> {
     move_up(&home).map_err(failed)
 }
 
-/// Keeps every daemon out of the home. SQLite, which holds the daemon's lock, uses the same kind of lock on this file.
+/// Keeps every daemon out of the home. SQLite holds the daemon's lock on this file.
 fn lock(home: &Path) -> Result<File, Fault> {
-    let mut options = File::options();
-    let file =
-        options.write(true).create(true).mode(0o600).open(home.join("run/messagingd.lock.db"));
+    let file = disk::private().write(true).open(home.join("run/messagingd.lock.db"));
     let file = file.map_err(failed)?;
-    fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
+    disk::lock_against_sqlite(&file).map_err(|_| {
         refusal("the daemon was started again during the switch", "run the command again.")
     })?;
     Ok(file)
@@ -126,7 +123,7 @@ fn archive(home: &Path) -> io::Result<PathBuf> {
     let archives = home.join("archive");
     let partial = archives.join("partial");
     absent(fs::remove_dir_all(&partial))?;
-    disk::make_private_folder(&partial.join("cli"))?;
+    disk::create_private_folders(&partial.join("cli"))?;
     let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
     if let Ok(mailboxes) = fs::read_dir(home.join("cli")) {
         names.extend(mailboxes.flatten().map(|key| Path::new("cli").join(key.file_name())));
@@ -140,7 +137,7 @@ fn archive(home: &Path) -> io::Result<PathBuf> {
     // A short name leaves room for the sockets of a daemon that runs there.
     let mut numbered = (1..=u32::MAX).map(|number| archives.join(number.to_string()));
     let folder = numbered.find(|folder| !folder.exists()).ok_or(ErrorKind::AlreadyExists)?;
-    fs::rename(&partial, &folder)?;
+    disk::rename(&partial, &folder)?;
     disk::sync(&archives)?;
     disk::sync(home)?;
     Ok(folder)
@@ -156,7 +153,7 @@ fn move_up(home: &Path) -> io::Result<()> {
         absent(fs::remove_file(home.join("messaging.db-shm")))?;
     }
     for name in FILES {
-        absent(fs::rename(folder.join(name), home.join(name)))?;
+        absent(disk::rename(folder.join(name), home.join(name)))?;
         disk::sync(home)?;
     }
     fs::remove_dir_all(folder)

@@ -68,7 +68,9 @@ impl Lines {
         let whole =
             text.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end.saturating_add(1));
         if whole < text.len() {
-            file.set_len(whole as u64).map_err(at(path))?;
+            // On Windows a handle that appends cannot cut.
+            let writable = OpenOptions::new().write(true).open(path);
+            writable.and_then(|file| file.set_len(whole as u64)).map_err(at(path))?;
         }
         Ok(Self { path: path.to_path_buf(), file })
     }

@@ -176,6 +176,15 @@ impl Written {
         if self.deployment.is_some() && self.ipc.agent_group.is_some() {
             return Err(Failure::invalid("ipc.agentGroup: the host sets the sockets' group"));
         }
+        if cfg!(windows) && self.ipc.agent_group.is_some() {
+            return Err(Failure::invalid("ipc.agentGroup: not supported on Windows"));
+        }
+        let notify = self.notify.settle()?;
+        if cfg!(windows) && notify.desktop {
+            return Err(Failure::invalid(
+                "notify.desktop: not supported on Windows; use notify.command",
+            ));
+        }
         let keychain = self.identity.keychain(cfg!(target_os = "macos"))?;
         let kept = |days: Option<u64>, default, min, key| within(days, default, min, 365, key);
         Ok(Config {
@@ -205,7 +214,7 @@ impl Written {
             local_file_bytes: cap(self.files.local_bytes, 20 << 30, u64::MAX, "files.localBytes")?
                 .unwrap_or(u64::MAX),
             judge: self.judge.map(RawJudge::settle).transpose()?,
-            notify: self.notify.settle()?,
+            notify,
             scp: match self.scp.serve {
                 Some(ScpProtocol::Kyora) => Some("kyora-relay/1".into()),
                 Some(ScpProtocol::Scp) => Some("scp/1".into()),

@@ -50,7 +50,7 @@ fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Fou
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
     if let Some(cwd) = event.cwd.as_ref().filter(|_| !is_alone) {
-        let cwd = cwd.canonicalize().ok()?;
+        let cwd = messaging_runtime::files::real(cwd).ok()?;
         servers.retain(|seat| seat.record.cwd.as_ref().is_none_or(|own| *own == cwd));
     }
     // Where each conversation starts its own server, the new one has no conversation yet.

@@ -5,16 +5,14 @@
 //! moment leaves nothing that the daemon cannot find.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
 use std::io::{self, Write as _};
-use std::os::fd::AsFd as _;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{ExitCode, Stdio};
 
 use messaging_core::code::Code;
 use messaging_ipc::call::WorkerStart;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::Worker;
-use messaging_runtime::group;
+use messaging_runtime::program;
 
 use super::{Daemon, Refused, keeper};
 
@@ -25,19 +23,19 @@ pub(super) const NOT_RUN: u8 = 126;
 
 /// Runs the gate, and returns only if the command could not be started.
 ///
-/// Standard input is a pipe to the keeper. Its last line is the outcome, and it closes when the command runs.
+/// Standard input is a pipe to the keeper. Its last line is the outcome. When the command runs it closes, or on Windows gets an empty line.
 pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
-    let Ok(mut keeper) = io::stdin().as_fd().try_clone_to_owned().map(File::from) else {
+    let Ok(keeper) = program::input_file() else {
         return NOT_RUN.into();
     };
-    let mut tell =
-        |outcome: Result<&Worker, &Refused>| writeln!(keeper, "{}", serde_json::json!(outcome));
+    let tell =
+        |outcome: Result<&Worker, &Refused>| writeln!(&keeper, "{}", serde_json::json!(outcome));
     // Telling fails if the keeper is gone, and the command then does not run.
     let refused = match register().and_then(|worker| Ok(tell(Ok(&worker))?)) {
         Ok(()) => {
-            let mut command = Command::new(program);
-            let error =
-                group::replace_with(command.args(args).env_remove(VARIABLE).stdin(Stdio::null()));
+            let mut command = program::command(program);
+            command.args(args).env_remove(VARIABLE).stdin(Stdio::null());
+            let error = program::become_command(&mut command, || drop(writeln!(&keeper)));
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
             Refused::new(Code::NotFound, format!("cannot run {}: {error}{hint}", program.display()))

@@ -4,7 +4,7 @@
 //! The keeper outlives its caller and the daemon. It repeats its last report until the daemon has
 //! stored it, and the daemon ignores all but the first.
 
-use std::io::{self, Read, Write as _};
+use std::io::{self, BufRead as _, Read, Write as _};
 use std::process::{Child, ExitCode, ExitStatus, Stdio};
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -22,6 +22,7 @@ use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, SessionTier, Worker};
 use messaging_runtime::group::{self, Group};
+use messaging_runtime::program;
 
 use super::tail::Tail;
 use super::{Daemon, GATE, Job, Plan, Refused, gate, preset};
@@ -95,7 +96,7 @@ pub(super) fn run() -> ExitCode {
 
 /// Creates the worker's session and task.
 fn create() -> Result<(Plan, Spawned), Refused> {
-    group::detach()?;
+    program::detach()?;
     let plan: Plan = serde_json::from_reader(io::stdin().lock()).map_err(io::Error::from)?;
     let spawned = call::<WorkerSpawn>(&plan.daemon, &plan.spawn, CALL)?;
     Ok((plan, spawned))
@@ -132,8 +133,8 @@ fn start(
             preset.argv(extra, resume, &preset::with_steer_note(&prompt, worker))
         }
     };
-    let (mut started, gate_end) = io::pipe()?;
-    let mut command = group::this_program()?;
+    let (started, gate_end) = io::pipe()?;
+    let mut command = program::this_program()?;
     command.arg(GATE).args(argv).env("PWD", &cwd).current_dir(cwd);
     command.stdin(gate_end).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
@@ -149,10 +150,12 @@ fn start(
     let (group, child) = Group::spawn(&mut command)?;
     // The pipe then ends when the gate becomes the command.
     drop(command);
-    let mut lines = String::new();
-    let _ = started.read_to_string(&mut lines);
+    let lines = io::BufReader::new(started)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty());
     // A gate that was killed says nothing, and the result will tell of the signal.
-    let outcome = lines.lines().last().and_then(|line| serde_json::from_str(line).ok());
+    let outcome = lines.last().and_then(|line| serde_json::from_str(&line).ok());
     Ok((group, child, outcome.unwrap_or_else(|| Ok(worker.clone())), seat))
 }
 

@@ -1,7 +1,6 @@
 //! Ancestry over made-up Linux and macOS process tables, and over the real one.
 
 use std::ffi::OsString;
-use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use super::*;
@@ -20,6 +19,7 @@ impl Chain {
             // As on macOS: microseconds since 1970.
             process: Process { pid, start: 1_790_000_000_000_000 + u64::from(pid) },
             parent: pid - 1,
+            #[cfg(unix)]
             group: pid,
             session: pid.min(2),
             name: (*name).to_owned(),
@@ -174,13 +174,15 @@ fn this_process_lives_and_one_that_had_its_id_does_not() {
     assert!(!Process { start: family.me.start + 1, ..family.me }.lives());
     assert_eq!(Family::of(std::process::id()), Some(family.clone()));
     assert!(world().is_some());
-    let mut child = Command::new("true").spawn().unwrap();
+    let mut child = crate::program::shell("exit".as_ref()).spawn().unwrap();
     child.wait().unwrap();
     assert!(!Process { pid: child.id(), start: family.me.start }.lives());
 }
 
 #[test]
+#[cfg(unix)]
 fn the_real_table_describes_a_child() {
+    use std::io::{BufRead as _, BufReader};
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path().canonicalize().unwrap();
     let script = "exec 3<&0 </dev/null; echo ready; read -u 3 line";
@@ -198,4 +200,28 @@ fn the_real_table_describes_a_child() {
     assert_eq!(System.input(child.id()), Some("/dev/null".into()));
     assert_eq!(System.folder(child.id()), Some(folder));
     child.wait().unwrap();
+}
+
+#[test]
+#[cfg(windows)]
+fn a_windows_agent_is_found_behind_its_shell_and_a_terminal_is_the_persons() {
+    check(&["wininit", "explorer", "cmd", "node", "codex", "pwsh"], Some("codex"), Some("codex"));
+    check(&["wininit", "windowsterminal", "powershell"], Some("windowsterminal"), Some("me"));
+    check(&["bash", "bash"], None, None);
+}
+
+#[test]
+#[cfg(windows)]
+fn the_real_table_describes_a_child_until_it_has_ended() {
+    let mut child =
+        Command::new("cmd").args(["/c", "set /p never="]).stdin(Stdio::piped()).spawn().unwrap();
+    let (family, me) = (Family::of(child.id()).unwrap(), Family::mine().unwrap().me);
+    assert_eq!(family.ancestors[0].0, me);
+    assert!(family.me.start >= me.start && me.start < 1 << 53);
+    assert_eq!(System.entry(child.id()).unwrap().name, "cmd");
+    assert!(family.me.lives() && family.me.program().unwrap().ends_with("cmd.exe"));
+    crate::process::terminate(child.id()).unwrap();
+    assert!(child.wait().unwrap().success());
+    assert!(!family.me.lives() && !crate::process::exists(child.id()));
+    crate::process::kill(child.id()).unwrap();
 }

@@ -2,7 +2,7 @@
 //! Spec: §8.1
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
@@ -80,19 +80,8 @@ fn rename_if_there(from: &Path, to: &Path) -> io::Result<()> {
 
 /// Opens for appending; the file is made, or made again, readable to its owner alone.
 fn open_private(path: &Path) -> io::Result<File> {
-    let mut options = OpenOptions::new();
-    options.create(true).append(true);
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(0o600);
-    }
-    let file = options.open(path)?;
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::PermissionsExt as _;
-        file.set_permissions(fs::Permissions::from_mode(0o600))?;
-    }
+    let file = crate::files::private().append(true).open(path)?;
+    crate::access::permissions(0o600).map_or(Ok(()), |mode| file.set_permissions(mode))?;
     Ok(file)
 }
 

@@ -3,7 +3,7 @@
 
 use std::ffi::{CStr, OsString};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use libproc::bsd_info::BSDInfo;
@@ -13,9 +13,9 @@ use libproc::proc_pid::{kproc_info_raw, listpidinfo, pidinfo, pidpath};
 use libproc::processes::{ProcFilter, pids_by_type};
 use libproc::task_info::TaskInfo;
 use rustix::process::{Pid, getpgid, getsid};
-use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, UpdateKind};
+use sysinfo::{ProcessRefreshKind, UpdateKind};
 
-use super::{Entry, System, Table, Usage};
+use super::{Entry, System, Table, Usage, details};
 use crate::family::Process;
 
 impl Table for System {
@@ -51,8 +51,7 @@ impl Table for System {
     }
 
     fn arguments(&self, pid: u32) -> Vec<OsString> {
-        let wanted = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
-        detail(pid, wanted, |process| Some(process.cmd().to_vec())).unwrap_or_default()
+        details::arguments(pid)
     }
 
     fn input(&self, pid: u32) -> Option<PathBuf> {
@@ -61,8 +60,7 @@ impl Table for System {
     }
 
     fn folder(&self, pid: u32) -> Option<PathBuf> {
-        let wanted = ProcessRefreshKind::nothing().with_cwd(UpdateKind::Always);
-        detail(pid, wanted, |process| process.cwd().map(Path::to_path_buf))
+        details::folder(pid)
     }
 }
 
@@ -78,8 +76,7 @@ impl Usage for System {
     }
 
     fn cpu(&self, pid: u32) -> Option<Duration> {
-        let wanted = ProcessRefreshKind::nothing().with_cpu();
-        detail(pid, wanted, |process| Some(Duration::from_millis(process.accumulated_cpu_time())))
+        details::cpu(pid)
     }
 
     /// macOS does not mark a deleted program, so this looks at the path that the process was started with.
@@ -93,18 +90,8 @@ impl Usage for System {
                 Err(error) => error.kind() == std::io::ErrorKind::NotFound,
             })
         };
-        detail(pid, wanted, replaced).unwrap_or(false)
+        details::read(pid, wanted, replaced).unwrap_or(false)
     }
-}
-
-fn detail<T>(
-    pid: u32,
-    wanted: ProcessRefreshKind,
-    read: impl FnOnce(&sysinfo::Process) -> Option<T>,
-) -> Option<T> {
-    let (pid, mut system) = (sysinfo::Pid::from_u32(pid), sysinfo::System::new());
-    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, wanted);
-    read(system.process(pid)?)
 }
 
 /// `struct vnode_fdinfowithpath` of `<sys/proc_info.h>`, which `libproc` does not export. The kernel checks its size.

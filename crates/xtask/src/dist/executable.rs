@@ -1,10 +1,10 @@
 //! The executable that the packages hold: how it is built, and what it says about itself.
 //! Spec: §8.10
 
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use messaging_runtime::program::named;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -48,18 +48,30 @@ impl Executable {
         work: &Path,
     ) -> Result<Self, String> {
         let (built, flags) = match programs {
-            Some(folder) => (folder.join("messaging"), None),
+            Some(folder) => (folder.join(platform.program("messaging")), None),
             None => {
-                let flags = [&BUILD[..], if platform.is_linux() { &STATIC } else { &[] }].concat();
+                let more: &[&str] = match platform.os {
+                    "linux" => &STATIC,
+                    "win32" => &["--target", "x86_64-pc-windows-gnu"],
+                    _ => &[],
+                };
+                let flags = [&BUILD[..], more].concat();
                 (build(&flags)?, Some(flags))
             }
         };
-        let path = work.join("built/messaging");
+        let path = work.join(platform.program("built/messaging"));
         system::copy(&built, &path)?;
-        if !platform.is_linux() {
+        if platform.os == "darwin" {
             output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
         }
-        let about = output(Command::new(&path).arg0("messagingd").args(["--version", "--json"]))?;
+        if platform != Platform::host()? {
+            // It cannot run here, so the checkout speaks for it.
+            let (version, protocol) =
+                (env!("CARGO_PKG_VERSION").to_owned(), "messaging/1".to_owned());
+            let store_schema = messaging_daemon_engine::LAYOUT.schema.into();
+            return Ok(Self { path, about: About { version, store_schema, protocol }, flags });
+        }
+        let about = output(named(&path, "messagingd").args(["--version", "--json"]))?;
         let about = serde_json::from_str(&about)
             .map_err(|_| format!("{} is not the messaging executable.", built.display()))?;
         Ok(Self { path, about, flags })
@@ -67,10 +79,8 @@ impl Executable {
 
     /// A command that runs it as `messaging`.
     pub(super) fn command(&self) -> Command {
-        let mut command = Command::new(&self.path);
         // Completion scripts call the program by this name.
-        command.arg0("messaging");
-        command
+        named(&self.path, "messaging")
     }
 }
 

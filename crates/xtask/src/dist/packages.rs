@@ -1,9 +1,10 @@
-//! The contents of the archive, the Debian package and the npm package.
+//! The contents of the archives, the Debian package and the npm package.
 //! Spec: §8.10 "Packages"
 
 use std::path::Path;
 use std::process::Command;
 
+use messaging_runtime::program;
 use serde_json::json;
 
 use super::system::{self, Platform, at, output};
@@ -19,6 +20,7 @@ const DAEMON_UNIT: &str = "cli/assets/messagingd.service";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
     Tar,
+    Zip,
     Deb,
     Npm,
 }
@@ -26,8 +28,11 @@ pub(super) enum Format {
 impl Format {
     /// The formats of a platform.
     pub(super) fn all(platform: Platform) -> Vec<Self> {
-        let fits = |format: &Self| *format != Self::Deb || platform.is_linux();
-        [Self::Tar, Self::Deb, Self::Npm].into_iter().filter(fits).collect()
+        match platform.os {
+            "linux" => vec![Self::Tar, Self::Deb, Self::Npm],
+            "win32" => vec![Self::Zip, Self::Npm],
+            _ => vec![Self::Tar, Self::Npm],
+        }
     }
 
     /// The formats that a comma-separated list names.
@@ -44,6 +49,7 @@ impl Format {
     const fn name(self) -> &'static str {
         match self {
             Self::Tar => "tar",
+            Self::Zip => "zip",
             Self::Deb => "deb",
             Self::Npm => "npm",
         }
@@ -53,11 +59,12 @@ impl Format {
     pub(super) fn check_tools(self) -> Result<(), String> {
         let tools: &[&str] = match self {
             Self::Tar => &["tar", "gzip"],
+            Self::Zip => &[ZIP[0]],
             Self::Deb => &["dpkg-deb", "gzip"],
             Self::Npm => &["npm"],
         };
         tools.iter().try_for_each(|tool| {
-            output(Command::new(tool).arg("--version")).map(drop).map_err(|error| {
+            output(program::command(tool.as_ref()).arg("--version")).map(drop).map_err(|error| {
                 let name = self.name();
                 format!("{error}\nNext: install {tool}, or use --formats without \"{name}\".")
             })
@@ -68,6 +75,7 @@ impl Format {
     pub(super) fn pack(self, release: &Release, work: &Path) -> Result<String, String> {
         match self {
             Self::Tar => tar(release, work),
+            Self::Zip => zip(release, work),
             Self::Deb => deb(release, work),
             Self::Npm => npm(release, work),
         }
@@ -91,6 +99,25 @@ fn tar(release: &Release, work: &Path) -> Result<String, String> {
     output(tar.args(["--numeric-owner", "-czf", &name, &folder]).current_dir(work))?;
     Ok(name)
 }
+
+/// An archive with one folder for `PATH`. Each program is a copy, because Windows has no links for ordinary users.
+fn zip(release: &Release, work: &Path) -> Result<String, String> {
+    let folder =
+        format!("messaging-{}-{}", release.executable.about.version, release.platform.name());
+    for name in LINKS.into_iter().chain(["messaging"]) {
+        system::copy(
+            &release.executable.path,
+            &work.join(&folder).join(release.platform.program(name)),
+        )?;
+    }
+    copy_documents(&work.join(&folder))?;
+    let name = format!("{folder}.zip");
+    output(Command::new(ZIP[0]).args([ZIP[1], &name, &folder]).current_dir(work))?;
+    Ok(name)
+}
+
+/// The tool that writes a zip file, and its options. The `tar` of Windows chooses the format by the file's name.
+const ZIP: [&str; 2] = if cfg!(windows) { ["tar", "-acf"] } else { ["zip", "-qrX"] };
 
 /// A Debian package without maintainer scripts: installing it starts and enables nothing.
 fn deb(release: &Release, work: &Path) -> Result<String, String> {
@@ -164,22 +191,24 @@ fn npm(release: &Release, work: &Path) -> Result<String, String> {
     let Release { platform, executable, .. } = release;
     let root = work.join("npm");
     // `messaging setup` looks beside itself when PATH has no `messaging-mcp`, and npm drops links.
-    for name in ["bin/messaging", "bin/messaging-mcp"] {
-        system::copy(&executable.path, &root.join(name))?;
+    // On Windows npm starts a file by its own name, so each program needs one.
+    let mut bin = serde_json::Map::new();
+    for name in LINKS.into_iter().chain(["messaging"]) {
+        let own = if platform.is_windows() || name == "messaging-mcp" { name } else { "messaging" };
+        let file = format!("bin/{}", platform.program(own));
+        system::copy(&executable.path, &root.join(&file))?;
+        bin.insert(name.to_owned(), file.into());
     }
     copy_documents(&root)?;
     let (name, version) = (format!("messaging-bin-{}", platform.name()), &executable.about.version);
     let manifest = json!({
         "name": name, "version": version, "description": SUMMARY, "license": "Apache-2.0 OR MIT",
         "os": [platform.os], "cpu": [platform.cpu],
-        "bin": {
-            "messaging": "bin/messaging", "messagingd": "bin/messaging",
-            "messaging-mcp": "bin/messaging-mcp", "messaging-relay": "bin/messaging",
-        },
+        "bin": bin,
     });
     system::write(&root.join("package.json"), format!("{manifest:#}\n"))?;
     reset_modes(&root)?;
-    let mut npm = Command::new("npm");
+    let mut npm = program::command("npm".as_ref());
     npm.args(["pack", "--offline", "--cache", "../npm-cache", "--pack-destination", ".."]);
     output(npm.current_dir(root))?;
     Ok(format!("{name}-{version}.tgz"))
@@ -191,7 +220,7 @@ fn fill_prefix(release: &Release, prefix: &Path, zsh_folder: &str) -> Result<(),
     system::copy(&executable.path, &prefix.join("bin/messaging"))?;
     for name in LINKS {
         let link = prefix.join("bin").join(name);
-        std::os::unix::fs::symlink("messaging", &link).map_err(at(&link))?;
+        output(Command::new("ln").args(["-s", "messaging"]).arg(link))?;
     }
 
     let share = prefix.join("share");
@@ -225,6 +254,9 @@ fn copy_documents(folder: &Path) -> Result<(), String> {
 
 /// Makes the modes independent of the builder's umask.
 fn reset_modes(folder: &Path) -> Result<(), String> {
+    if !messaging_runtime::access::HAS_MODES {
+        return Ok(());
+    }
     output(Command::new("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(folder)).map(drop)
 }
 

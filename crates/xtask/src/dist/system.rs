@@ -8,13 +8,15 @@ use std::process::{Command, Stdio};
 /// An operating system and a processor for which packages are built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Platform {
-    /// As npm names it: `linux` or `darwin`.
+    /// As npm names it: `linux`, `darwin` or `win32`.
     pub(super) os: &'static str,
     /// As npm names it: `x64` or `arm64`.
     pub(super) cpu: &'static str,
 }
 
 impl Platform {
+    const WINDOWS: Self = Self { os: "win32", cpu: "x64" };
+
     pub(super) fn host() -> Result<Self, String> {
         Self::of(std::env::consts::OS, std::env::consts::ARCH)
     }
@@ -24,6 +26,7 @@ impl Platform {
         let known_os = match os {
             "linux" => Some("linux"),
             "macos" => Some("darwin"),
+            "windows" if arch == "x86_64" => Some("win32"),
             _ => None,
         };
         let known_cpu = match arch {
@@ -32,8 +35,25 @@ impl Platform {
             _ => None,
         };
         known_os.zip(known_cpu).map(|(os, cpu)| Self { os, cpu }).ok_or_else(|| {
-            format!("No packages for {os} on {arch}: expected Linux or macOS on x86-64 or arm64.")
+            format!("No packages for {os} on {arch}: expected Linux or macOS on x86-64 or arm64, or Windows on x86-64.")
         })
+    }
+
+    /// The platform of this name, if `self` can build for it: itself, or Windows.
+    pub(super) fn target(self, name: &str) -> Result<Self, String> {
+        let found = [self, Self::WINDOWS].into_iter().find(|platform| platform.name() == name);
+        found.ok_or_else(|| {
+            format!("Invalid target \"{name}\": expected {} or win32-x64.", self.name())
+        })
+    }
+
+    pub(super) fn is_windows(self) -> bool {
+        self == Self::WINDOWS
+    }
+
+    /// The file name of a program.
+    pub(super) fn program(self, name: &str) -> String {
+        format!("{name}{}", if self.is_windows() { ".exe" } else { "" })
     }
 
     pub(super) fn is_linux(self) -> bool {

@@ -1,0 +1,87 @@
+//! Writes a command line for the shell in which a harness runs hooks.
+//! Spec: §11
+
+use crate::wake::quoted;
+
+/// A shell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Shell {
+    /// `sh`.
+    Posix,
+    /// Git Bash, which Claude Code uses on Windows.
+    GitBash,
+    /// PowerShell, which Codex, Gemini CLI and Cursor use on Windows.
+    PowerShell,
+}
+
+impl Shell {
+    /// Returns the shell of Claude Code, or of the other harnesses, on this system.
+    #[must_use]
+    pub const fn of(is_claude_code: bool) -> Self {
+        match (cfg!(windows), is_claude_code) {
+            (false, _) => Self::Posix,
+            (true, true) => Self::GitBash,
+            (true, false) => Self::PowerShell,
+        }
+    }
+
+    /// Joins a program and its arguments. On Windows paths get forward slashes, so that most need no quotes and suit both shells.
+    #[must_use]
+    pub fn line(self, words: &[String]) -> String {
+        let word = |word: &String| match self {
+            Self::Posix => quoted(word),
+            Self::GitBash => quoted(&word.replace('\\', "/")),
+            Self::PowerShell => in_powershell(&word.replace('\\', "/")),
+        };
+        let line = words.iter().map(word).collect::<Vec<_>>().join(" ");
+        // PowerShell would print a quoted program instead of running it.
+        if self == Self::PowerShell && line.starts_with('\'') { format!("& {line}") } else { line }
+    }
+
+    /// Returns the program that the start of a line names, whichever shell it is for.
+    #[must_use]
+    pub fn program(start: &str) -> String {
+        let Some(called) = start.strip_prefix("& ") else {
+            return start.trim_matches(['\'', '"']).replace(r"'\''", "'");
+        };
+        let inner = called.trim_matches(['\'', '"']).to_owned();
+        QUOTES
+            .iter()
+            .fold(inner, |text, quote| text.replace(&format!("{quote}{quote}"), &quote.to_string()))
+    }
+}
+
+/// PowerShell takes each of these for a single quote.
+const QUOTES: [char; 5] = ['\'', '‘', '’', '‚', '‛'];
+
+fn in_powershell(word: &str) -> String {
+    if !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || "/._-:".contains(c)) {
+        return word.to_owned();
+    }
+    let doubled =
+        word.chars().flat_map(|c| std::iter::repeat_n(c, 1 + usize::from(QUOTES.contains(&c))));
+    format!("'{}'", doubled.collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_windows_path_is_one_word_in_each_shell_and_is_read_back() {
+        for (path, bash, powershell) in [
+            (r"C:\bin\messaging.exe", "C:/bin/messaging.exe", "C:/bin/messaging.exe"),
+            (r"C:\My $tools\m.exe", "'C:/My $tools/m.exe'", "& 'C:/My $tools/m.exe'"),
+            (r"C:\O'Neil’s\m.exe", r"'C:/O'\''Neil’s/m.exe'", "& 'C:/O''Neil’’s/m.exe'"),
+            (r"C:\a,b\m.exe", "C:/a,b/m.exe", "& 'C:/a,b/m.exe'"),
+        ] {
+            for (shell, start) in [(Shell::GitBash, bash), (Shell::PowerShell, powershell)] {
+                assert_eq!(
+                    shell.line(&[path.to_owned(), "hook".to_owned()]),
+                    format!("{start} hook")
+                );
+                assert_eq!(Shell::program(start), path.replace('\\', "/"));
+            }
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Who owns a file, and who else may touch it.
+//! Spec: §8.1
+//!
+//! Windows has access lists instead. There a [`Status`] has the owner and the mode that mean the same: this user, and 0700 for a
+//! private list, 0777 for one by which others may write, and 0755 for any other.
+
+use std::fs::Metadata;
+use std::io;
+use std::path::Path;
+
+pub use crate::os::access::{
+    HAS_MODES, closing_command, hold_umask, is_in_group, is_protected, of_file, of_path,
+    permissions, set_mode_and_group, user_id,
+};
+
+/// What a folder's entry is, and whose.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Status {
+    /// Its owner.
+    pub uid: u32,
+    /// Its group.
+    pub gid: u32,
+    /// Its permission bits, `0o777` and below.
+    pub mode: u32,
+    /// Whether only their owners may remove the entries of this folder.
+    pub sticky: bool,
+    /// What it is.
+    pub kind: Kind,
+}
+
+/// What a folder's entry is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A folder.
+    Directory,
+    /// A plain file.
+    Regular,
+    /// A Unix socket.
+    Socket,
+    /// Anything else, such as a symbolic link.
+    Other,
+}
+
+impl Kind {
+    pub(crate) fn of(found: &Metadata) -> Self {
+        match () {
+            () if found.is_dir() => Self::Directory,
+            () if found.is_file() => Self::Regular,
+            () => Self::Other,
+        }
+    }
+}
+
+impl Status {
+    /// Whether it is a real folder.
+    #[must_use]
+    pub fn is_directory(self) -> bool {
+        self.kind == Kind::Directory
+    }
+
+    /// Whether it is a plain file.
+    #[must_use]
+    pub fn is_regular(self) -> bool {
+        self.kind == Kind::Regular
+    }
+
+    /// Whether this user owns it.
+    #[must_use]
+    pub fn is_mine(self) -> bool {
+        self.uid == user_id()
+    }
+
+    /// Whether a group or anyone else may write it.
+    #[must_use]
+    pub const fn writable_by_others(self) -> bool {
+        self.mode & 0o022 != 0
+    }
+
+    /// Whether a group or anyone else has any access.
+    #[must_use]
+    pub const fn open_to_others(self) -> bool {
+        self.mode & 0o077 != 0
+    }
+
+    /// Whether it is this user's alone.
+    #[must_use]
+    pub fn is_private(self) -> bool {
+        self.is_mine() && !self.open_to_others()
+    }
+}
+
+/// Describes what is at a path itself; `None` if nothing is.
+pub fn stat(path: &Path) -> io::Result<Option<Status>> {
+    match of_path(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        found => found.map(Some),
+    }
+}

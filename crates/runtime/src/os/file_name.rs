@@ -1,0 +1,42 @@
+//! Makes a name that somebody else chose a plain file name on Windows.
+//! Spec: §6.10
+
+/// Replaces what Windows forbids or drops by `_`, and puts `_` before the name of a device.
+pub(super) fn plain(name: &str) -> String {
+    let kept = name.trim_end_matches(['.', ' ']);
+    let is_forbidden = |c: char| c < ' ' || r#"<>:"/\|?*"#.contains(c);
+    let plain = kept.replace(is_forbidden, "_") + &"_".repeat(name.len() - kept.len());
+    // A device stays one with any extension.
+    let stem = plain.split('.').next().unwrap_or_default().trim_end().to_ascii_uppercase();
+    let number = stem.strip_prefix("COM").or(stem.strip_prefix("LPT")).unwrap_or_default();
+    let is_device = ["CON", "PRN", "AUX", "NUL", "CONIN$", "CONOUT$"].contains(&&*stem)
+        || (number.chars().count() == 1 && "0123456789¹²³".contains(number));
+    if is_device { format!("_{plain}") } else { plain }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn devices_streams_and_dropped_endings_become_plain_files() {
+        for (name, expected) in [
+            ("CON", "_CON"),
+            ("nul.tar.gz", "_nul.tar.gz"),
+            ("Aux .txt", "_Aux .txt"),
+            ("com1.log", "_com1.log"),
+            ("LPT²", "_LPT²"),
+            ("conout$", "_conout$"),
+            ("notes.txt:hidden", "notes.txt_hidden"),
+            ("C:evil", "C_evil"),
+            ("a<b>\"c|d?e*", "a_b__c_d_e_"),
+            ("run.exe. .", "run.exe___"),
+        ] {
+            assert_eq!(plain(name), expected);
+            assert_eq!(plain(expected), expected);
+        }
+        for name in ["console.log", "com10", "COM", "a.con", "résumé 1.pdf"] {
+            assert_eq!(plain(name), name);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Numeric owners and mode bits.
+//! Spec: §8.1
+
+use std::fs::{File, Metadata, Permissions};
+use std::io;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
+use std::path::Path;
+
+use rustix::fs::{Gid, Mode};
+use rustix::process::{getegid, geteuid, getgroups, umask};
+
+use crate::access::{Kind, Status};
+
+/// Whether users and groups have numbers, and files have modes.
+pub const HAS_MODES: bool = true;
+
+fn status(found: &Metadata) -> Status {
+    let kind = if found.file_type().is_socket() { Kind::Socket } else { Kind::of(found) };
+    let (mode, sticky) = (found.mode() & 0o777, found.mode() & 0o1000 != 0);
+    Status { uid: found.uid(), gid: found.gid(), mode, sticky, kind }
+}
+
+/// Describes what is at a path itself. A symbolic link is not followed.
+pub fn of_path(path: &Path) -> io::Result<Status> {
+    path.symlink_metadata().map(|found| status(&found))
+}
+
+/// Describes an open file.
+pub fn of_file(file: &File) -> io::Result<Status> {
+    file.metadata().map(|found| status(&found))
+}
+
+/// Whether only this user and root can change a program's file.
+pub(crate) fn is_safe_program(path: &Path) -> bool {
+    let found = path.metadata().map(|found| status(&found));
+    found.is_ok_and(|found| (found.is_mine() || found.uid == 0) && !found.writable_by_others())
+}
+
+/// Returns the user that this process acts as.
+#[must_use]
+pub fn user_id() -> u32 {
+    geteuid().as_raw()
+}
+
+/// Whether this process's user is a member of a group.
+#[must_use]
+pub fn is_in_group(gid: u32) -> bool {
+    getegid().as_raw() == gid
+        || getgroups().is_ok_and(|groups| groups.iter().any(|group| group.as_raw() == gid))
+}
+
+/// Closes everything that this process creates to others. Call it before any thread exists.
+pub fn hold_umask() {
+    umask(Mode::RWXG | Mode::RWXO);
+}
+
+/// Sets the exact mode, and the group if one is given.
+pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
+    if let Some(gid) = group {
+        rustix::fs::chown(path, None, Some(Gid::from_raw(gid)))?;
+    }
+    std::fs::set_permissions(path, Permissions::from_mode(mode))
+}
+
+/// Whether the system has kept the protection that a folder was given. A mode needs no second look.
+#[must_use]
+pub fn is_protected(_: &Path) -> bool {
+    true
+}
+
+/// Returns a mode as permissions; `None` where files have no modes.
+#[must_use]
+pub fn permissions(mode: u32) -> Option<Permissions> {
+    Some(Permissions::from_mode(mode))
+}
+
+/// Returns the command, in backticks, that closes a file or a folder to others. `mode` is the argument of `chmod`.
+#[must_use]
+pub fn closing_command(mode: &str, path: &Path) -> String {
+    format!("`chmod {mode} '{}'`", path.display())
+}

@@ -1,0 +1,145 @@
+//! Files on Unix.
+//! Spec: §8.1, §7 "Limits" (raw sockets), "Store failures"
+
+use std::fs::{DirBuilder, File, Metadata, OpenOptions, TryLockError};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
+
+use rustix::fs::{Access, FlockOperation, OFlags, StatVfsMountFlags, access, statvfs};
+use rustix::io::Errno;
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Whether a file can be replaced while this process has it open.
+pub const REPLACES_OPEN_FILES: bool = true;
+
+/// Returns options that create a missing file with mode 0600.
+#[must_use]
+pub fn private() -> OpenOptions {
+    let mut options = OpenOptions::new();
+    options.mode(0o600).create(true);
+    options
+}
+
+/// Creates a file that must not exist, for this user alone.
+pub fn create_new(path: &Path) -> io::Result<File> {
+    private().write(true).create_new(true).open(path)
+}
+
+/// Opens a file without following a symbolic link, or waiting for a pipe.
+///
+/// Errors: `InvalidInput` for a link or a socket.
+pub fn open_unfollowed(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
+    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
+    options.custom_flags(flags).open(path).map_err(|error| match Errno::from_io_error(&error) {
+        Some(Errno::LOOP | Errno::NXIO) => io::ErrorKind::InvalidInput.into(),
+        _ => error,
+    })
+}
+
+/// Creates one folder, for this user alone.
+pub fn create_private_folder(path: &Path) -> io::Result<()> {
+    DirBuilder::new().mode(0o700).create(path)
+}
+
+/// Makes a file's content, or a folder's entries, durable.
+pub fn sync(path: &Path) -> io::Result<()> {
+    File::open(path)?.sync_all()
+}
+
+/// Renames a file or a folder. A file of the new name is replaced in one step.
+pub fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
+    std::fs::rename(from, to)
+}
+
+/// Returns a name that somebody else chose as this system can store it.
+#[must_use]
+pub fn plain_name(name: &str) -> String {
+    name.to_owned()
+}
+
+/// Returns a file's number on its disk, and how many names it has.
+pub fn number_and_links(file: &File) -> io::Result<(u64, u64)> {
+    file.metadata().map(|found| (found.ino(), found.nlink()))
+}
+
+/// Returns a value that changes when a file is written.
+#[must_use]
+pub fn stamp(found: &Metadata) -> [i64; 4] {
+    [found.mtime(), found.mtime_nsec(), found.ctime(), found.ctime_nsec()]
+}
+
+/// Opens what is locked to lock a folder: the folder itself.
+pub fn folder_lock(folder: &Path) -> io::Result<File> {
+    File::open(folder)
+}
+
+pub(crate) fn lock(file: &File) -> Result<(), TryLockError> {
+    file.try_lock()
+}
+
+pub(crate) fn unlock(file: &File) -> io::Result<()> {
+    file.unlock()
+}
+
+/// Takes the kind of lock that keeps SQLite out of a file, until the file is closed. It never waits.
+pub fn lock_against_sqlite(file: &File) -> io::Result<()> {
+    Ok(rustix::fs::fcntl_lock(file, FlockOperation::NonBlockingLockExclusive)?)
+}
+
+/// Asks the system for `wanted` open files, and says how many are allowed now.
+///
+/// The soft limit is raised as far as the hard one lets it and never lowered. Where the system has no such limit, or does not
+/// tell, the answer is `wanted`.
+#[must_use]
+pub fn allow(wanted: u64) -> u64 {
+    let held = getrlimit(Resource::Nofile);
+    let Some(current) = held.current else { return wanted };
+    if current >= wanted {
+        return current;
+    }
+    let raised = held.maximum.map_or(wanted, |most| wanted.min(most));
+    let limit = Rlimit { current: Some(raised), maximum: held.maximum };
+    setrlimit(Resource::Nofile, limit).map_or(current, |()| raised)
+}
+
+/// Makes a write past the process's file size limit fail like one on a full disk, which a store survives. Without it, the
+/// system ends the process there.
+///
+/// Call it inside a tokio runtime. Errors: the signal cannot be taken over.
+pub fn survive_size_limit() -> io::Result<()> {
+    // That somebody listens is enough, and it stays so when the listener is dropped.
+    signal(SignalKind::from_raw(Signal::XFSZ.as_raw())).map(drop)
+}
+
+/// Whether this user may write the file at `path`, or make it where there is none, with others beside it. Nothing is touched.
+#[must_use]
+pub fn may_write(path: &Path) -> bool {
+    access(crate::files::folder_of(path), Access::WRITE_OK | Access::EXEC_OK).is_ok()
+        && (!path.exists() || access(path, Access::READ_OK | Access::WRITE_OK).is_ok())
+}
+
+/// Returns the bytes that this user may still write to the file system of `path`.
+pub fn free_bytes(path: &Path) -> Option<u64> {
+    statvfs(path).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Whether the file system of `path` is known to be mounted read-only.
+#[must_use]
+pub fn is_on_read_only_disk(path: &Path) -> bool {
+    statvfs(path).is_ok_and(|disk| disk.f_flag.contains(StatVfsMountFlags::RDONLY))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_limit_is_raised_and_never_lowered() {
+        let now = allow(0);
+        assert!(now > 0);
+        assert!(allow(now + 1) >= now);
+        assert!(allow(1) >= now);
+    }
+}

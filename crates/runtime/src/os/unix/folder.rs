@@ -1,0 +1,79 @@
+//! A folder that is held open, through `openat` and its kin.
+//! Spec: §6.10
+
+use std::fs::File;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::Path;
+
+use rustix::fs::{self, AtFlags, Mode, OFlags, RenameFlags};
+use rustix::io::Errno;
+
+const FOLDER: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
+const UNFOLLOWED: OFlags = OFlags::NOFOLLOW.union(OFlags::NONBLOCK).union(OFlags::CLOEXEC);
+
+/// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
+#[derive(Debug)]
+pub struct Folder(OwnedFd);
+
+impl Folder {
+    /// Opens a folder, and creates it for this user alone if it is missing.
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let _ = fs::mkdir(path, Mode::RWXU);
+        Ok(Self(fs::open(path, FOLDER, Mode::empty())?))
+    }
+
+    /// Opens or creates a folder in this one. A symbolic link is refused.
+    pub fn child(&self, name: &str) -> io::Result<Self> {
+        let _ = fs::mkdirat(&self.0, name, Mode::RWXU);
+        Ok(Self(fs::openat(&self.0, name, FOLDER | OFlags::NOFOLLOW, Mode::empty())?))
+    }
+
+    /// Whether anything has this name.
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        fs::statat(&self.0, name, AtFlags::SYMLINK_NOFOLLOW).is_ok()
+    }
+
+    /// Opens or creates a file, to read and write it. A symbolic link is refused.
+    pub fn file(&self, name: &str) -> io::Result<File> {
+        let flags = OFlags::RDWR | OFlags::CREATE | UNFOLLOWED;
+        Ok(fs::openat(&self.0, name, flags, Mode::RUSR | Mode::WUSR)?.into())
+    }
+
+    /// Removes a file.
+    pub fn remove(&self, name: &str) -> io::Result<()> {
+        Ok(fs::unlinkat(&self.0, name, AtFlags::empty())?)
+    }
+
+    /// Gives a file a name that must not exist. The old name may stay.
+    pub fn rename_new(&self, from: &str, to: &str) -> io::Result<()> {
+        Ok(match fs::renameat_with(&self.0, from, &self.0, to, RenameFlags::NOREPLACE) {
+            Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {
+                fs::linkat(&self.0, from, &self.0, to, AtFlags::empty())
+            }
+            renamed => renamed,
+        }?)
+    }
+
+    /// Makes its entries durable.
+    pub fn sync(&self) -> io::Result<()> {
+        Ok(fs::fsync(&self.0)?)
+    }
+
+    /// Returns the bytes that this user may still write to its disk.
+    #[must_use]
+    pub fn free_bytes(&self) -> Option<u64> {
+        fs::fstatvfs(&self.0).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+    }
+}
+
+/// Opens a file below `root` one name at a time, and follows no link.
+pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
+    let flags = OFlags::RDONLY | OFlags::NOCTTY | UNFOLLOWED;
+    let mut opened = fs::open(root, flags, Mode::empty())?;
+    for name in inside {
+        opened = fs::openat(&opened, name, flags, Mode::empty())?;
+    }
+    Ok(opened.into())
+}

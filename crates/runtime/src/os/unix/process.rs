@@ -1,0 +1,56 @@
+//! Signals to single processes.
+//! Spec: §8.1
+
+use std::io;
+
+use rustix::io::Errno;
+use rustix::process::{Pid, Signal, getppid, kill_process, test_kill_process};
+
+/// Converts an id. It is never 0 or negative, which would mean whole groups.
+fn id(pid: u32) -> Option<Pid> {
+    Pid::from_raw(i32::try_from(pid).ok()?)
+}
+
+/// Whether a process has this id, whoever's it is.
+#[must_use]
+pub fn exists(pid: u32) -> bool {
+    id(pid).is_some_and(|pid| test_kill_process(pid) != Err(Errno::SRCH))
+}
+
+fn signal(pid: u32, signal: Signal) -> io::Result<()> {
+    match kill_process(id(pid).ok_or(io::ErrorKind::InvalidInput)?, signal) {
+        Err(Errno::SRCH) => Ok(()),
+        sent => Ok(sent?),
+    }
+}
+
+/// Asks a process to exit. One that is gone is no failure.
+pub fn terminate(pid: u32) -> io::Result<()> {
+    signal(pid, Signal::TERM)
+}
+
+/// Kills a process. One that is gone is no failure.
+pub fn kill(pid: u32) -> io::Result<()> {
+    signal(pid, Signal::KILL)
+}
+
+/// Returns the id of this process's parent. It changes when the parent ends.
+#[must_use]
+pub fn parent_id() -> Option<i32> {
+    getppid().map(|pid| pid.as_raw_nonzero().get())
+}
+
+/// Returns the commands with which a person inspects a process, and kills it.
+#[must_use]
+pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
+    [format!("ps -p {pid}"), format!("kill -9 {pid}")]
+}
+
+/// The variables that may name this user, by priority.
+pub const USER_VARIABLES: &[&str] = &["USER", "LOGNAME"];
+
+/// Returns this machine's name.
+#[must_use]
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}

@@ -1,0 +1,34 @@
+//! The signals that a process listens to.
+//! Spec: §7
+
+use std::io;
+use std::task::Poll;
+
+use tokio::signal::unix::{Signal, SignalKind as Kind, signal};
+
+/// A set of signals. Once it has been listened to, its default action never comes back.
+#[derive(Debug)]
+pub(crate) struct Signals(Vec<Signal>);
+
+impl Signals {
+    pub(crate) fn stop() -> io::Result<Self> {
+        Ok(Self(vec![signal(Kind::terminate())?, signal(Kind::interrupt())?]))
+    }
+
+    pub(crate) fn endings() -> Self {
+        let kinds = [Kind::terminate(), Kind::interrupt(), Kind::hangup(), Kind::quit()];
+        Self(kinds.into_iter().filter_map(|kind| signal(kind).ok()).collect())
+    }
+
+    pub(crate) fn hangup() -> io::Result<Self> {
+        Ok(Self(vec![signal(Kind::hangup())?]))
+    }
+
+    pub(crate) async fn next(&mut self) {
+        std::future::poll_fn(|cx| {
+            let heard = self.0.iter_mut().any(|signal| signal.poll_recv(cx).is_ready());
+            if heard { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+    }
+}

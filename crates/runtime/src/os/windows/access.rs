@@ -1,0 +1,135 @@
+//! Access lists, summed up as the owner and mode that mean the same.
+//! Spec: §8.1 "Windows"
+
+use std::fs::{File, Permissions};
+use std::io;
+use std::os::windows::fs::OpenOptionsExt as _;
+use std::path::Path;
+
+use messaging_win32::security;
+
+use super::files::{FOLDERS_TOO, UNFOLLOWED, verbatim};
+use crate::access::{Kind, Status};
+use crate::os::access_list::{self, ADMINISTRATORS, Privacy, SYSTEM};
+
+/// Whether users and groups have numbers, and files have modes.
+pub const HAS_MODES: bool = false;
+/// `READ_CONTROL` and `FILE_READ_ATTRIBUTES`. A handle with only these is in nobody's way.
+const TO_LOOK: u32 = 0x2_0080;
+/// The service that owns the programs of Windows.
+const TRUSTED_INSTALLER: &str = "S-1-5-80-956008885-3418522649-1831038044-1853292631-2271478464";
+
+/// Judges the list of an open file. This user, SYSTEM, Administrators and `more` are trusted.
+pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
+    let (list, user) = (security::access_list(file)?, security::user()?);
+    let entries: Option<Vec<_>> = list.as_ref().map(|list| {
+        let entries = list.iter();
+        entries
+            .map(|it| (it.kind, it.flags, it.grant.as_ref().map(|(rights, who)| (*rights, &**who))))
+            .collect()
+    });
+    // Wine keeps no lists. A release build has no such way out.
+    #[cfg(debug_assertions)]
+    if std::env::var_os("WINE_IGNORE_ACCESS_LISTS").is_some() {
+        return Ok(Privacy::Closed);
+    }
+    Ok(access_list::judge(entries.as_deref(), &[&[&user, SYSTEM, ADMINISTRATORS], more].concat()))
+}
+
+/// Opens a file or a folder to look at it. A link is not followed.
+pub(super) fn look(path: &Path) -> io::Result<File> {
+    File::options().access_mode(TO_LOOK).custom_flags(FOLDERS_TOO | UNFOLLOWED).open(path)
+}
+
+pub(super) fn private_list() -> io::Result<String> {
+    Ok(access_list::private(&security::user()?))
+}
+
+/// Describes what is at a path itself. A link or a junction is not followed.
+pub fn of_path(path: &Path) -> io::Result<Status> {
+    of_file(&look(path)?)
+}
+
+/// Describes an open file.
+pub fn of_file(file: &File) -> io::Result<Status> {
+    let mode = match privacy(file, &[])? {
+        Privacy::Open => 0o777,
+        Privacy::Loose | Privacy::Readable => 0o755,
+        Privacy::Closed => 0o700,
+    };
+    Ok(Status { uid: user_id(), gid: 0, mode, sticky: false, kind: Kind::of(&file.metadata()?) })
+}
+
+/// Whether only this user and the system can change a program's file.
+pub(crate) fn is_safe_program(path: &Path) -> bool {
+    let found = File::options().access_mode(TO_LOOK).open(path);
+    found.and_then(|file| privacy(&file, &[TRUSTED_INSTALLER])).is_ok_and(|it| it > Privacy::Open)
+}
+
+/// Returns the number that stands for this user in a [`Status`]. It is not root's.
+#[must_use]
+pub const fn user_id() -> u32 {
+    1
+}
+
+/// Returns `false`: groups have no numbers here.
+#[must_use]
+pub const fn is_in_group(_: u32) -> bool {
+    false
+}
+
+/// Does nothing: files inherit the list of their folder.
+pub const fn hold_umask() {}
+
+/// Closes a file or a folder to others.
+///
+/// Errors: `Unsupported` for a mode or a group that would share it.
+pub fn set_mode_and_group(path: &Path, mode: u32, group: Option<u32>) -> io::Result<()> {
+    if group.is_some() || mode & 0o077 != 0 {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    // A new list is written to everything below, which takes time.
+    if is_protected(path) { Ok(()) } else { security::protect(&verbatim(path)?, &private_list()?) }
+}
+
+/// Whether the system has kept the protection that a folder was given. FAT and some network drives do not.
+#[must_use]
+pub fn is_protected(path: &Path) -> bool {
+    of_path(path).is_ok_and(Status::is_private)
+}
+
+/// Returns a mode as permissions; `None` where files have no modes.
+#[must_use]
+pub const fn permissions(_: u32) -> Option<Permissions> {
+    None
+}
+
+/// Returns the commands, in backticks, that close a file or a folder to others.
+#[must_use]
+pub fn closing_command(_mode: &str, path: &Path) -> String {
+    let (user, below) =
+        (security::user().unwrap_or_default(), if path.is_dir() { "(OI)(CI)" } else { "" });
+    let icacls = format!("icacls \"{}\"", path.display());
+    format!(
+        "`{icacls} /reset`, then `{icacls} /inheritance:r /grant \"*{user}:{below}F\" \"*S-1-3-4:{below}(RC)\"`"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_that_was_set_names_this_user_with_the_right_to_write() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("private");
+        crate::files::create_private_folder(&path).unwrap();
+        security::protect(&path, &private_list().unwrap()).unwrap();
+        let list = security::access_list(&look(&path).unwrap()).unwrap().unwrap();
+        let (user, mut grants) = (security::user().unwrap(), list.iter().flat_map(|it| &it.grant));
+        assert!(user.starts_with("S-1-5-"), "{user}");
+        assert!(grants.any(|(rights, who)| *who == user && rights & 0x2 != 0), "{list:?}");
+        assert!(is_protected(&path));
+        assert!(set_mode_and_group(&path, 0o750, None).is_err());
+    }
+}

@@ -1,0 +1,105 @@
+//! Blocking reads and writes of a pipe, with time limits. A plain handle has none, so these wait for a runtime on another thread.
+//! Spec: §8.2 "Windows"
+
+use std::cell::Cell;
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::Path;
+use std::sync::{Arc, LazyLock};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+use std::time::{Duration, Instant};
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::runtime::{Builder, Handle};
+
+use super::local::{PAUSE, Stream, open};
+
+/// One end of a connection, whose calls block.
+#[derive(Debug)]
+pub struct Blocking {
+    stream: Stream,
+    read_limit: Cell<Option<Duration>>,
+    write_limit: Cell<Option<Duration>>,
+}
+
+/// The runtime that drives the pipes that were dialled.
+static DRIVER: LazyLock<Option<Handle>> = LazyLock::new(|| {
+    let runtime = Builder::new_current_thread().enable_io().build().ok()?;
+    let handle = runtime.handle().clone();
+    let drive = move || runtime.block_on(std::future::pending::<()>());
+    thread::Builder::new().name("pipes".to_owned()).spawn(drive).ok().map(|_| handle)
+});
+
+/// Connects to a listener, and waits for a busy one no longer than `patience`.
+pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
+    let (_context, began) =
+        (DRIVER.as_ref().ok_or(ErrorKind::OutOfMemory)?.enter(), Instant::now());
+    loop {
+        match open(path)? {
+            Some(stream) => return into_blocking(stream),
+            None if began.elapsed() >= patience => return Err(ErrorKind::TimedOut.into()),
+            None => thread::sleep(PAUSE),
+        }
+    }
+}
+
+/// Turns a connection into one for another thread, while its runtime goes on.
+pub fn into_blocking(stream: Stream) -> io::Result<Blocking> {
+    Ok(Blocking { stream, read_limit: Cell::default(), write_limit: Cell::default() })
+}
+
+impl Blocking {
+    /// Limits how long a read waits.
+    pub fn set_read_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
+        self.read_limit.set(limit);
+        Ok(())
+    }
+
+    /// Limits how long a write waits.
+    pub fn set_write_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
+        self.write_limit.set(limit);
+        Ok(())
+    }
+}
+
+impl Read for Blocking {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        wait(self.stream.read(into), self.read_limit.get())
+    }
+}
+
+impl Write for Blocking {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        wait(self.stream.write(bytes), self.write_limit.get())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+/// Runs a future on this thread. Unlike `block_on`, it also works on a thread of a runtime.
+fn wait<T>(future: impl Future<Output = io::Result<T>>, limit: Option<Duration>) -> io::Result<T> {
+    // Otherwise a caller in a task would wait for a budget that only its own yielding renews.
+    let mut future = std::pin::pin!(tokio::task::unconstrained(future));
+    let (waker, began) = (Waker::from(Arc::new(Unpark(thread::current()))), Instant::now());
+    loop {
+        if let Poll::Ready(result) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            return result;
+        }
+        match limit {
+            Some(limit) => {
+                thread::park_timeout(limit.checked_sub(began.elapsed()).ok_or(ErrorKind::TimedOut)?)
+            }
+            None => thread::park(),
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! A folder that is held open, so that neither it nor a folder above it can be renamed or replaced.
+//! Spec: §6.10
+
+use std::fs::File;
+use std::io;
+use std::os::windows::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+
+use super::files::{self, open_unfollowed};
+
+/// `FILE_SHARE_READ` and `FILE_SHARE_WRITE`, without `FILE_SHARE_DELETE`.
+const STAYS: u32 = 0x3;
+
+/// An open folder. No link can be swapped in for it.
+#[derive(Debug)]
+pub struct Folder {
+    /// A verbatim path, in which no name is a device.
+    path: PathBuf,
+    _held: File,
+}
+
+impl Folder {
+    /// Opens a folder, and creates it for this user alone if it is missing.
+    pub fn open(path: &Path) -> io::Result<Self> {
+        let _ = files::create_private_folder(path);
+        Self::hold(path.canonicalize()?)
+    }
+
+    fn hold(path: PathBuf) -> io::Result<Self> {
+        let held = open_unfollowed(File::options().read(true).share_mode(STAYS), &path)?;
+        let is_folder = held.metadata()?.is_dir();
+        if is_folder {
+            Ok(Self { path, _held: held })
+        } else {
+            Err(io::ErrorKind::NotADirectory.into())
+        }
+    }
+
+    /// Opens or creates a folder in this one. A link or a junction is refused.
+    pub fn child(&self, name: &str) -> io::Result<Self> {
+        let _ = files::create_private_folder(&self.path.join(name));
+        Self::hold(self.path.join(name))
+    }
+
+    /// Whether anything has this name.
+    #[must_use]
+    pub fn has(&self, name: &str) -> bool {
+        self.path.join(name).symlink_metadata().is_ok()
+    }
+
+    /// Opens or creates a file, to read and write it. A link is refused.
+    pub fn file(&self, name: &str) -> io::Result<File> {
+        open_unfollowed(files::private().read(true).write(true), &self.path.join(name))
+    }
+
+    /// Removes a file.
+    pub fn remove(&self, name: &str) -> io::Result<()> {
+        std::fs::remove_file(self.path.join(name))
+    }
+
+    /// Gives a file a name that must not exist.
+    pub fn rename_new(&self, from: &str, to: &str) -> io::Result<()> {
+        messaging_win32::file::rename_new(&self.path.join(from), &self.path.join(to))
+    }
+
+    /// Makes its entries durable.
+    pub fn sync(&self) -> io::Result<()> {
+        files::sync(&self.path)
+    }
+
+    /// Returns the bytes that this user may still write to its disk.
+    #[must_use]
+    pub fn free_bytes(&self) -> Option<u64> {
+        files::free_bytes(&self.path)
+    }
+}
+
+/// Opens a file below `root` one name at a time, and follows no link.
+pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
+    let (mut path, mut held) = (root.to_owned(), Vec::new());
+    for name in inside {
+        held.push(Folder::hold(path.clone())?);
+        path.push(name);
+    }
+    open_unfollowed(File::options().read(true), &path)
+}

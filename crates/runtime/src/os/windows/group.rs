@@ -1,0 +1,98 @@
+//! Process groups as job objects.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::os::windows::process::CommandExt as _;
+use std::process::{Child, Command, ExitStatus};
+
+use messaging_win32::process::Job;
+
+use crate::family::Process;
+
+const CREATE_SUSPENDED: u32 = 0x4;
+
+/// A process and those that it starts. They all end with the process that started the group.
+#[derive(Clone, Copy, Debug)]
+pub struct Group(&'static Job);
+
+impl Group {
+    /// Starts a command as the leader of a new group. Its job stays open until this process ends.
+    ///
+    /// Errors: the command could not be started.
+    pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
+        let mut child = Tree::prepare(command).spawn()?;
+        let job = Job::adopt(child.id(), true).inspect_err(|_| drop(child.kill()))?;
+        Ok((Self(Box::leak(Box::new(job))), child))
+    }
+
+    /// Returns `None`: no group outlives its keeper.
+    #[must_use]
+    pub const fn left_by(_keeper: Process, _leader: Process) -> Option<Self> {
+        None
+    }
+
+    /// Kills every member, because none can be asked to exit.
+    pub fn terminate(self) {
+        self.kill();
+    }
+
+    /// Kills every member.
+    pub fn kill(self) {
+        // An empty job is no failure.
+        let _ = self.0.terminate(1);
+    }
+
+    /// Whether a member still runs.
+    #[must_use]
+    pub fn has_members(self) -> bool {
+        self.0.members().is_ok_and(|members| members > 0)
+    }
+}
+
+/// A short command and what it starts, which can be killed together.
+pub(crate) struct Tree(Job);
+
+impl Tree {
+    /// Makes the command wait for [`adopt`](Self::adopt), so that it starts nothing outside its job.
+    pub(crate) fn prepare(command: &mut Command) -> &mut Command {
+        command.creation_flags(CREATE_SUSPENDED)
+    }
+
+    pub(crate) fn adopt(pid: u32) -> Option<Self> {
+        Job::adopt(pid, false).ok().map(Self)
+    }
+
+    pub(crate) fn kill(self) {
+        let _ = self.0.terminate(1);
+    }
+}
+
+/// Returns `None`: no signal ends a process.
+#[must_use]
+pub const fn signal_of(_: ExitStatus) -> Option<i32> {
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead as _, BufReader, Read as _};
+    use std::process::Stdio;
+
+    use super::*;
+
+    #[test]
+    fn a_kill_reaches_what_the_leader_has_started() {
+        let mut command = crate::program::shell(r#"cmd /c "echo ready & set /p never=""#.as_ref());
+        let (group, mut child) =
+            Group::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
+        let (_input, mut output) =
+            (child.stdin.take(), BufReader::new(child.stdout.take().unwrap()));
+        output.read_line(&mut String::new()).unwrap();
+        assert_eq!(group.0.members().unwrap(), 2);
+        assert!(group.has_members());
+        group.kill();
+        assert_eq!(child.wait().unwrap().code(), Some(1));
+        // The pipe ends only when the inner shell has ended too.
+        output.read_to_end(&mut Vec::new()).unwrap();
+    }
+}

@@ -1,0 +1,238 @@
+//! Named pipes, each found through a pointer file.
+//! Spec: §8.2 "Windows"
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read as _};
+use std::os::windows::io::AsHandle as _;
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use messaging_win32::file::{pipe_client, pipe_server};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::windows::named_pipe::{
+    ClientOptions, NamedPipeClient, NamedPipeServer, ServerOptions,
+};
+use tokio::sync::Mutex;
+
+use super::access::{look, privacy};
+pub use super::blocking::{Blocking, dial, into_blocking};
+use crate::access::Kind;
+use crate::entropy::SystemRandom;
+use crate::files;
+use crate::os::access_list::Privacy;
+use crate::os::pointer::{self, Pointer};
+
+/// The half of a [`Stream`] that reads. A pipe closes only when both halves are dropped.
+pub type ReadHalf = Stream;
+/// The half of a [`Stream`] that writes.
+pub type WriteHalf = Stream;
+
+/// The longest path of an address, in bytes.
+pub const PATH_BYTES: usize = 32_767;
+/// What is found at an address.
+pub const KIND: Kind = Kind::Regular;
+pub(crate) const EXTENSION: &str = "pipe";
+/// The pause before another try, while the server prepares the pipe for its next client.
+pub(super) const PAUSE: Duration = Duration::from_millis(1);
+const ERROR_PIPE_BUSY: i32 = 231;
+
+/// A pipe and its pointer, which is removed when this is dropped.
+#[derive(Debug)]
+pub struct Listener {
+    /// The instance that the next client gets. There always is one, so the name is never free for somebody else.
+    next: Mutex<NamedPipeServer>,
+    pipe: String,
+    path: PathBuf,
+}
+
+impl Listener {
+    /// Creates a pipe with a fresh name, and writes its pointer. Call it inside a tokio runtime. The pipe has the system's default
+    /// list, by which other users cannot write to it.
+    ///
+    /// Errors: `AddrInUse` while the pipe of an existing pointer answers; `Unsupported` for a group.
+    pub fn bind(path: &Path, _mode: u32, group: Option<u32>) -> io::Result<Self> {
+        if group.is_some() {
+            return Err(ErrorKind::Unsupported.into());
+        }
+        if open(path).is_ok() {
+            return Err(ErrorKind::AddrInUse.into());
+        }
+        let pointer = Pointer::fresh(tier(path), std::process::id(), &mut SystemRandom);
+        let first = ServerOptions::new().first_pipe_instance(true).create(&pointer.pipe)?;
+        files::replace(path, &serde_json::to_vec(&pointer)?)?;
+        Ok(Self { next: Mutex::new(first), pipe: pointer.pipe, path: path.to_owned() })
+    }
+
+    /// Waits for the next connection.
+    pub async fn accept(&self) -> io::Result<Stream> {
+        let mut next = self.next.lock().await;
+        let connected = next.connect().await;
+        let pipe = std::mem::replace(&mut *next, ServerOptions::new().create(&self.pipe)?);
+        connected.map(|()| Stream(Arc::new(End::Server(pipe))))
+    }
+}
+
+impl Drop for Listener {
+    fn drop(&mut self) {
+        // A pointer that stays is replaced by the next start.
+        let _ = std::fs::remove_file(&self.path);
+    }
+}
+
+fn tier(path: &Path) -> &str {
+    path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default()
+}
+
+/// Reads a pointer that nobody else can have written.
+fn read_pointer(path: &Path) -> io::Result<Pointer> {
+    // A pointer that is being removed is "access denied" too, and only means that the server stops.
+    let file = files::open_unfollowed(File::options().read(true), path)
+        .map_err(|_| ErrorKind::NotFound)?;
+    let least = privacy(&look(files::folder_of(path))?, &[])?.min(privacy(&file, &[])?);
+    let mut bytes = Vec::new();
+    file.take(pointer::BYTES as u64 + 1).read_to_end(&mut bytes)?;
+    let pointer = Pointer::parse(&bytes, tier(path)).filter(|_| least >= Privacy::Readable);
+    pointer.ok_or(ErrorKind::PermissionDenied.into())
+}
+
+/// Connects to the pipe of a pointer; `None` while it is busy.
+pub(super) fn open(path: &Path) -> io::Result<Option<Stream>> {
+    let pointer = read_pointer(path)?;
+    let pipe = match ClientOptions::new().open(&pointer.pipe) {
+        Err(error) if error.raw_os_error() == Some(ERROR_PIPE_BUSY) => return Ok(None),
+        opened => opened?,
+    };
+    // Anybody can take the name in a stale pointer, and say any id in a hello.
+    if pipe_server(pipe.as_handle())? != pointer.pid {
+        return Err(ErrorKind::PermissionDenied.into());
+    }
+    Ok(Some(Stream(Arc::new(End::Client(pipe)))))
+}
+
+/// Connects to a listener.
+///
+/// Errors: `PermissionDenied` for a pointer that is not private, and for a pipe of another process than it names.
+pub async fn connect(path: &Path) -> io::Result<Stream> {
+    loop {
+        match open(path)? {
+            Some(stream) => return Ok(stream),
+            None => tokio::time::sleep(PAUSE).await,
+        }
+    }
+}
+
+/// Returns the process at the other end, by the kernel's word.
+#[must_use]
+pub fn peer(stream: &Stream) -> Option<u32> {
+    match &*stream.0 {
+        End::Server(pipe) => pipe_client(pipe.as_handle()).ok(),
+        End::Client(pipe) => pipe_server(pipe.as_handle()).ok(),
+    }
+}
+
+#[derive(Debug)]
+enum End {
+    Server(NamedPipeServer),
+    Client(NamedPipeClient),
+}
+
+/// Calls a method that both ends have.
+macro_rules! pipe {
+    ($stream:ident.$method:ident($argument:expr)) => {
+        match &*$stream.0 {
+            End::Server(pipe) => pipe.$method($argument),
+            End::Client(pipe) => pipe.$method($argument),
+        }
+    };
+}
+
+/// One end of a connection.
+#[derive(Clone, Debug)]
+pub struct Stream(Arc<End>);
+
+impl Stream {
+    /// Returns a half for each direction.
+    #[must_use]
+    pub fn into_split(self) -> (ReadHalf, WriteHalf) {
+        (self.clone(), self)
+    }
+
+    /// Writes what the pipe takes without waiting. It accepts a whole buffer, so a long one goes in pieces.
+    pub fn try_write(&self, bytes: &[u8]) -> io::Result<usize> {
+        pipe!(self.try_write(&bytes[..bytes.len().min(1 << 16)]))
+    }
+
+    /// Waits until a write may succeed.
+    pub async fn writable(&self) -> io::Result<()> {
+        std::future::poll_fn(|cx| pipe!(self.poll_write_ready(cx))).await
+    }
+}
+
+impl AsyncRead for Stream {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        loop {
+            ready!(pipe!(self.poll_read_ready(cx)))?;
+            match pipe!(self.try_read_buf(into)) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                read => return Poll::Ready(read.map(drop)),
+            }
+        }
+    }
+}
+
+impl AsyncWrite for Stream {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            ready!(pipe!(self.poll_write_ready(cx)))?;
+            match self.try_write(bytes) {
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                written => return Poll::Ready(written),
+            }
+        }
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_pointer_leads_only_to_the_process_that_wrote_it() {
+        let folder = crate::files::private_temporary_folder("t", &std::env::temp_dir()).unwrap();
+        let path = folder.path().join("agent.pipe");
+        let listener = Listener::bind(&path, 0o600, None).unwrap();
+        let Pointer { pipe, pid } = read_pointer(&path).unwrap();
+        assert_eq!(pid, std::process::id());
+        assert_eq!(Listener::bind(&path, 0o600, None).unwrap_err().kind(), ErrorKind::AddrInUse);
+        drop(listener.accept().await);
+
+        let stale = serde_json::to_vec(&Pointer { pipe, pid: pid + 4 }).unwrap();
+        for text in [&stale[..], b"{}"] {
+            std::fs::write(&path, text).unwrap();
+            assert_eq!(connect(&path).await.unwrap_err().kind(), ErrorKind::PermissionDenied);
+        }
+        let gone = Pointer::fresh("agent", pid, &mut SystemRandom);
+        std::fs::write(&path, serde_json::to_vec(&gone).unwrap()).unwrap();
+        assert_eq!(connect(&path).await.unwrap_err().kind(), ErrorKind::NotFound);
+        Listener::bind(&path, 0o600, None).unwrap();
+    }
+}

@@ -1,0 +1,52 @@
+//! Finds and ends single processes. Windows has no signal that asks one to exit.
+//! Spec: §8.1 "Windows"
+
+use std::io;
+
+use messaging_win32::process::Process;
+
+use crate::table::{System, Table as _};
+
+/// Whether a process has this id, whoever's it is.
+#[must_use]
+pub fn exists(pid: u32) -> bool {
+    match Process::open(pid) {
+        Ok(process) => process.is_running(),
+        Err(error) => error.kind() == io::ErrorKind::PermissionDenied,
+    }
+}
+
+fn end(pid: u32, status: u32) -> io::Result<()> {
+    Process::terminate(pid, status).or_else(|error| if exists(pid) { Err(error) } else { Ok(()) })
+}
+
+/// Ends a process at once, with status 0. One that is gone is no failure.
+pub fn terminate(pid: u32) -> io::Result<()> {
+    end(pid, 0)
+}
+
+/// Ends a process at once, with status 1. One that is gone is no failure.
+pub fn kill(pid: u32) -> io::Result<()> {
+    end(pid, 1)
+}
+
+/// Returns the id of this process's parent, until the parent ends.
+#[must_use]
+pub fn parent_id() -> Option<i32> {
+    Some(System.own_entry()?.parent).filter(|pid| exists(*pid))?.try_into().ok()
+}
+
+/// Returns the commands with which a person inspects a process, and kills it.
+#[must_use]
+pub fn inspect_and_kill_commands(pid: u32) -> [String; 2] {
+    [format!("tasklist /fi \"pid eq {pid}\""), format!("taskkill /f /pid {pid}")]
+}
+
+/// The variables that may name this user, by priority.
+pub const USER_VARIABLES: &[&str] = &["USERNAME"];
+
+/// Returns this machine's name.
+#[must_use]
+pub fn host_name() -> String {
+    std::env::var("COMPUTERNAME").unwrap_or_default()
+}

@@ -1,0 +1,158 @@
+//! Finds and starts programs on Windows, which has no `exec` and cannot start a file under another name.
+//! Spec: §11 "Workers", §8.10
+
+use std::ffi::{OsStr, OsString};
+use std::io;
+use std::os::windows::io::AsHandle as _;
+use std::os::windows::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use messaging_win32::process::Job;
+
+use crate::os::npm_shim;
+
+/// Enough to find programs and the user's files, and for Windows' own libraries to load; no token that another program left.
+pub(crate) const VARIABLES: &[&str] = &[
+    "PATH",
+    "PATHEXT",
+    "SystemRoot",
+    "SystemDrive",
+    "windir",
+    "ComSpec",
+    "USERPROFILE",
+    "USERNAME",
+    "APPDATA",
+    "LOCALAPPDATA",
+    "ProgramData",
+    "ProgramFiles",
+    "TEMP",
+    "TMP",
+];
+pub(crate) const USUAL_PATH: &str = r"C:\Windows\System32";
+/// The first of two arguments that replace the program's name.
+const NAMED: &str = "--program-name";
+/// The extensions of the files that can be started, by priority.
+const EXTENSIONS: [&str; 4] = ["exe", "com", "cmd", "bat"];
+const CREATE_NEW_PROCESS_GROUP: u32 = 0x200;
+const CREATE_BREAKAWAY_FROM_JOB: u32 = 0x0100_0000;
+/// A hidden console, which its children share. With none, each child would open a window.
+const CREATE_NO_WINDOW: u32 = 0x0800_0000;
+
+/// Runs a program's `main` with the name that [`named`] gave it, and with the 8 MiB of stack that it has on Unix.
+pub fn run(
+    mut args: Vec<OsString>,
+    main: impl FnOnce(Vec<OsString>) -> ExitCode + Send,
+) -> ExitCode {
+    if args.len() > 2 && args[1] == NAMED {
+        args.drain(..2);
+    }
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().name("main".to_owned()).stack_size(8 << 20);
+        let ended = thread.spawn_scoped(scope, || main(args)).ok().and_then(|it| it.join().ok());
+        ended.unwrap_or(ExitCode::FAILURE)
+    })
+}
+
+/// Returns a command that runs our multi-call executable under another name.
+#[must_use]
+pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(executable);
+    command.arg(NAMED).arg(name);
+    command
+}
+
+/// Returns a command that runs this program's file again.
+///
+/// Errors: the system does not tell which program this is.
+pub fn this_program() -> io::Result<Command> {
+    std::env::current_exe().map(Command::new)
+}
+
+/// Returns a command that runs a command line in the system's shell.
+#[must_use]
+pub fn shell(line: &OsStr) -> Command {
+    let mut command = Command::new("cmd.exe");
+    command
+        .args(["/d", "/s", "/c"])
+        .raw_arg(["\"".as_ref(), line, "\"".as_ref()].join(OsStr::new("")));
+    command
+}
+
+/// Returns a command for a program that a person has named, as a shell would find it. npm's batch files are bypassed.
+#[must_use]
+pub fn command(program: &OsStr) -> Command {
+    let Some(file) = crate::program::find(program, Path::new(".")) else {
+        return Command::new(program);
+    };
+    let is_batch = file.extension().is_some_and(|it| it.eq_ignore_ascii_case("cmd"));
+    let shim = is_batch.then(|| std::fs::read_to_string(&file).ok()).flatten().unwrap_or_default();
+    match npm_shim::target(&shim) {
+        Some((script, true)) => {
+            let beside = Some(file.with_file_name("node.exe")).filter(|node| node.is_file());
+            let mut node = Command::new(beside.unwrap_or_else(|| "node".into()));
+            node.arg(file.with_file_name(script));
+            node
+        }
+        Some((target, false)) => Command::new(file.with_file_name(target)),
+        None => Command::new(file),
+    }
+}
+
+/// Returns the files that a program's path may stand for.
+pub(crate) fn files_of(path: PathBuf) -> Vec<PathBuf> {
+    if has_extension(&path) {
+        vec![path]
+    } else {
+        EXTENSIONS.map(|it| [path.as_os_str(), it.as_ref()].join(".".as_ref()).into()).into()
+    }
+}
+
+fn has_extension(path: &Path) -> bool {
+    path.extension().is_some_and(|found| EXTENSIONS.iter().any(|it| found.eq_ignore_ascii_case(it)))
+}
+
+/// Whether a file can be run.
+#[must_use]
+pub fn is_executable(path: &Path) -> bool {
+    has_extension(path) && path.is_file()
+}
+
+/// Takes a command that is to outlive this process out of this console, and out of this job if that is allowed.
+pub fn in_background(command: &mut Command) -> &mut Command {
+    withhold_open_files();
+    let breakaway = if Job::allows_breakaway() { CREATE_BREAKAWAY_FROM_JOB } else { 0 };
+    command.creation_flags(CREATE_NEW_PROCESS_GROUP | CREATE_NO_WINDOW | breakaway)
+}
+
+/// Prepares a command that will call [`detach`]. Here only the parent can do that work.
+pub fn will_detach(command: &mut Command) -> &mut Command {
+    in_background(command)
+}
+
+/// Does nothing: see [`will_detach`].
+pub const fn detach() -> io::Result<()> {
+    Ok(())
+}
+
+/// Keeps children from inheriting this process's standard streams beside their own. Whoever reads those would wait for the child.
+pub fn withhold_open_files() {
+    for handle in [io::stdin().as_handle(), io::stdout().as_handle(), io::stderr().as_handle()] {
+        // A stream may be missing.
+        let _ = messaging_win32::file::withhold(handle);
+    }
+}
+
+/// Runs a command in this process's stead: calls `started`, waits, and exits with its status. Returns only if it cannot start.
+pub fn become_command(command: &mut Command, started: impl FnOnce()) -> io::Error {
+    withhold_open_files();
+    match command.spawn().inspect(|_| started()).and_then(|mut child| child.wait()) {
+        Ok(status) => std::process::exit(status.code().unwrap_or(1)),
+        Err(error) => error,
+    }
+}
+
+/// Returns standard input as a file of its own, which children do not inherit.
+pub fn input_file() -> io::Result<std::fs::File> {
+    io::stdin().as_handle().try_clone_to_owned().map(Into::into)
+}

@@ -1,0 +1,35 @@
+//! The console events that stand for signals.
+//! Spec: §8.1 "Windows"
+
+use std::io;
+
+use tokio::signal::windows::{CtrlBreak, CtrlC, CtrlClose, ctrl_break, ctrl_c, ctrl_close};
+
+/// Ctrl+C, Ctrl+Break and the closing of the console; or nothing.
+#[derive(Debug)]
+pub(crate) struct Signals(Option<(CtrlC, CtrlBreak, CtrlClose)>);
+
+impl Signals {
+    pub(crate) fn stop() -> io::Result<Self> {
+        Ok(Self(Some((ctrl_c()?, ctrl_break()?, ctrl_close()?))))
+    }
+
+    pub(crate) fn endings() -> Self {
+        Self::stop().unwrap_or(Self(None))
+    }
+
+    pub(crate) const fn hangup() -> io::Result<Self> {
+        Ok(Self(None))
+    }
+
+    pub(crate) async fn next(&mut self) {
+        let Some((interrupt, quit, close)) = &mut self.0 else {
+            return std::future::pending().await;
+        };
+        tokio::select! {
+            _ = interrupt.recv() => {}
+            _ = quit.recv() => {}
+            _ = close.recv() => {}
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The console.
+//! Spec: §11
+
+use std::io::{Seek as _, stdin, stdout};
+use std::os::windows::io::AsHandle;
+
+use winapi_util::console::{mode, screen_buffer_info, set_mode};
+
+/// The file from which the console is read.
+pub const KEYBOARD: &str = "CONIN$";
+const ENABLE_ECHO_INPUT: u32 = 0x4;
+const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
+
+/// Returns the columns and rows of a console's window; `None` for a pipe.
+pub fn size(stream: &impl AsHandle) -> Option<(usize, usize)> {
+    let stream = std::fs::File::from(stream.as_handle().try_clone_to_owned().ok()?);
+    let window = screen_buffer_info(stream).ok()?.window_rect();
+    let span = |first: i16, last: i16| usize::try_from(last - first + 1).ok();
+    span(window.left, window.right).zip(span(window.top, window.bottom))
+}
+
+/// Makes the console on standard output read escape sequences. Returns whether it does.
+#[must_use]
+pub fn enable_escapes() -> bool {
+    // Without a mode it is no console, but a terminal such as mintty.
+    mode(stdout())
+        .map_or(true, |now| set_mode(stdout(), now | ENABLE_VIRTUAL_TERMINAL_PROCESSING).is_ok())
+}
+
+/// Whether bytes wait on standard input. Never blocks.
+#[must_use]
+pub fn has_input() -> bool {
+    let in_file = || {
+        let mut file = super::program::input_file()?;
+        Ok::<_, std::io::Error>(file.metadata()?.len() > file.stream_position()?)
+    };
+    let in_pipe = messaging_win32::file::pipe_bytes(stdin().as_handle()).map(|bytes| bytes > 0);
+    in_pipe.or_else(|_| in_file()).unwrap_or(false)
+}
+
+/// Turns the console's echo off until it is dropped.
+#[derive(Debug)]
+pub struct Quiet(u32);
+
+impl Quiet {
+    /// Begins. `None` if standard input is no console.
+    #[must_use]
+    pub fn begin() -> Option<Self> {
+        let before = mode(stdin()).ok()?;
+        set_mode(stdin(), before & !ENABLE_ECHO_INPUT).ok().map(|()| Self(before))
+    }
+}
+
+impl Drop for Quiet {
+    fn drop(&mut self) {
+        let _ = set_mode(stdin(), self.0);
+    }
+}

@@ -1,0 +1,38 @@
+//! Finds programs, and starts them under a name, in a shell or in the background.
+//! Spec: §11 "Workers", §8.10
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use crate::os::program::files_of;
+pub use crate::os::program::{
+    become_command, command, detach, in_background, input_file, is_executable, named, run, shell,
+    this_program, will_detach, withhold_open_files,
+};
+
+/// Looks a program up in the absolute folders of a `PATH` value.
+#[must_use]
+pub fn on_path(path: &OsStr, name: &str) -> Option<PathBuf> {
+    let folders = std::env::split_paths(path).filter(|folder| folder.is_absolute());
+    folders.flat_map(|folder| files_of(folder.join(name))).find(|file| file.is_file())
+}
+
+/// Finds the file that would run in `folder`: by its path, or by its name on this process's `PATH`.
+#[must_use]
+pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
+    let folders = match Path::new(program).components().count() {
+        2.. => vec![folder.to_owned()],
+        _ => std::env::split_paths(&path).map(|listed| folder.join(listed)).collect(),
+    };
+    folders
+        .into_iter()
+        .flat_map(|folder| files_of(folder.join(program)))
+        .find(|file| is_executable(file))
+}
+
+/// Returns the file name of a native program: `name`, with `.exe` on Windows.
+#[must_use]
+pub fn file_name(name: &str) -> String {
+    format!("{name}{}", std::env::consts::EXE_SUFFIX)
+}

@@ -1,0 +1,250 @@
+//! Reads, replaces and erases the home's files, without following a link.
+//!
+//! Spec: §8.1, §3
+
+use std::fs::File;
+use std::io::{self, ErrorKind, Read, Write};
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::access::{self, Status, stat};
+use messaging_runtime::files;
+
+/// Makes an empty file 0600, and leaves one that exists alone: it is not even opened, because
+/// closing it would drop the locks this process holds on it through SQLite.
+pub(crate) fn make_private_file(path: &Path) -> io::Result<()> {
+    match files::create_new(path) {
+        Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+        _ => Ok(()),
+    }
+}
+
+/// Reads a regular file of at most `max` bytes without following a symbolic link, and says who
+/// owns it. `None` when there is none. A longer file gives `max + 1` bytes: the caller refuses it.
+///
+/// Errors: `InvalidInput` when it is not a regular file (a link, a pipe, a folder).
+pub(crate) fn read_private(path: &Path, max: usize) -> io::Result<Option<(Vec<u8>, Status)>> {
+    let file = match files::open_unfollowed(File::options().read(true), path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        opened => opened?,
+    };
+    let owner = access::of_file(&file)?;
+    if !owner.is_regular() {
+        return Err(ErrorKind::InvalidInput.into());
+    }
+    let mut bytes = Vec::new();
+    file.take(u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1)).read_to_end(&mut bytes)?;
+    Ok(Some((bytes, owner)))
+}
+
+/// Replaces a file in one step: a 0600 neighbour is written and synced, renamed over it, and the
+/// folder synced. A crash leaves the old content or the new, never a part.
+pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
+    let staged = staging_name(path)?;
+    // A staging file of a crashed write is ours to replace: the folder is private and locked.
+    match std::fs::remove_file(&staged) {
+        Ok(()) => {}
+        Err(error) if error.kind() == ErrorKind::NotFound => {}
+        Err(error) => return Err(error),
+    }
+    let written = write_new(&staged, bytes).and_then(|()| files::rename(&staged, path));
+    if let Err(error) = written {
+        // Best effort: the error that matters is the first one.
+        let _ = std::fs::remove_file(&staged);
+        return Err(error);
+    }
+    files::sync(folder)
+}
+
+/// [`write_private`] for a file of keys: once the new content stands, the bytes of the old file are overwritten too, so that
+/// a key that is in it no more is nowhere. A staging file that a crash left is overwritten as well. Windows only deletes the
+/// old file.
+pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    erase_staged(path)?;
+    let old = if files::REPLACES_OPEN_FILES { open_own(path)? } else { None };
+    write_private(path, bytes)?;
+    match old {
+        // What cannot be overwritten is told, although the new content stands.
+        Some(mut old) => overwrite(&mut old),
+        None => Ok(()),
+    }
+}
+
+/// Overwrites a file and removes it, durably. One that is not there is erased. What is not a plain file is only removed.
+///
+/// The file first takes its staging name, so a crash never leaves zeros under the name that is read at the next start.
+pub(crate) fn erase_private(path: &Path) -> io::Result<()> {
+    let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
+    erase_staged(path)?;
+    if stat(path)?.is_none() {
+        return Ok(());
+    }
+    files::rename(path, staging_name(path)?)?;
+    files::sync(folder)?;
+    erase_staged(path)
+}
+
+/// Erases the neighbour that an interrupted write or erasure of `path` left.
+pub(crate) fn erase_staged(path: &Path) -> io::Result<()> {
+    let folder = path.parent().ok_or(ErrorKind::InvalidInput)?;
+    let staged = staging_name(path)?;
+    if stat(&staged)?.is_none() {
+        return Ok(());
+    }
+    if let Some(mut file) = open_own(&staged)? {
+        overwrite(&mut file)?;
+    }
+    std::fs::remove_file(staged)?;
+    files::sync(folder)
+}
+
+/// The plain file at `path`, to be overwritten, when it is one.
+fn open_own(path: &Path) -> io::Result<Option<File>> {
+    match files::open_unfollowed(File::options().write(true), path) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidInput) => {
+            Ok(None)
+        }
+        opened => opened.and_then(|file| Ok(file.metadata()?.is_file().then_some(file))),
+    }
+}
+
+fn overwrite(file: &mut File) -> io::Result<()> {
+    let mut left = file.metadata()?.len();
+    let zeros = [0; 4_096];
+    while left > 0 {
+        let part = left.min(zeros.len() as u64);
+        let part = usize::try_from(part).unwrap_or(zeros.len());
+        file.write_all(zeros.get(..part).unwrap_or(&zeros))?;
+        left -= part as u64;
+    }
+    file.sync_all()
+}
+
+/// The name of a write's neighbour until it is renamed.
+fn staging_name(path: &Path) -> io::Result<PathBuf> {
+    let mut name = path.file_name().ok_or(ErrorKind::InvalidInput)?.to_os_string();
+    name.push(".new");
+    Ok(path.with_file_name(name))
+}
+
+/// Writes a file that must not exist: 0600, synced.
+pub(crate) fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = files::create_new(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
+
+    fn mode_of(path: &Path) -> u32 {
+        stat(path).unwrap().unwrap().mode
+    }
+
+    #[test]
+    fn a_private_write_is_0600_and_replaces_in_one_step() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("config.json");
+        write_private(&path, b"one").unwrap();
+        assert_eq!(mode_of(&path), 0o600);
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o644)).unwrap();
+        write_private(&path, b"two").unwrap();
+        assert_eq!(mode_of(&path), 0o600);
+        assert_eq!(std::fs::read(&path).unwrap(), b"two");
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "no staging file is left");
+    }
+
+    #[test]
+    fn the_bytes_of_a_replaced_or_erased_secret_are_gone() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("identity.json");
+        write_secret(&path, &[b'o'; 5_000]).unwrap();
+        // Whoever still has the old file open reads what its blocks hold now.
+        let mut old = File::open(&path).unwrap();
+        write_secret(&path, b"new").unwrap();
+        assert_eq!(std::fs::read(&path).unwrap(), b"new");
+        let mut held = Vec::new();
+        old.read_to_end(&mut held).unwrap();
+        assert_eq!(held, [0; 5_000]);
+        let mut last = File::open(&path).unwrap();
+        erase_private(&path).unwrap();
+        erase_private(&path).unwrap();
+        held.clear();
+        last.read_to_end(&mut held).unwrap();
+        assert_eq!(held, [0; 3]);
+        assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_secrets_name_never_holds_overwritten_bytes() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("pairing.json");
+        std::thread::scope(|scope| {
+            let changes = scope.spawn(|| {
+                for _ in 0..20 {
+                    write_secret(&path, b"one").unwrap();
+                    write_secret(&path, b"two").unwrap();
+                    erase_private(&path).unwrap();
+                }
+            });
+            // Each look sees what a daemon would find after a crash at that moment.
+            while !changes.is_finished() {
+                let Ok(mut file) = File::open(&path) else { continue };
+                let mut held = Vec::new();
+                file.read_to_end(&mut held).unwrap();
+                let is_named = std::fs::metadata(&path)
+                    .is_ok_and(|now| now.ino() == file.metadata().unwrap().ino());
+                assert!(!is_named || !held.contains(&0));
+            }
+        });
+    }
+
+    #[test]
+    fn a_link_is_removed_and_what_it_names_is_left_alone() {
+        let folder = tempfile::tempdir().unwrap();
+        let real = folder.path().join("real");
+        std::fs::write(&real, b"x").unwrap();
+        let link = folder.path().join("identity.json.new");
+        symlink(&real, &link).unwrap();
+        write_secret(&folder.path().join("identity.json"), b"keys").unwrap();
+        assert!(stat(&link).unwrap().is_none());
+        assert_eq!(std::fs::read(&real).unwrap(), b"x");
+    }
+
+    #[test]
+    fn a_left_over_staging_file_does_not_stop_a_write() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("config.json");
+        symlink("/dev/null", folder.path().join("config.json.new")).unwrap();
+        write_private(&path, b"one").unwrap();
+        assert_eq!(std::fs::read(&path).unwrap(), b"one");
+    }
+
+    #[test]
+    fn reading_follows_no_link_and_waits_for_no_pipe() {
+        let folder = tempfile::tempdir().unwrap();
+        let real = folder.path().join("real");
+        std::fs::write(&real, b"x").unwrap();
+        let link = folder.path().join("link");
+        symlink(&real, &link).unwrap();
+        let pipe = folder.path().join("pipe");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        for path in [&link, &pipe, &folder.path().to_path_buf()] {
+            assert_eq!(read_private(path, 10).unwrap_err().kind(), ErrorKind::InvalidInput);
+        }
+        assert!(read_private(&folder.path().join("none"), 10).unwrap().is_none());
+        assert_eq!(read_private(&real, 10).unwrap().unwrap().0, b"x");
+    }
+
+    #[test]
+    fn a_file_over_the_limit_reads_as_one_byte_too_many() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("big");
+        std::fs::write(&path, vec![b'x'; 100]).unwrap();
+        assert_eq!(read_private(&path, 100).unwrap().unwrap().0.len(), 100);
+        assert_eq!(read_private(&path, 10).unwrap().unwrap().0.len(), 11);
+    }
+}

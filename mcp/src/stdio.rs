@@ -1,0 +1,27 @@
+//! The streams to the host, and whether a successor can take them over in this process. On Windows none can.
+//! Spec: §11
+
+#[cfg(unix)]
+mod unix;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+#[cfg(unix)]
+pub(crate) use unix::{exec_with, input, output};
+#[cfg(windows)]
+pub(crate) use windows::{exec_with, input, output};
+
+pub(crate) type Reader = Box<dyn AsyncRead + Send + Unpin>;
+pub(crate) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
+
+#[cfg(windows)]
+mod windows {
+    pub(crate) fn input() -> (super::Reader, bool) {
+        (Box::new(tokio::io::stdin()), false)
+    }
+
+    pub(crate) fn output() -> super::Writer {
+        Box::new(tokio::io::stdout())
+    }
+
+    pub(crate) const fn exec_with(_: &mut std::process::Command, _: &str, _: &std::fs::File) {}
+}

@@ -1,0 +1,78 @@
+//! Standard streams that can be read without a thread, and `exec`.
+//! Spec: §11
+
+use std::fs::File;
+use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+use std::os::unix::net::UnixStream as StdStream;
+use std::process::Command;
+
+use rustix::fs::OFlags;
+use rustix::io::{FdFlags, fcntl_setfd};
+use tokio::net::UnixStream;
+use tokio::net::unix::pipe;
+
+use super::{Reader, Writer};
+
+/// Standard input; and whether a read of it can be called off without losing what it read.
+pub(crate) fn input() -> (Reader, bool) {
+    let stdin = std::io::stdin();
+    let file = stdin.as_fd().try_clone_to_owned().map(File::from);
+    let kind =
+        file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
+    if kind.is_some_and(|kind| kind.is_fifo()) {
+        // Without `/proc` the inherited descriptor becomes non-blocking, as a socket does. A blocking read could not be
+        // cancelled, and the server could not replace itself.
+        let file = reopened(0, false).or(file.ok());
+        if let Some(reader) = file.and_then(|file| pipe::Receiver::from_file(file).ok()) {
+            return (Box::new(reader), true);
+        }
+    } else if kind.is_some_and(|kind| kind.is_socket())
+        && let Some(socket) = file.ok().and_then(socket)
+    {
+        return (Box::new(socket), true);
+    }
+    (Box::new(tokio::io::stdin()), false)
+}
+
+/// Standard output.
+pub(crate) fn output() -> Writer {
+    let stdout = std::io::stdout();
+    let file = stdout.as_fd().try_clone_to_owned().map(File::from);
+    let kind =
+        file.as_ref().ok().and_then(|file| file.metadata().ok()).map(|found| found.file_type());
+    if kind.is_some_and(|kind| kind.is_fifo())
+        && let Some(writer) = reopened(1, true).and_then(|file| pipe::Sender::from_file(file).ok())
+    {
+        return Box::new(writer);
+    }
+    if kind.is_some_and(|kind| kind.is_socket())
+        && let Some(socket) = file.ok().and_then(socket)
+    {
+        return Box::new(socket);
+    }
+    Box::new(tokio::io::stdout())
+}
+
+/// Opens a pipe again, so that its non-blocking flag is not shared. `/dev/fd` on macOS would share the flag.
+fn reopened(number: u8, write: bool) -> Option<File> {
+    let mut options = std::fs::OpenOptions::new();
+    options.read(!write).write(write);
+    options.custom_flags(i32::try_from(OFlags::NONBLOCK.bits()).ok()?);
+    options.open(format!("/proc/self/fd/{number}")).ok()
+}
+
+fn socket(file: File) -> Option<UnixStream> {
+    let socket = StdStream::from(std::os::fd::OwnedFd::from(file));
+    socket.set_nonblocking(true).ok()?;
+    UnixStream::from_std(socket).ok()
+}
+
+/// Becomes a command that finds `file` under the descriptor that `variable` names. Returns only when that fails.
+pub(crate) fn exec_with(command: &mut Command, variable: &str, file: &File) {
+    if fcntl_setfd(file, FdFlags::empty()).is_ok() {
+        let _ = messaging_runtime::group::replace_with(
+            command.env(variable, file.as_raw_fd().to_string()),
+        );
+    }
+}

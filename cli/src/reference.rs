@@ -77,6 +77,7 @@ pub(crate) fn each(command: &Command, visit: &mut impl FnMut(&str, &Command)) {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use crate::args::Cli;
@@ -103,7 +104,6 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
 ";
 
     /// The reference page: the help of every command.
-    #[cfg(unix)]
     fn page() -> String {
         let mut page = String::from(
             "# The command line\n\nThe help of every command, as `messaging <command> --help` prints it, with the global \
@@ -134,7 +134,6 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
     }
 
     #[test]
-    #[cfg(unix)]
     fn the_reference_page_is_what_help_prints() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/cli.md");
         if std::env::var_os("UPDATE_DOCS").is_some() {

@@ -196,19 +196,17 @@ const CHUNK: usize = 256 * 1_024;
 const PATIENCE: std::time::Duration = std::time::Duration::from_secs(1_800);
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
-    #[cfg(unix)]
     use std::os::unix::fs::PermissionsExt as _;
 
-    #[cfg(unix)]
     fn listed(name: &str, bytes: &[u8]) -> SnapshotFile {
         let sha256 = Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect();
         SnapshotFile { name: name.to_owned(), bytes: bytes.len() as u64, sha256 }
     }
 
     #[test]
-    #[cfg(unix)]
     fn a_copy_has_its_name_once_it_is_whole_and_a_broken_one_leaves_nothing() {
         let folder = tempfile::tempdir().unwrap();
         let (from, to) = (folder.path().join("held"), folder.path().join("backup/monday"));

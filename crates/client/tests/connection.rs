@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use messaging_client::testing::{FakeDaemon, Step, private_home};
+use messaging_client::testing::{FakeDaemon, Step};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_ipc::call;
@@ -112,8 +112,9 @@ async fn another_first_line_is_a_mismatch() {
 }
 
 #[tokio::test]
+#[cfg(unix)]
 async fn a_connection_closed_before_the_hello_is_no_daemon() {
-    let home = private_home();
+    let home = messaging_client::testing::private_home();
     let listener =
         std::os::unix::net::UnixListener::bind(home.path().join("run/admin.sock")).unwrap();
     let closing = std::thread::spawn(move || drop(listener.accept()));
@@ -199,9 +200,10 @@ async fn an_answer_of_another_shape_is_unreadable() {
 }
 
 #[tokio::test]
+#[cfg(unix)]
 async fn a_daemon_that_takes_nothing_more_ends_every_call_at_once() {
     use std::io::Write as _;
-    let home = private_home();
+    let home = messaging_client::testing::private_home();
     let listener =
         std::os::unix::net::UnixListener::bind(home.path().join("run/admin.sock")).unwrap();
     // It says hello, closes its ear and keeps its mouth open.

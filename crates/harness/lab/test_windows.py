@@ -189,6 +189,7 @@ def test_the_daemon_keeps_its_home_through_a_kill_a_backup_and_a_logon(lab, win)
     assert win.cli("daemon", "uninstall")["removed"]
     win.cli("daemon", "stop")
     assert not list(win.profile.glob(".messaging/run/*.pipe"))
+    assert win.cli("config", "set", "workers.max", "5")["changed"]
     for setting in (("ipc.agentGroup", "5"), ("notify.desktop", "true")):
         assert "not supported on Windows" in win.run("config", "set", *setting).stderr
 

@@ -30,7 +30,15 @@ const SETTINGS: [(&str, &str, &str); 33] = [
     ("judge.mode", r#""shadow""#, "shadow or enforce"),
     ("judge.fail", r#""open""#, "open or closed"),
     ("judge.timeoutSeconds", "12", "a number of seconds from 1 to 300"),
-    ("notify.desktop", "false", SWITCH),
+    (
+        "notify.desktop",
+        "false",
+        if cfg!(windows) {
+            "false: it is not supported on Windows, so use notify.command"
+        } else {
+            SWITCH
+        },
+    ),
     (
         "notify.command",
         "null",
@@ -48,7 +56,15 @@ const SETTINGS: [(&str, &str, &str); 33] = [
     ("identity.prompt", "false", SWITCH),
     ("identity.keychain", "null", "the absolute path of a keychain file"),
     ("identity.rotateEncDays", "7", "a number of days from 2 to 90, or 0 for never"),
-    ("ipc.agentGroup", "null", "a numeric group id"),
+    (
+        "ipc.agentGroup",
+        "null",
+        if cfg!(windows) {
+            "null: groups are not supported on Windows"
+        } else {
+            "a numeric group id"
+        },
+    ),
     ("log.level", r#""info""#, "error, warn, info or debug"),
 ];
 const SWITCH: &str = "true or false";

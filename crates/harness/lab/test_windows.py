@@ -13,6 +13,7 @@ import tempfile
 import pytest
 
 from lab import BIN, Person, Window, free_port, listens, until
+from test_tau import join, state
 
 PROGRAMS = pathlib.Path(os.environ["MESSAGING_WINDOWS_BIN"])
 # Below a harness of its own, or all that the test runs would be in the agent's shell.
@@ -261,6 +262,18 @@ def test_a_worker_hands_back_its_result_and_its_job_ends_with_it(lab, win):
         assert until(lambda: win.runs("\x00999\0"))
         end()
         assert until(lambda: not win.runs("999"))
+
+
+def test_the_daemon_runs_the_tau_hub_and_a_configured_command(lab, win):
+    win.cli("config", "set", "notify.command", json.dumps([r"C:\windows\system32\cmd.exe", "/c", r"echo>C:\work\told"]))
+    win.join()
+    alice, _ = join(lab, lab.alice), join(lab, win)
+    win.cli("tau", "add", alice)
+    assert until(lambda: state(lab.alice) == ["pending_in"])
+    lab.alice.cli("send", "win", "hello")
+    assert until((win.work / "told").exists)
+    win.cli("daemon", "stop")
+    assert until(lambda: not win.runs("--program-name"))
 
 
 def test_linux_daemons_use_a_windows_relay(lab, win):

@@ -23,7 +23,11 @@ pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
     let folders = match Path::new(program).components().count() {
         2.. => vec![folder.to_owned()],
-        _ => std::env::split_paths(&path).map(|listed| folder.join(listed)).collect(),
+        // An empty entry is the working folder on Unix, and only a stray semicolon on Windows.
+        _ => std::env::split_paths(&path)
+            .filter(|listed| cfg!(unix) || !listed.as_os_str().is_empty())
+            .map(|listed| folder.join(listed))
+            .collect(),
     };
     folders
         .into_iter()

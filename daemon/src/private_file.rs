@@ -162,7 +162,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("identity.json");
         write_secret(&path, &[b'o'; 5_000]).unwrap();
-        // Whoever still has the old file open reads what its blocks hold now.
+        // A handle of the old file reads what its blocks hold now.
         let mut old = File::open(&path).unwrap();
         write_secret(&path, b"new").unwrap();
         assert_eq!(std::fs::read(&path).unwrap(), b"new");

@@ -163,6 +163,7 @@ def test_the_daemon_keeps_its_home_through_a_kill_a_backup_and_a_logon(lab, win)
     lifted = win.env.pop("WINE_IGNORE_ACCESS_LISTS")
     refused = win.run(program="messagingd")
     assert refused.returncode == 77 and "does not keep access lists" in refused.stderr, refused
+    assert "no private access list" in win.run("doctor").stdout
     win.env["WINE_IGNORE_ACCESS_LISTS"] = lifted
 
     win.cli("init")

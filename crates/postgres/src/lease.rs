@@ -1,6 +1,6 @@
 //! Takes a shard's lease, and creates its tables.
 //!
-//! The server frees the lock when its session ends. A holder that is frozen or cut off keeps its session, so whoever wants the
+//! The server frees the lock when its session ends. A holder that is frozen or cut off keeps its session, so a relay that wants the
 //! lease ends a session that has been silent for too long. Only the server's clock is used.
 
 use std::time::Duration;

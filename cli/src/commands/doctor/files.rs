@@ -61,8 +61,12 @@ fn private(id: &'static str, path: &Path, found: Status) -> Check {
     } else if found.writable_by_others() {
         let next = format!("run {}.", closing_command("go-w", path));
         Check::fail(id, "writable by other users", next).coded("not_private")
+    } else if !access::is_protected(path) {
+        let next =
+            "run `messaging daemon start`, which sets one; the home must be on an NTFS disk.";
+        Check::warn(id, "has no private access list", next).coded("not_private")
     } else if !HAS_MODES {
-        Check::ok(id, "only you can write to it")
+        Check::ok(id, "private")
     } else {
         Check::ok(id, format!("owned by you, mode {:o}", found.mode))
     }

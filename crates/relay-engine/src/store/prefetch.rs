@@ -10,7 +10,7 @@ use messaging_store::{StoreError, View};
 use super::Id;
 use super::queue::Pos;
 
-/// Facts about rows. Whoever changes a row removes its fact; without one, the row is read or written as usual.
+/// Facts about rows. Code that changes a row removes its fact; without one, the row is read or written as usual.
 #[derive(Debug, Default)]
 pub(crate) struct Prefetched {
     /// Ids that `seen` has from no sender.

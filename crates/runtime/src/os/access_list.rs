@@ -23,7 +23,7 @@ pub(super) type Entry<'a> = (u8, u8, Option<(u32, &'a str)>);
 pub(super) enum Privacy {
     /// Somebody else may write.
     Open,
-    /// Nobody else may write, but the owner, whoever that is, may change the list.
+    /// Nobody else may write, but the owner may change the list, and may be another user.
     Loose,
     /// Private as §8.1 says, but somebody else may read it, or inherits a right below it.
     Readable,

@@ -11,7 +11,7 @@ fn id(pid: u32) -> Option<Pid> {
     Pid::from_raw(i32::try_from(pid).ok()?)
 }
 
-/// Whether a process has this id, whoever's it is.
+/// Whether a process of any user has this id.
 #[must_use]
 pub fn exists(pid: u32) -> bool {
     id(pid).is_some_and(|pid| test_kill_process(pid) != Err(Errno::SRCH))

@@ -7,7 +7,7 @@ use messaging_win32::process::Process;
 
 use crate::table::{System, Table as _};
 
-/// Whether a process has this id, whoever's it is.
+/// Whether a process of any user has this id.
 #[must_use]
 pub fn exists(pid: u32) -> bool {
     match Process::open(pid) {

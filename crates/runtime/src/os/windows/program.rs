@@ -135,7 +135,7 @@ pub const fn detach() -> io::Result<()> {
     Ok(())
 }
 
-/// Keeps children from inheriting this process's standard streams beside their own. Whoever reads those would wait for the child.
+/// Keeps children from inheriting this process's standard streams beside their own. A reader of those would wait for the child.
 pub fn withhold_open_files() {
     for handle in [io::stdin().as_handle(), io::stdout().as_handle(), io::stderr().as_handle()] {
         // A stream may be missing.

@@ -63,8 +63,7 @@ def test_nothing_acknowledged_is_lost_when_relays_or_the_primary_fail_under_load
     fail("promotion", promote, [active, waiting])
     assert until(lambda: int(standby.sql("SELECT count(*) FROM messaging_default.seen")) > seen[0] + 16, 60)
     load.stdin.close()
-    standby.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'relay'")
-    said = load.stdout.read().replace("connected\n", "")
+    said = load.stdout.read()
     print(said, "slowest takeover in seconds:", took)
     assert load.wait() == 0 and " 0 violations" in said
 

@@ -75,11 +75,13 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
             report.violations
         }
         "follow" => {
-            let input = std::thread::spawn(|| std::io::read_to_string(std::io::stdin()));
-            let report =
-                kills::follow(url, seed, || input.is_finished(), |line| println!("{line}"))?;
-            println!("{report}");
-            report.violations
+            let kills::Report { acked, again, violations, .. } =
+                kills::follow(url, seed, || drop(std::io::read_to_string(std::io::stdin())))?;
+            println!(
+                "{acked} acknowledged, {again} delivered again; {} violations",
+                violations.len()
+            );
+            violations
         }
         "herd" => {
             let clients = usize::try_from(number("--clients"))?;

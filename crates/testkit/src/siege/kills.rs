@@ -12,11 +12,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::SinkExt as _;
+use futures_util::future::{join, join_all};
 use messaging_core::ids::{Hash, Ulid};
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
 use messaging_wire::{RelayFrame, text};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::{runtime, seconds};
@@ -72,8 +73,13 @@ impl fmt::Display for Report {
 const START: Duration = Duration::from_secs(2);
 /// Envelopes of one sender under way.
 const WINDOW: usize = 8;
-/// What one sender sends in one round: below its budget of a minute.
-const A_ROUND: usize = 450;
+/// What one sender sends at full speed on one connection, and the pause before each further envelope. Both stay below its budget.
+const BURST: usize = 450;
+const PACE: Duration = Duration::from_millis(200);
+/// The pause before a machine dials again.
+const REDIAL: Duration = Duration::from_millis(50);
+/// How long the last envelopes may take. What has not come by then is missing.
+const REST: Duration = Duration::from_secs(60);
 /// After so many deliveries the taker asks for a proof that its acks are on disk.
 const PROOF: usize = 8;
 
@@ -113,39 +119,60 @@ pub fn run(plan: &Plan, mut tell: impl FnMut(&str)) -> Result<Report, Problem> {
     Ok(report)
 }
 
-/// Writes through the relay at `url`, which somebody else disturbs, until `is_over`. `tell` is told of each new connection.
+/// Writes through the relay at `url`, which somebody else disturbs, until `wait` returns.
 ///
-/// Errors: the team cannot be created. What did not hold is in the report.
+/// Each machine redials by itself, as a daemon does: a load balancer may send one of them to a relay that has lost its lease.
+///
+/// Errors: the team cannot be created, or the relay stays away in the end. What did not hold is in the report.
 pub fn follow(
     url: &str,
     seed: u64,
-    is_over: impl Fn() -> bool,
-    mut tell: impl FnMut(&str),
+    wait: impl FnOnce() + Send + 'static,
 ) -> Result<Report, Problem> {
-    let (began, runtime, mut inbox, mut report) =
-        (Instant::now(), runtime()?, Inbox::default(), Report::default());
-    let (team, taker, mut writers) = runtime.block_on(gather(url, seed))?;
-    loop {
-        crate::programs::until("a relay", Duration::from_secs(90), || {
-            Ok(runtime.block_on(async {
-                timeout(START, login(url, &team, &taker)).await.ok()?.ok().map(drop)
-            }))
-        })?;
-        let is_last = is_over();
-        tell("connected");
-        (writers, inbox) = runtime.block_on(sit(
-            url.to_owned(),
-            team,
-            Arc::clone(&taker),
-            writers,
-            inbox,
-            is_last,
-        ));
-        if is_last {
-            break;
+    let (ended, end) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || {
+        wait();
+        ended.send(())
+    });
+    runtime()?.block_on(follow_until(url, seed, end))
+}
+
+async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, Problem> {
+    let (began, mut inbox, mut report) = (Instant::now(), Inbox::default(), Report::default());
+    let (team, taker, mut writers) = gather(url, seed).await?;
+    let writing = join_all(writers.iter_mut().map(async |writer| {
+        loop {
+            let _ = writer.write(url, false).await;
+            sleep(REDIAL).await;
         }
-        report.kills += 1;
+    }));
+    let taking = async {
+        loop {
+            let _ = inbox.take(url, &team, &taker, None).await;
+            sleep(REDIAL).await;
+        }
+    };
+    tokio::select! {
+        _ = end => {}
+        _ = join(writing, taking) => {}
     }
+    for writer in &mut writers {
+        let rest = async {
+            while !writer.waiting.is_empty() {
+                let _ = writer.write(url, true).await;
+                sleep(REDIAL).await;
+            }
+        };
+        timeout(REST, rest).await.map_err(|_| "the relay does not take the last envelopes")?;
+    }
+    let acked = acked_by(&writers);
+    let rest = async {
+        while !acked.is_subset(&inbox.seen) {
+            let _ = inbox.take(url, &team, &taker, Some(&acked)).await;
+            sleep(REDIAL).await;
+        }
+    };
+    let _ = timeout(REST, rest).await;
     judge(&writers, inbox, &mut report);
     // A relay whose database fails has to refuse.
     report.violations.retain(|violation| violation != "refused: internal");
@@ -198,12 +225,13 @@ async fn sit(
         writers.extend(writer.await);
     }
     if last {
-        let acked = writers.iter().flat_map(|writer| writer.acked.iter().copied()).collect();
-        // What does not come in this time is missing, which is what is judged.
-        let all = inbox.take(&url, &team, &taker, Some(acked));
-        let _ = timeout(Duration::from_secs(60), all).await;
+        let _ = timeout(REST, inbox.take(&url, &team, &taker, Some(&acked_by(&writers)))).await;
     }
     (writers, inbox)
+}
+
+fn acked_by(writers: &[Writer]) -> BTreeSet<Ulid> {
+    writers.iter().flat_map(|writer| writer.acked.iter().copied()).collect()
 }
 
 fn judge(writers: &[Writer], inbox: Inbox, report: &mut Report) {
@@ -269,7 +297,10 @@ impl Writer {
         let mut socket = login(url, &self.team, &self.machine).await?;
         let (mut under_way, mut sent) = (0, 0);
         loop {
-            while under_way < WINDOW && sent < A_ROUND {
+            while under_way < WINDOW {
+                if sent >= BURST {
+                    sleep(PACE).await;
+                }
                 if under_way == self.waiting.len() {
                     if rest {
                         break;
@@ -326,12 +357,12 @@ impl Inbox {
         url: &str,
         team: &Hash,
         machine: &Machine,
-        all: Option<BTreeSet<Ulid>>,
+        all: Option<&BTreeSet<Ulid>>,
     ) -> Result<(), Problem> {
         let mut socket = login(url, team, machine).await?;
         let mut unproven = Vec::new();
         let mut asked: VecDeque<Vec<Ulid>> = VecDeque::new();
-        while all.as_ref().is_none_or(|all| !all.is_subset(&self.seen)) {
+        while all.is_none_or(|all| !all.is_subset(&self.seen)) {
             match next(&mut socket).await? {
                 RelayFrame::Deliver(deliver) => {
                     let head = deliver.head().map_err(|_| "a delivery without its head")?;

@@ -241,7 +241,7 @@ pub(crate) fn status_of(agent: &Value) -> Value {
 }
 
 /// Returns the view of an endpoint. `agent` is the daemon's row of its session.
-fn view(broker: &Broker, row: &Endpoint, agent: &Value) -> Value {
+pub(crate) fn view(broker: &Broker, row: &Endpoint, agent: &Value) -> Value {
     let (is_agent, ancestors) = (row.id != HUMAN, Node::of(broker, row).ancestors);
     let mut view = json!({
         "id": row.id, "address": local(&row.handle), "kind": if is_agent { "agent" } else { "human" }, "harness": is_agent.then_some(&row.harness),
@@ -309,13 +309,12 @@ pub(crate) async fn title(call @ Call { broker, me, params, .. }: &Call<'_>) -> 
     if me.id == HUMAN {
         return Err(Error::invalid("only agents have titles"));
     }
-    broker
-        .call_as(
-            me,
-            "session.note",
-            json!({"title": one_line("title", &params.need::<String>("text")?, 64)?}),
-        )
-        .await?;
+    // An explicit null clears the title, as an empty text does.
+    let text = match params.get("text") {
+        Some(Value::Null) => String::new(),
+        _ => params.need("text")?,
+    };
+    broker.call_as(me, "session.note", json!({"title": one_line("title", &text, 64)?})).await?;
     whoami(call).await
 }
 
@@ -391,7 +390,7 @@ pub(crate) async fn peers(call: &Call<'_>) -> Result {
     Ok(json!({"peers": others.map(peer).collect::<Vec<_>>()}))
 }
 
-pub(crate) async fn snapshot(call @ Call { broker, .. }: &Call<'_>) -> Result {
+pub(crate) async fn snapshot(call @ Call { broker, params, .. }: &Call<'_>) -> Result {
     let (views, mut unread): (Vec<Value>, _) =
         (listed(call).await?.into_iter().map(|node| node.view).collect(), json!({}));
     for view in &views {
@@ -402,7 +401,7 @@ pub(crate) async fn snapshot(call @ Call { broker, .. }: &Call<'_>) -> Result {
         .iter()
         .rev()
         .filter(|row| unread.get(text(&row["endpoint"])).is_some())
-        .take(200)
+        .take(params.opt("activity")?.unwrap_or(200))
         .collect();
     Ok(json!({"endpoints": views, "activity": activity, "unread": unread, "broker": broker.about}))
 }

@@ -278,7 +278,14 @@ async fn end(broker: &Rc<Broker>, id: &str, reason: &str, code: u8, texts: [&str
     }
     let worker = grant.spender.as_ref().map(|id| broker.endpoint(id)).transpose()?;
     let joined = worker.as_ref().filter(|row| row.grant.is_some());
-    let result = |handback: Option<String>| json!({"joined": joined.is_some(), "name": joined.map_or(&name, |row| &row.handle), "endpoint": joined.map(|row| fleet::local(&row.handle)), "handback": handback});
+    // The daemon's session ends with the report, so the grant gives the title.
+    let last = json!({"title": grant.title, "status": {"state": "done"}});
+    let view =
+        joined.map(|row| fleet::view(broker, &Endpoint { is_gone: true, ..row.clone() }, &last));
+    let result = |handback: Option<String>| {
+        let name = joined.map_or(&name, |row| &row.handle);
+        json!({"joined": joined.is_some(), "name": name, "endpoint": view, "handback": handback})
+    };
     let Some(mut row) = worker.clone().filter(|_| !is_repeat) else { return Ok(result(None)) };
     let ([output, stderr], issuer) = (texts.map(output::clean), broker.endpoint(&grant.issuer)?);
     let (tail, end) = (

@@ -38,6 +38,7 @@ const DIFFERENCES: &[&str] = &[
     "Only the person and ancestors can peek, and peeks have no rate limit.",
     "Holds are requests that wait for this device's person. hold_show gives the first 280 characters, and hold_refuse sends no reason.",
     "log has the events of this server. watch tells of its endpoints, not of native agents.",
+    "limits names only the limits in force here. spawn_exit reads only grant, code, output and stderr, and spawn_steers gives no transcript.",
     "title_infer, subagent_title and wake change nothing.",
 ];
 

@@ -82,7 +82,8 @@ impl Protocol {
             "waitMaxS": 50, "hopMax": HOP_MAX, "threadMax": 200, "causalWindowS": 120, "injectMessages": 5, "injectBytes": self.inject_bytes(),
             "injectHoldS": 10, "stopBlocks": 3, "directiveHolds": 5, "pushes": PUSHES, "pushBytes": PUSH_BYTES, "handbackBytes": 16_384,
             "noteChars": 280, "depthMax": 4, "restartGraceS": 60, "hookIdleS": 1_800, "hookEndedGraceS": 30, "listOfflineWithinS": 86_400,
-            "activitySummaryChars": 200, "activityKeep": 5_000,
+            "activitySummaryChars": 200, "activityKeep": 5_000, "onlineWithinS": 60, "hookOnlineS": 300,
+            "stderrBytes": messaging_core::output::STDERR_BYTES,
         })
     }
 }

@@ -1,6 +1,7 @@
 //! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/scp.md.
 
 mod client;
+mod shapes;
 mod socket;
 
 use std::collections::BTreeMap;
@@ -161,6 +162,9 @@ fn each_mode_of_hello_binds_what_it_may() {
     hook.call("status", json!({"state": "blocked", "note": "stuck"}));
     api.send("me/", "a body");
     assert_eq!(observer.call("snapshot", json!({}))["unread"]["me/"], 1);
+    for (params, rows) in [(json!({}), 1), (json!({"activity": 0}), 0)] {
+        assert_eq!(observer.call("snapshot", params)["activity"].as_array().unwrap().len(), rows);
+    }
     assert_eq!(column(&json!(observer.events), "/type"), ["activity", "status", "message"]);
     assert!(!json!(observer.events).to_string().contains("a body"));
     for (params, code) in [
@@ -297,6 +301,61 @@ fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
 }
 
 #[test]
+fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joined() {
+    let (_house, _alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let (grant, mut worker) = spawn(&server, &mut lead, "counter");
+    lead.send("counter", "count faster");
+    let take = json!({"grant": grant["token"], "take": true});
+    assert_eq!(worker.refusal("spawn_steers", take.clone()), "unauthorized");
+    assert_eq!(
+        column(&lead.call("spawn_steers", take.clone())["steers"], "/body/text"),
+        ["count faster"]
+    );
+    assert_eq!(lead.call("spawn_steers", take)["steers"], json!([]));
+
+    let question = lead.call("ask", json!({"to": "counter", "body": "how many?", "wait_s": 0}));
+    for _ in 0..2 {
+        let view =
+            lead.call("spawn_exit", json!({"grant": grant["token"], "code": 0}))["endpoint"].take();
+        assert_eq!(
+            [&view["address"], &view["parent"], &view["presence"]],
+            ["me/counter", "me/lead", "offline"]
+        );
+    }
+    assert_eq!(
+        column(&lead.call("ask_wait", json!({"id": question["id"]}))["ended"], "/state"),
+        ["done"]
+    );
+    assert!(lead.receive()["body"]["text"].as_str().unwrap().contains("1 of your messages"));
+
+    let grant = lead.call("grant", json!({"spawn": true, "name": "absent"}));
+    let end = lead.call("spawn_exit", json!({"grant": grant["token"], "code": 127}));
+    assert_eq!((&end["joined"], &end["endpoint"]), (&json!(false), &Value::Null));
+    assert_eq!(lead.receive()["id"], end["handback"]);
+}
+
+#[test]
+fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
+    let (_house, _alice, server) = alone();
+    let (mut lead, mut api, mut web) =
+        (server.claim("lead"), server.claim("api"), server.claim("web"));
+    let question = lead.call("ask", json!({"to": ["api", "web"], "body": "well?", "wait_s": 0}));
+    let now = json!({"id": question["id"], "wait_s": 0});
+    assert_eq!(lead.call("ask_wait", now.clone())["pending"], true);
+    assert_eq!(api.refusal("ask_wait", now), "not_found");
+    lead.request("ask_wait", json!({"id": question["id"]}));
+    let reply = api.call(
+        "send",
+        json!({"to": "lead", "reply_to": question["id"], "kind": "reply", "body": "yes"}),
+    );
+    assert_eq!(lead.result().unwrap()["reply"]["id"], reply["id"]);
+    assert_eq!(web.call("message", json!({"id": reply["id"]}))["message"], Value::Null);
+    let head = web.call("message", json!({"id": reply["id"], "member": true}))["message"].take();
+    assert_eq!((&head["from"]["address"], &head["body"]), (&json!("me/api"), &Value::Null));
+}
+
+#[test]
 fn what_a_scope_excludes_looks_as_if_it_did_not_exist() {
     let (_house, alice, server) = alone();
     let (mut lead, mut other) = (server.claim("lead"), server.claim("other"));
@@ -336,7 +395,10 @@ fn groups_and_peeks_are_the_daemons() {
     assert_eq!(other.refusal("send", json!({"to": "group:crew", "body": "x"})), "not_found");
     assert_eq!(lead.call("group", json!({"action": "drop", "name": "crew"}))["dropped"], true);
 
-    assert_eq!(worker.call("title", json!({"text": "Counts\nsheep"}))["title"], "Counts sheep");
+    for none in [json!(""), Value::Null] {
+        assert_eq!(worker.call("title", json!({"text": "Counts\nsheep"}))["title"], "Counts sheep");
+        assert_eq!(worker.call("title", json!({"text": none}))["title"], Value::Null);
+    }
     assert_eq!(worker.call("peek_set", json!({"level": "local"}))["peek"], "local");
     let turn = json!({"role": "assistant", "text": "one, two"});
     assert_eq!(server.hook("counter").call("peek_turn", turn)["stored"], true);

@@ -43,7 +43,12 @@ impl Server {
     pub(super) fn connect(&self) -> Client {
         let stream = UnixStream::connect(&self.socket).unwrap();
         stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        Client { stream: BufReader::new(stream), hello: Value::Null, events: Vec::new() }
+        Client {
+            stream: BufReader::new(stream),
+            method: String::new(),
+            hello: Value::Null,
+            events: Vec::new(),
+        }
     }
 
     pub(super) fn try_hello(&self, mut params: Value) -> Result<Client, String> {
@@ -72,6 +77,8 @@ impl Server {
 #[derive(Debug)]
 pub(super) struct Client {
     stream: BufReader<UnixStream>,
+    /// The method of the last request.
+    method: String,
     /// The result of `hello`.
     pub(super) hello: Value,
     /// The notifications so far.
@@ -86,6 +93,7 @@ impl Client {
     pub(super) fn request(&mut self, method: &str, params: Value) -> bool {
         let mut frame = json!({"jsonrpc": "2.0", "id": 1, "method": method});
         frame["params"] = params;
+        self.method = method.to_owned();
         self.write(format!("{frame}\n").as_bytes())
     }
 
@@ -109,7 +117,7 @@ impl Client {
             Some(error) => {
                 Err(error["data"]["code"].as_str().map_or(error.to_string(), Into::into))
             }
-            None => Ok(frame["result"].take()),
+            None => Ok(self.checked(frame["result"].take())),
         }
     }
 
@@ -123,7 +131,13 @@ impl Client {
         self.request(method, params);
         let mut frame = self.response().unwrap();
         assert!(frame["error"].is_null(), "{method}: {frame}");
-        frame["result"].take()
+        self.checked(frame["result"].take())
+    }
+
+    #[track_caller]
+    fn checked(&self, result: Value) -> Value {
+        super::shapes::check(&self.method, &result);
+        result
     }
 
     #[track_caller]

@@ -159,6 +159,19 @@ def test_mail_a_task_and_a_file_pass_between_windows_and_linux(lab, win):
     assert window.shows("ENDED")
 
 
+def test_a_paste_of_several_lines_is_one_message(lab, win):
+    win.join()
+    lab.alice.cli("send", "win", "ready?")
+    window = Window(lab, win.command("messaging", "chat", "alice", "--follow"), win.env, win.work)
+    assert window.shows("ready?"), window.screen
+    lab.tmux("set-buffer", "one\ntwo\nthree")
+    lab.tmux("paste-buffer", "-t", window.name)
+    assert window.shows("three"), window.screen
+    window.keys("Enter")
+    assert until(lambda: "three" in str(lab.alice.cli("chat", "win")))
+    assert r"one\ntwo\nthree" in str(lab.alice.cli("chat", "win"))
+
+
 def test_the_daemon_keeps_its_home_through_a_kill_a_backup_and_a_logon(lab, win):
     lifted = win.env.pop("WINE_IGNORE_ACCESS_LISTS")
     refused = win.run(program="messagingd")

@@ -5,6 +5,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use messaging_runtime::stop::Endings;
+use messaging_runtime::terminal::MARKS_PASTES;
 use ratatui::crossterm::cursor::Show;
 pub use ratatui::crossterm::event::Event;
 use ratatui::crossterm::event::{
@@ -75,7 +76,16 @@ impl Keyboard {
             execute!(stdout(), EnterAlternateScreen, EnableMouseCapture)?;
         }
         std::thread::spawn(move || {
-            while event::read().is_ok_and(|event| send.blocking_send(event).is_ok()) {}
+            let read = || {
+                if MARKS_PASTES {
+                    event::read().map(|event| vec![event])
+                } else {
+                    crate::paste::read()
+                }
+            };
+            std::iter::from_fn(|| read().ok())
+                .flatten()
+                .try_for_each(|event| send.blocking_send(event))
         });
         Ok(keyboard)
     }

@@ -28,6 +28,7 @@ mod lists;
 pub mod names;
 pub mod overview;
 mod pane;
+mod paste;
 mod run;
 mod saver;
 #[cfg(test)]

@@ -8,6 +8,8 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwins
 
 /// The file from which the controlling terminal is read.
 pub const KEYBOARD: &str = "/dev/tty";
+/// Whether a paste can be told from keys.
+pub const MARKS_PASTES: bool = true;
 
 /// Returns the columns and rows of a terminal; `None` for a pipe, and for a terminal that does not say.
 pub fn size(stream: &impl AsFd) -> Option<(usize, usize)> {

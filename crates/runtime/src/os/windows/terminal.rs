@@ -8,6 +8,8 @@ use winapi_util::console::{mode, screen_buffer_info, set_mode};
 
 /// The file from which the console is read.
 pub const KEYBOARD: &str = "CONIN$";
+/// Whether a paste can be told from keys. The console reports it as keys.
+pub const MARKS_PASTES: bool = false;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
 const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
 

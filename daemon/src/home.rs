@@ -185,9 +185,7 @@ fn check_above(run: &Path, root: &Path) -> Result<(), StartError> {
     let found = access::stat(above).map_err(|error| StartError::System { what, error })?;
     let broken = match found.filter(|owner| owner.is_directory()) {
         None => PrivacyRule::NotDirectory,
-        Some(owner) if owner.uid != 0 && owner.uid != access::user_id() => {
-            PrivacyRule::ForeignOwner
-        }
+        Some(owner) if owner.uid != 0 && !owner.is_mine() => PrivacyRule::ForeignOwner,
         Some(owner) if owner.writable_by_others() => PrivacyRule::WritableByOthers,
         Some(_) => return Ok(()),
     };
@@ -208,7 +206,7 @@ fn check_folder(what: &'static str, folder: &Path) -> Result<Option<u32>, StartE
     let Some(owner) = found else { return Ok(None) };
     let broken = if !owner.is_directory() {
         PrivacyRule::NotDirectory
-    } else if owner.uid != access::user_id() {
+    } else if !owner.is_mine() {
         PrivacyRule::ForeignOwner
     } else if owner.writable_by_others() {
         PrivacyRule::WritableByOthers

@@ -47,7 +47,7 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(error),
     }
-    let written = write_new(&staged, bytes).and_then(|()| files::rename(&staged, path));
+    let written = files::write_new(&staged, bytes).and_then(|()| files::rename(&staged, path));
     if let Err(error) = written {
         // Best effort: the error that matters is the first one.
         let _ = std::fs::remove_file(&staged);
@@ -125,13 +125,6 @@ fn staging_name(path: &Path) -> io::Result<PathBuf> {
     let mut name = path.file_name().ok_or(ErrorKind::InvalidInput)?.to_os_string();
     name.push(".new");
     Ok(path.with_file_name(name))
-}
-
-/// Writes a file that must not exist: 0600, synced.
-pub(crate) fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = files::create_new(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
 }
 
 #[cfg(test)]

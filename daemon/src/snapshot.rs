@@ -154,11 +154,11 @@ fn copy(
     let mut files = vec![listed(STORE, &store, gives_up)?];
     if let Some((bytes, _)) = private_file::read_private(&home.config(), CONFIG_BYTES)? {
         let config = staged.join(CONFIG);
-        private_file::write_new(&config, &bytes)?;
+        disk::write_new(&config, &bytes)?;
         files.push(listed(CONFIG, &config, gives_up)?);
     }
     let manifest = json!({"storeSchema": LAYOUT.schema, "at": at, "files": files});
-    private_file::write_new(&staged.join(MANIFEST), format!("{manifest}\n").as_bytes())?;
+    disk::write_new(&staged.join(MANIFEST), format!("{manifest}\n").as_bytes())?;
     if readers.is_some() {
         for name in files.iter().map(|file| &*file.name).chain([MANIFEST]) {
             access::set_mode_and_group(&staged.join(name), 0o640, readers)?;

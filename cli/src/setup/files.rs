@@ -5,7 +5,7 @@
 //! What a file was before is kept in the folder `setup` of the home, which is private: such files hold keys. While a file
 //! is still what was written, taking the settings out gives back its former bytes.
 
-use std::fs::{self};
+use std::fs;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 

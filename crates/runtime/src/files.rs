@@ -39,6 +39,13 @@ pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir
     crate::access::set_mode_and_group(folder.path(), 0o700, None).map(|()| folder)
 }
 
+/// Writes and syncs a file that must not exist, for this user alone.
+pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = create_new(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
 /// Replaces a file atomically and durably. The new one has mode 0600, or on Windows the access list of its folder.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = NamedTempFile::new_in(folder_of(path))?;

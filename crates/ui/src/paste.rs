@@ -22,13 +22,15 @@ fn gather(
     first: Event,
     mut next: impl FnMut(Duration) -> io::Result<Option<Event>>,
 ) -> io::Result<Vec<Event>> {
-    let (mut events, mut text, mut is_paste) = (Vec::new(), Vec::new(), false);
+    let (mut events, mut text) = (Vec::new(), Vec::new());
+    let (mut is_varied, mut is_paste) = (false, false);
     let mut event = Some(first);
     while let Some(this) = event {
         if let Some(typed) = this.as_key_event().and_then(character) {
             text.push(typed);
             // The repeats of a held key can pile up.
-            is_paste |= text.len() >= SHORTEST && text[0] != typed;
+            is_varied |= text[0] != typed;
+            is_paste = is_varied && text.len() >= SHORTEST;
         }
         events.push(this);
         event = match (text.is_empty(), is_paste) {
@@ -103,6 +105,13 @@ mod tests {
         let enter = keys("\r", 0).into_iter().map(|(_, event)| event);
         let paste = Event::Paste("\rone\r\n\tä@\ray".to_owned());
         assert_eq!(gathered(&input), [paste].into_iter().chain(enter).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn any_three_characters_that_are_not_all_alike_are_a_paste() {
+        for text in ["a\ra", "aa\r", "\raa", "\ra\r", "ay\r"] {
+            assert_eq!(gathered(&keys(text, 0)), [Event::Paste(text.to_owned())]);
+        }
     }
 
     #[test]

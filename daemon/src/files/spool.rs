@@ -31,10 +31,7 @@ pub(crate) struct Spool {
 impl Spool {
     /// Creates the file for `size` bytes of plaintext. Errors: `too_large` without room for it.
     pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
-        if !self.folder.is_dir() {
-            messaging_runtime::files::create_private_folders(&self.folder)
-                .or_else(|why| if self.folder.is_dir() { Ok(()) } else { Err(unwritable(&why)) })?;
-        }
+        files::create_private_folders(&self.folder).map_err(|why| unwritable(&why))?;
         let used: u64 = self.entries().map(|(.., found)| found.len()).sum();
         if used.saturating_add(size) > self.limit {
             let message = format!(
@@ -72,7 +69,7 @@ impl Spool {
         fs::rename(self.path(id, PART), self.path(id, if upload { UP } else { LOCAL }))?;
         [&self.folder, &self.folder.join("..")]
             .into_iter()
-            .try_for_each(|folder| messaging_runtime::files::sync(folder))
+            .try_for_each(|folder| files::sync(folder))
     }
 
     /// Opens a whole file.

@@ -7,7 +7,6 @@ use std::path::Path;
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::host_grant::ActionKey;
-use messaging_runtime::access;
 
 use super::HostFault;
 use crate::exit::{PrivacyRule, StartError};
@@ -30,7 +29,7 @@ pub(crate) fn read(path: &Path) -> Result<ActionKey, StartError> {
         }
         Err(error) => return Err(StartError::System { what: WHAT, error }),
     };
-    if owner.uid != 0 && owner.uid != access::user_id() {
+    if owner.uid != 0 && !owner.is_mine() {
         return Err(not_private(PrivacyRule::ForeignOwner));
     }
     if owner.writable_by_others() {
@@ -52,6 +51,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use messaging_runtime::access;
 
     #[test]
     fn a_public_key_that_others_may_read_and_not_write_is_taken() {

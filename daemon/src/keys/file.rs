@@ -9,7 +9,6 @@ use messaging_core::code::Failure;
 use messaging_core::json;
 use messaging_daemon_engine::identity::{IDENTITY_BYTES, IdentityFile};
 use messaging_daemon_engine::pairing::PairingFile;
-use messaging_runtime::access;
 use serde_json::Value;
 use zeroize::{Zeroize, Zeroizing};
 
@@ -92,7 +91,7 @@ fn read(path: &Path, what: &'static str) -> Result<Option<Zeroizing<Vec<u8>>>, S
         }
         Err(error) => return Err(StartError::System { what, error }),
     };
-    if owner.uid != access::user_id() {
+    if !owner.is_mine() {
         return Err(not_private(PrivacyRule::ForeignOwner));
     }
     if owner.mode & 0o077 != 0 {
@@ -130,6 +129,7 @@ const PAIRING: &str = "pairing.json";
 #[cfg(test)]
 mod tests {
     use super::*;
+    use messaging_runtime::access;
     #[cfg(unix)]
     use std::os::unix::fs::{PermissionsExt, symlink};
 

@@ -17,7 +17,6 @@ use messaging_core::ids::Ulid;
 use messaging_daemon_engine::wake::{
     REGISTRATION_BYTES, Registration, WakeEnd, wake_body, wake_path,
 };
-use messaging_runtime::access;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -56,7 +55,7 @@ fn registered(file: Option<PathBuf>, pid: u32) -> Result<Registration, WakeEnd> 
         }
         Ok(None) | Err(_) => return Err(WakeEnd::NoRegistration),
     };
-    if owner.uid != access::user_id() || owner.writable_by_others() {
+    if !owner.is_mine() || owner.writable_by_others() {
         return Err(WakeEnd::NotPrivate);
     }
     let registration = Registration::read(&bytes)?;

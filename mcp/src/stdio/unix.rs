@@ -5,6 +5,7 @@ use std::fs::File;
 use std::os::fd::{AsFd as _, AsRawFd as _};
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
 use std::os::unix::net::UnixStream as StdStream;
+use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
 use rustix::fs::OFlags;
@@ -71,8 +72,6 @@ fn socket(file: File) -> Option<UnixStream> {
 /// Becomes a command that finds `file` under the descriptor that `variable` names. Returns only when that fails.
 pub(crate) fn exec_with(command: &mut Command, variable: &str, file: &File) {
     if fcntl_setfd(file, FdFlags::empty()).is_ok() {
-        let _ = messaging_runtime::group::replace_with(
-            command.env(variable, file.as_raw_fd().to_string()),
-        );
+        let _ = command.env(variable, file.as_raw_fd().to_string()).exec();
     }
 }

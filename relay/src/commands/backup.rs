@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use messaging_runtime::files;
 use messaging_store::{Layout, OpenError, Store, StoreError};
 use serde_json::json;
 
@@ -102,10 +103,9 @@ fn copy(db: &Path, part: &Path, layout: &Layout) -> Result<(), OpenError> {
 fn finish(part: &Path, to: &Path) -> Result<u64, OpenError> {
     let named = || {
         let size = part.metadata()?.len();
-        std::fs::rename(part, to)?;
-        let folder = to.parent().filter(|folder| !folder.as_os_str().is_empty());
+        files::rename(part, to)?;
         // The name has to survive a power cut too; where folders cannot be synced there is nothing to do.
-        let _ = messaging_runtime::files::sync(folder.unwrap_or(Path::new(".")));
+        let _ = files::sync(files::folder_of(to));
         Ok(size)
     };
     named().map_err(|_: std::io::Error| StoreError::Io.into())

@@ -2,7 +2,7 @@
 //! Spec: §7
 
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use messaging_core::ids::MachineId;
@@ -102,19 +102,12 @@ impl KeyFile {
         let mut part = path.as_os_str().to_owned();
         part.push(format!(".{}.part", self.key.machine()));
         let part = Path::new(&part);
-        let written = write_private(part, format!("{jwk}\n").as_bytes());
+        let written = files::write_new(part, format!("{jwk}\n").as_bytes());
         // A link never takes the place of a file that is there.
         let named = written.and_then(|()| std::fs::hard_link(part, path));
         let _ = std::fs::remove_file(part);
         named
     }
-}
-
-/// Writes a new file that only its owner can read, and returns when it is on disk.
-fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = files::create_new(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
 }
 
 #[cfg(test)]

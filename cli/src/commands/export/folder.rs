@@ -1,6 +1,6 @@
 //! The files of an export: private, new, hashed as they are written, and gone again when the export fails.
 
-use std::fs::{self};
+use std::fs;
 use std::io::{BufWriter, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 

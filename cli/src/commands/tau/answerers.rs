@@ -7,7 +7,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::input;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::command::{self, Failure};
-use messaging_runtime::group;
+use messaging_runtime::program::{is_executable, on_path};
 use messaging_tau::{Address, Sub};
 use messaging_tau_hub::settings::Exposed;
 use serde_json::json;
@@ -144,7 +144,7 @@ fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, 
     let Some(program) = argv.first() else { return Ok(None) };
     let (path, shown) = (Path::new(program), one_line(program, 200));
     match command::check_program(path) {
-        Ok(()) if group::is_executable(path) => Ok(Some(argv)),
+        Ok(()) if is_executable(path) => Ok(Some(argv)),
         Err(Failure::Unsafe) => Err(Fault::usage(
             format!("{shown} is not a file that only you or root can change"),
             "choose another program, or run chmod go-w on it.",
@@ -153,11 +153,8 @@ fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, 
             Err(Fault::usage(format!("{shown} is missing or not executable"), "check the path."))
         }
         _ => {
-            let found = context
-                .environment
-                .path
-                .as_deref()
-                .and_then(|folders| group::on_path(folders, program));
+            let found =
+                context.environment.path.as_deref().and_then(|folders| on_path(folders, program));
             let next = found.map_or_else(
                 || "use its full path.".to_owned(),
                 |found| format!("use {}.", found.display()),

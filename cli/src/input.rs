@@ -12,8 +12,8 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use clap::builder::{PathBufValueParser, TypedValueParser as _};
-use clap::{Arg, Command, ValueEnum as _};
+use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, Command};
 use messaging_core::ids::{ChannelName, GroupName, Label, RosterPerson, SessionName, Ulid};
 use messaging_core::input;
 use messaging_runtime::variables;
@@ -57,6 +57,13 @@ pub(crate) fn name<T: FromStr>(text: &str) -> Result<T, T::Err> {
     input::address(text).parse()
 }
 
+/// Reads the name or the command of one of the harnesses that `fits`.
+pub(crate) fn harness(fits: fn(Harness) -> bool) -> impl TypedValueParser<Value = Harness> {
+    let value = |harness: Harness| PossibleValue::new(harness.name()).alias(harness.row().command);
+    PossibleValuesParser::new(Harness::EVERY.iter().copied().filter(|it| fits(*it)).map(value))
+        .try_map(|name| Harness::parse(&name).ok_or("unknown harness"))
+}
+
 /// Joins an option whose value is optional to the next word, if that word was meant as its value: `--wait read` becomes
 /// `--wait=read`. Otherwise the word would be taken for the next argument, such as the text of a message.
 pub(crate) fn with_values_joined(args: &[OsString]) -> Vec<OsString> {
@@ -82,7 +89,7 @@ fn is_value_of(option: &OsString, word: &str) -> bool {
         STAGES.iter().any(|stage| word.eq_ignore_ascii_case(stage))
             || input::duration(word, has_unread_input().then_some(1)).is_ok()
     } else {
-        option == "--project" && Harness::from_str(word, true).is_err()
+        option == "--project" && Harness::parse(word).is_none()
     }
 }
 

@@ -2,15 +2,15 @@
 //!
 //! Spec: §11
 //!
-//! `jsonc`, `edit` and `toml` edit a text and keep the rest of it. `harness` lists each harness's files; `hooks`, `options`
+//! `jsonc`, `edit` and `toml` edit a text and keep the rest of it. `form` edits each format of file; `hooks`, `options`
 //! and `generated` hold what goes into them. `plan` works out the changes, `diff` shows them, and `files` writes and undoes
 //! them. `installed` and `trust` read a set-up back for `messaging doctor`.
 
 mod diff;
 pub(crate) mod edit;
 mod files;
+mod form;
 mod generated;
-mod harness;
 mod hooks;
 mod installed;
 mod jsonc;
@@ -21,8 +21,10 @@ mod trust;
 
 pub(crate) use edit::Refused;
 pub(crate) use files::sha256;
-pub(crate) use harness::{Harness, Places, Scope, Want};
+pub(crate) use form::Want;
 pub(crate) use installed::Installed;
+pub(crate) use messaging_harness::settings::{Places, Scope};
+pub(crate) use messaging_harness::table::Harness;
 pub(crate) use plan::{Action, Plan, Trouble};
 pub(crate) use trust::Blocked;
 

@@ -4,7 +4,6 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::ValueEnum;
 use messaging_harness::hook::{self, MOST_WAIT, Options, Sender};
 use messaging_harness::input::Harness;
 use messaging_harness::note::{Budget, LEAST_BYTES, MOST_BYTES};
@@ -39,8 +38,8 @@ use crate::context::Context;
 #[command(verbatim_doc_comment)]
 pub(crate) struct Hook {
     /// Harness that calls the hook
-    #[arg(value_name = "HARNESS")]
-    harness: Name,
+    #[arg(value_name = "HARNESS", value_parser = crate::input::harness(Harness::has_hooks))]
+    harness: Harness,
     /// Keep a turn from ending while an awaited answer is unread
     #[arg(long)]
     hold_stop: bool,
@@ -67,25 +66,10 @@ pub(crate) struct Hook {
     wait: bool,
 }
 
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Name {
-    ClaudeCode,
-    Codex,
-    Gemini,
-    Opencode,
-    Cursor,
-}
-
 impl Hook {
     /// Runs the hook, without a runtime and without a word of its own.
     pub(crate) fn run(self, context: &Context) -> ExitCode {
-        let harness = match self.harness {
-            Name::ClaudeCode => Harness::ClaudeCode,
-            Name::Codex => Harness::Codex,
-            Name::Gemini => Harness::Gemini,
-            Name::Opencode => Harness::Opencode,
-            Name::Cursor => Harness::Cursor,
-        };
+        let harness = self.harness;
         let place = context.place().ok();
         if self.wait {
             return wake::run(harness, place.as_ref());

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, SessionName};
 use messaging_harness::shell::Shell;
+use messaging_harness::table::Wake;
+use messaging_harness::worker::Preset;
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -31,7 +33,7 @@ use crate::setup::{Action, Harness, Places, Plan, Refused, Scope, Trouble, Want}
 #[command(verbatim_doc_comment)]
 pub(crate) struct Setup {
     /// Harness to configure
-    #[arg(value_name = "HARNESS")]
+    #[arg(value_name = "HARNESS", value_parser = crate::input::harness(|_| true))]
     harness: Harness,
     /// Configure only this project folder (the current folder if none is given); the file can be shared with others
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = ".")]
@@ -112,16 +114,16 @@ impl Setup {
             }
         }
         let report = self.report(&plan, true, text);
-        Ok(report.noting(match self.harness {
-            Harness::Codex if plan.hooks_off => {
-                "Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart Codex.".to_owned()
+        Ok(report.noting(match self.harness.row() {
+ _ if plan.hooks_off => {
+                format!("Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart {title}.")
             }
-            Harness::Codex if !self.remove && !self.no_hooks => {
-                "Next: restart Codex, and trust the hooks when it asks.".to_owned()
+            row if row.hooks.needs_trust && !self.remove && !self.no_hooks => {
+                format!("Next: restart {title}, and trust the hooks when it asks.")
             }
-            Harness::Gemini if self.wake && self.project.is_some() => {
-                "Gemini CLI ignores a project's policies, so it asks before it starts the command that waits for \
-                 mail.\nNext: restart Gemini CLI.".to_owned()
+            row if row.wake == Some(Wake::Background) && self.wake && self.project.is_some() => {
+                format!("{title} ignores a project's policies, so it asks before it starts the command that waits for \
+                 mail.\nNext: restart {title}.")
             }
             _ => format!("Next: restart {title}."),
         }))
@@ -164,7 +166,7 @@ impl Setup {
         };
         Err(Fault::usage(
             format!("{option} is not supported for {}", self.harness.title()),
-            format!("omit {option}; it works with claude-code, codex, gemini and opencode."),
+            format!("omit {option}; it works with {}.", Preset::ALL.map(Preset::name).join(", ")),
         ))
     }
 
@@ -208,19 +210,19 @@ impl Setup {
         let program = if hooks || self.allow { program("messaging")? } else { String::new() };
         let hook = hooks.then(|| {
             let mut words =
-                vec![program.clone(), "hook".to_owned(), self.harness.word().to_owned()];
+                vec![program.clone(), "hook".to_owned(), self.harness.name().to_owned()];
             words.extend(place);
             words.push("--pointers".to_owned());
             words.extend(self.wake.then(|| "--wake".to_owned()));
             words
         });
-        let shell = Shell::of(self.harness == Harness::ClaudeCode);
+        let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
         Ok(Want { program, server, hook, allow: self.allow, wake: self.wake, shell })
     }
 
     /// The server's program and its arguments. Contacts see which harness it is.
     fn server(&self, program: String, place: &[String]) -> Vec<String> {
-        let mut server = vec![program, "--agent".to_owned(), self.harness.word().to_owned()];
+        let mut server = vec![program, "--agent".to_owned(), self.harness.name().to_owned()];
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
         server.extend(self.workers.then(|| "--workers".to_owned()));
@@ -245,7 +247,7 @@ impl Setup {
                 })
             })
             .collect();
-        let json = json!({"harness": self.harness.word(), "done": done, "changes": changes});
+        let json = json!({"harness": self.harness.name(), "done": done, "changes": changes});
         Report::new(json, text)
     }
 }

@@ -4,10 +4,11 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
+use messaging_harness::table::Harness;
 use messaging_harness::worker::{self, Job, Preset, Refused, Request};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::{Printable, SessionKey};
@@ -85,8 +86,8 @@ pub(crate) struct Spawn {
 }
 
 fn presets() -> impl TypedValueParser<Value = Preset> {
-    PossibleValuesParser::new(Preset::ALL.map(Preset::name))
-        .try_map(|name| Preset::parse(&name).ok_or("unknown harness"))
+    crate::input::harness(Harness::runs_unattended)
+        .try_map(|it| Preset::parse(it.name()).ok_or("unknown harness"))
 }
 
 impl Spawn {

@@ -4,43 +4,31 @@
 
 use std::path::Path;
 
+use messaging_harness::settings::Generated;
 use serde_json::{Value, json};
 
-use super::harness::Want;
+use super::form::Want;
 
-/// A file that holds nothing but our text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Generated {
-    /// Lets `messaging send` run outside Codex's sandbox.
-    CodexRule,
-    /// Lets Gemini CLI's model start the waiter without a question.
-    GeminiPolicy,
-    /// OpenCode's plugin, with its options.
-    OpencodePlugin,
+/// The file's text; `None` when the options do not call for the file.
+pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
+    match kind {
+        Generated::CodexRule => want.allow.then(|| codex_rule(&want.program)),
+        Generated::GeminiPolicy => want.waiter_command().map(|waiter| gemini_policy(&waiter)),
+        Generated::OpencodePlugin => want.hook.as_ref().map(|hook| {
+            plugin(&json!({
+                "server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake,
+            }))
+        }),
+    }
 }
 
-impl Generated {
-    /// The file's text; `None` when the options do not call for the file.
-    pub(super) fn text(self, want: &Want) -> Option<String> {
-        match self {
-            Self::CodexRule => want.allow.then(|| codex_rule(&want.program)),
-            Self::GeminiPolicy => want.waiter_command().map(|waiter| gemini_policy(&waiter)),
-            Self::OpencodePlugin => want.hook.as_ref().map(|hook| {
-                plugin(&json!({
-                    "server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake,
-                }))
-            }),
-        }
-    }
-
-    /// Whether a file's text is ours, from this version or an older one.
-    pub(super) fn is_ours(self, text: &str) -> bool {
-        let mark = match self {
-            Self::CodexRule | Self::GeminiPolicy => MARK,
-            Self::OpencodePlugin => PLUGIN.lines().next().unwrap_or(MARK),
-        };
-        text.trim_start_matches('\u{feff}').starts_with(mark)
-    }
+/// Whether a file's text is ours, from this version or an older one.
+pub(super) fn is_ours(kind: Generated, text: &str) -> bool {
+    let mark = match kind {
+        Generated::CodexRule | Generated::GeminiPolicy => MARK,
+        Generated::OpencodePlugin => PLUGIN.lines().next().unwrap_or(MARK),
+    };
+    text.trim_start_matches('\u{feff}').starts_with(mark)
 }
 
 /// The plugin with its line of options replaced.

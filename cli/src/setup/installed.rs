@@ -4,11 +4,13 @@
 
 use std::path::PathBuf;
 
+use messaging_harness::settings::{Form, Generated, Places, Scope};
+use messaging_harness::table::{Harness, Kind};
 use serde_json::Value;
 
 use super::edit::{self, Refused};
-use super::generated::{self, Generated};
-use super::harness::{Form, Harness, Places, Scope};
+use super::form::Edit as _;
+use super::generated;
 use super::hooks::{self, Found};
 use super::plan::Trouble;
 use super::{files, options};
@@ -49,13 +51,16 @@ impl Installed {
     ) -> Result<Option<Self>, Trouble> {
         let mut installed = Self::default();
         let mut lacks_policy = false;
-        for target in harness.targets(places, scope) {
+        for target in (harness.row().targets)(places, scope) {
             let text = files::read(&target.path).ok().flatten().unwrap_or_default();
             if !text.contains("messaging") {
                 lacks_policy |= target.form == Form::Generated(Generated::GeminiPolicy);
                 continue;
             }
-            if matches!(target.form, Form::Hooks | Form::Claude | Form::Gemini) {
+            if matches!(
+                target.form,
+                Form::Hooks | Form::UngroupedHooks | Form::Claude | Form::Gemini
+            ) {
                 installed.hooks_file.clone_from(&target.path);
             }
             let added = installed.add(harness, target.form, &text);
@@ -76,7 +81,7 @@ impl Installed {
             self.server = server;
         }
         match form {
-            Form::Hooks => self.add_hooks(harness, text)?,
+            Form::Hooks | Form::UngroupedHooks => self.add_hooks(harness, text)?,
             Form::Claude => {
                 self.add_hooks(harness, text)?;
                 let plugin = edit::get(text, &["enabledPlugins", "messaging@messaging"])?;
@@ -92,7 +97,7 @@ impl Installed {
                     self.lacks_wake_setting |= edit::get(text, path)? != Some(value);
                 }
             }
-            Form::Generated(kind @ Generated::OpencodePlugin) if kind.is_ours(text) => {
+            Form::Generated(kind @ Generated::OpencodePlugin) if generated::is_ours(kind, text) => {
                 let options = generated::plugin_options(text).unwrap_or_default();
                 (self.has_server, self.has_hooks) = (true, true);
                 self.is_outdated |= !generated::plugin(&options).lines().eq(text.lines());
@@ -110,11 +115,12 @@ impl Installed {
     fn add_hooks(&mut self, harness: Harness, text: &str) -> Result<(), Refused> {
         let has = |hook: &Found, option: &str| hook.command.split(' ').any(|word| word == option);
         let mut lacks_event = false;
-        for event in hooks::events(harness) {
+        for event in harness.row().hooks.events {
             let found = hooks::find(text, harness, event)?;
             lacks_event |=
                 !found.iter().any(|hook| has(hook, "--pointers") && !has(hook, "--wait"));
-            lacks_event |= event.stops && !found.iter().any(|hook| has(hook, "--wait-workers"));
+            lacks_event |=
+                event.kind == Kind::Stop && !found.iter().any(|hook| has(hook, "--wait-workers"));
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));

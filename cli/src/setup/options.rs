@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
-use super::harness::Want;
+use super::form::Want;
 
 /// The names of the optional settings that setup added to one file.
 pub(crate) type Added = BTreeSet<String>;

@@ -4,10 +4,13 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_harness::settings::{Form, Places, Scope};
+use messaging_harness::table::Harness;
+
 use super::diff::diff;
 use super::edit::Refused;
 use super::files::{self, Former, Kept, Problem};
-use super::harness::{Form, Harness, Places, Scope, Want};
+use super::form::{Edit as _, Want};
 use super::options::Added;
 use super::toml;
 
@@ -69,7 +72,7 @@ impl Plan {
     ) -> Result<Self, Trouble> {
         let mut changes = Vec::new();
         let mut hooks_off = false;
-        for target in harness.targets(places, scope) {
+        for target in (harness.row().targets)(places, scope) {
             let path = target.path;
             let now = files::read(&path).map_err(|problem| Trouble::File(path.clone(), problem))?;
             let kept = Kept::of(home, &path);

@@ -1,7 +1,8 @@
 //! Every harness: set up, set up again, taken out, over files of every kind.
 
-use super::*;
 use std::fs;
+
+use super::*;
 #[cfg(unix)]
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 
@@ -38,7 +39,7 @@ impl Machine {
     }
 
     fn targets(&self, harness: Harness) -> Vec<PathBuf> {
-        let targets = harness.targets(&self.places, &Scope::User);
+        let targets = (harness.row().targets)(&self.places, &Scope::User);
         let edited =
             targets.into_iter().filter(|target| !matches!(target.form, Form::Generated(_)));
         edited.map(|target| target.path).collect()
@@ -50,7 +51,7 @@ impl Machine {
 
     /// The text of each of the harness's files.
     fn texts(&self, harness: Harness, scope: &Scope) -> Vec<Option<String>> {
-        let targets = harness.targets(&self.places, scope);
+        let targets = (harness.row().targets)(&self.places, scope);
         targets.iter().map(|target| fs::read_to_string(&target.path).ok()).collect()
     }
 
@@ -61,7 +62,7 @@ impl Machine {
 }
 
 fn want(harness: Harness) -> Want {
-    let hook = ["/usr/bin/messaging", "hook", harness.word()].map(str::to_owned);
+    let hook = ["/usr/bin/messaging", "hook", harness.name()].map(str::to_owned);
     Want {
         program: "/usr/bin/messaging".into(),
         server: vec!["/usr/bin/messaging-mcp".into()],

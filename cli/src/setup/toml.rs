@@ -5,7 +5,7 @@
 use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 
 use super::edit::Refused;
-use super::harness::{Want, is_ours};
+use super::form::{Want, is_ours};
 use super::options::{Added, approvals};
 
 const SERVERS: &str = "mcp_servers";

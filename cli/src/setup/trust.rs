@@ -4,10 +4,11 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_harness::settings::{Form, Places, Scope, Target};
+use messaging_harness::table::Harness;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
-use super::harness::{Form, Harness, Places, Scope};
 use super::hooks::Found;
 use super::installed::Installed;
 use super::{edit, files, toml};
@@ -33,21 +34,22 @@ impl Installed {
         folder: &Path,
     ) -> Option<Blocked> {
         let settings = |scope: &Scope| {
-            let mut targets = harness.targets(places, scope).into_iter();
+            let mut targets = (harness.row().targets)(places, scope).into_iter();
             let main = targets
                 .find(|target| matches!(target.form, Form::Claude | Form::Codex | Form::Gemini))?;
-            Some((text_of(&main.path), main.path))
+            Some((text_of(&main.path), main))
         };
-        let (user, user_path) = settings(&Scope::User)?;
-        let (project, project_path) = settings(&Scope::Project(folder.to_owned()))?;
+        let (user, Target { path: user_path, form }) = settings(&Scope::User)?;
+        let (project, Target { path: project_path, .. }) =
+            settings(&Scope::Project(folder.to_owned()))?;
         for (text, path) in [(&project, project_path), (&user, user_path.clone())] {
-            if let Some(setting) = self.switched_off(harness, text) {
+            if let Some(setting) = self.switched_off(form, text) {
                 return Some(Blocked::Off(setting, path));
             }
         }
-        match harness {
-            Harness::Codex => self.codex(&user.parse().ok()?, scope),
-            Harness::Gemini => {
+        match form {
+            Form::Codex => self.codex(&user.parse().ok()?, scope),
+            Form::Gemini => {
                 let checks = get(&user, &["security", "folderTrust", "enabled"]) != json!(false);
                 let rules = get(&text_of(&user_path.with_file_name("trustedFolders.json")), &[]);
                 (checks && !gemini_trusts(&rules, folder))
@@ -57,8 +59,8 @@ impl Installed {
         }
     }
 
-    fn switched_off(&self, harness: Harness, text: &str) -> Option<&'static str> {
-        if harness == Harness::Codex {
+    fn switched_off(&self, form: Form, text: &str) -> Option<&'static str> {
+        if form == Form::Codex {
             return toml::hooks_are_off(text).then_some("features.hooks");
         }
         let disabled = get(text, &["hooksConfig", "disabled"]);

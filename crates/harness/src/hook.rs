@@ -40,6 +40,7 @@ use crate::note::long::{self, Bodies};
 use crate::note::{self, Budget, Note, reminder};
 use crate::seat::{Found, conversations};
 use crate::shown::{Held, Shown, Stops};
+use crate::table::Wake;
 use crate::turn::{Proof, Turn};
 use crate::wake;
 use stop::{Ending, Wait};
@@ -219,11 +220,16 @@ impl Hook<'_> {
         if let Some(Ending::Waits(since)) = self.speak(daemon.ok(), &seat, &wait, print, rng) {
             self.wait_for_workers(&seat, &Wait { since: Some(since), ..wait }, print, rng);
         }
-        if let (Some(command), Harness::Codex) = (&self.options.waiter, self.harness)
+        if let Some(command) = self.waiter(Wake::Queue)
             && self.ends_turn()
         {
             wake::start_for_codex(command, &seat, &self.event);
         }
+    }
+
+    /// Returns the waiter's command line, if the person wants wakes and the harness has them in this way.
+    fn waiter(&self, way: Wake) -> Option<&[String]> {
+        self.options.waiter.as_deref().filter(|_| self.harness.row().wake == Some(way))
     }
 
     const fn ends_turn(&self) -> bool {
@@ -354,7 +360,7 @@ impl Hook<'_> {
         let list = ListNews {
             key: session.key(),
             limit: Count::clamped(LOOK),
-            peer_turns: self.harness == Harness::Opencode && self.options.waiter.is_some(),
+            peer_turns: self.waiter(Wake::Plugin).is_some(),
             peer: self.event.peer.clone(),
             at_stop,
         };
@@ -376,9 +382,9 @@ impl Hook<'_> {
         let mut texts = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
-            // A headless Gemini CLI puts this text before the prompt, and then drops both on resume.
+            // A prompt that begins with this text is dropped on resume.
             Moment::Start { .. }
-                if self.harness == Harness::Gemini && session.seat.record.is_worker =>
+                if self.harness.row().hooks.start_joins_prompt && session.seat.record.is_worker =>
             {
                 return Some(mark);
             }
@@ -420,10 +426,10 @@ impl Hook<'_> {
         session.offer(note.unwrap_or_default(), pushed, mark)
     }
 
-    /// Asks Gemini CLI's model to start the waiter, which only the model can do there.
+    /// Asks the model to start the waiter, where only the model can.
     fn waiter_request(&self, seat: &Found) -> Option<String> {
-        let command = self.options.waiter.as_ref().filter(|_| self.harness == Harness::Gemini)?;
-        (!seat.record.is_worker && !wake::is_headless(self.harness, seat.host()?))
+        let command = self.waiter(Wake::Background)?;
+        (!seat.record.is_worker && !(self.harness.row().hooks.is_headless)(seat.host()?))
             .then(|| note::start_waiter(&crate::shell::Shell::of(false).line(command)))
     }
 }

@@ -1,4 +1,4 @@
-//! What a harness tells a hook, and how a hook answers: one table for each harness.
+//! What a harness tells a hook, and how a hook answers.
 //! Spec: §11 "Clients"
 //!
 //! The shapes are the harnesses' own and move. Whatever is not understood is no event, and then the hook says nothing.
@@ -8,97 +8,23 @@ use std::path::PathBuf;
 use messaging_core::ids::PersonId;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use crate::note;
-
-/// A program that runs coding agents and calls hooks.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Harness {
-    /// Claude Code.
-    ClaudeCode,
-    /// Codex.
-    Codex,
-    /// Gemini CLI.
-    Gemini,
-    /// OpenCode, through our plugin.
-    Opencode,
-    /// Cursor.
-    Cursor,
-}
+pub use crate::table::Harness;
+use crate::table::Kind;
 
 impl Harness {
-    /// The harnesses whose settings list hooks in Claude Code's format.
-    pub const ALL: [Self; 3] = [Self::ClaudeCode, Self::Codex, Self::Gemini];
-
-    /// Its name on a command line.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::ClaudeCode => "claude-code",
-            Self::Codex => "codex",
-            Self::Gemini => "gemini",
-            Self::Opencode => "opencode",
-            Self::Cursor => "cursor",
-        }
-    }
-
-    /// The harness of a name.
-    #[must_use]
-    pub fn parse(name: &str) -> Option<Self> {
-        let mut all = Self::ALL.into_iter().chain([Self::Opencode, Self::Cursor]);
-        all.find(|harness| harness.name() == name)
-    }
-
-    /// The four events that hooks need, in the harness's own words: a session begins, a prompt is
-    /// sent, a tool was used, a turn ends.
-    #[must_use]
-    pub const fn events(self) -> [&'static str; 4] {
-        match self {
-            Self::ClaudeCode | Self::Codex | Self::Opencode => {
-                ["SessionStart", "UserPromptSubmit", "PostToolUse", "Stop"]
-            }
-            Self::Gemini => ["SessionStart", "BeforeAgent", "AfterTool", "AfterAgent"],
-            Self::Cursor => ["sessionStart", "beforeSubmitPrompt", "postToolUse", "stop"],
-        }
-    }
-
-    /// The further events that hooks understand.
-    const fn more_events(self) -> &'static [&'static str] {
-        match self {
-            Self::ClaudeCode => {
-                &["PostToolUseFailure", "PostToolBatch", "StopFailure", "Notification"]
-            }
-            Self::Codex => &["Interrupt", "SessionEnd"],
-            Self::Gemini => &["BeforeModel", "BeforeTool"],
-            Self::Opencode => &["BeforeModel", "BeforeStop", "Interrupt", "SessionEnd"],
-            Self::Cursor => &["postToolUseFailure"],
-        }
-    }
-
-    /// Whether one server serves several conversations, each as a session of its own.
-    pub(crate) const fn shares_server(self) -> bool {
-        matches!(self, Self::Codex | Self::Opencode)
-    }
-
-    /// Text that the model reads beside what the event is about.
+    /// Builds the output that adds text for the model.
     #[must_use]
     pub fn context(self, event: &Event, text: &str) -> Value {
-        if self == Self::Cursor {
-            return json!({"additional_context": text});
-        }
-        json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}})
+        (self.row().hooks.context)(event, text)
     }
 
-    /// Lets the agent go on, with this text.
+    /// Builds the output that continues the turn with this text.
     #[must_use]
     pub fn hold(self, text: &str) -> Value {
-        let decision = match self {
-            Self::ClaudeCode | Self::Codex | Self::Opencode => "block",
-            Self::Gemini => "deny",
-            Self::Cursor => return json!({"followup_message": text}),
-        };
-        json!({"decision": decision, "reason": text})
+        (self.row().hooks.hold)(text)
     }
 
     /// Reads what a harness writes to a hook; `None` for what is no event that a hook answers.
@@ -106,34 +32,23 @@ impl Harness {
     pub fn read(self, input: &[u8]) -> Option<Event> {
         // It is the host's own JSON and not the wire's: its tools' results are as deep and as odd as they like.
         let raw: Raw = serde_json::from_slice(input).ok()?;
-        let conversation = match self {
-            Self::Cursor => raw.conversation_id.as_deref()?,
-            _ => raw.session_id.as_deref()?,
-        };
+        let conversation = raw.conversation_id.as_deref().or(raw.session_id.as_deref())?;
         // A subagent is not who the mail is for.
         if !(1..=256).contains(&conversation.len()) || raw.agent_id.is_some() {
             return None;
         }
-        let mut known = self.events().into_iter().chain(self.more_events().iter().copied());
-        let name = known.find(|event| *event == raw.hook_event_name)?;
-        let drops_text = match (self, name) {
-            (Self::Gemini, "SessionStart") => raw.source.as_deref() == Some("clear"),
-            (Self::Gemini, "AfterTool") => has_error(input),
-            (Self::Cursor, "beforeSubmitPrompt" | "postToolUseFailure") => true,
-            // The plugin sends this member only when it can continue the turn.
-            (Self::Opencode, "Stop") => raw.stop_hook_active.is_none(),
-            _ => false,
-        };
-        let event = Event::new(conversation, name, raw.moment(self, name)?);
-        Some(Event {
-            takes_text: !drops_text,
+        let hooks = &self.row().hooks;
+        let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
+        let event = Event::new(conversation, known.name, raw.moment(known.kind)?);
+        let event = Event {
             turn: raw.prompt_id.or(raw.turn_id),
             cwd: raw.cwd,
             transcript: raw.transcript_path,
             peer: raw.guarded_peer,
             answer: raw.last_assistant_message.or(raw.prompt_response),
             ..event
-        })
+        };
+        (hooks.refine)(event, input)
     }
 }
 
@@ -153,10 +68,7 @@ struct Raw {
     prompt_response: Option<String>,
     tool_name: Option<String>,
     tool_calls: Option<Vec<RawCall>>,
-    notification_type: Option<String>,
     stop_hook_active: Option<bool>,
-    status: Option<String>,
-    loop_count: Option<u64>,
     agent_id: Option<IgnoredAny>,
     guarded_peer: Option<PersonId>,
 }
@@ -167,54 +79,25 @@ struct RawCall {
 }
 
 impl Raw {
-    fn moment(&self, harness: Harness, name: &str) -> Option<Moment> {
-        let tool = self.tool_name.as_deref().unwrap_or_default();
-        let is_subagent = harness == Harness::Gemini && tool == "invoke_agent";
-        Some(match name {
-            "SessionStart" | "sessionStart" => {
+    fn moment(&self, kind: Kind) -> Option<Moment> {
+        Some(match kind {
+            Kind::Start => {
                 Moment::Start { afresh: self.source.as_deref().is_none_or(|it| it == "startup") }
             }
-            "UserPromptSubmit" | "BeforeAgent" | "beforeSubmitPrompt" => {
-                Moment::Prompt(self.prompt.clone().unwrap_or_default())
-            }
-            "BeforeTool" if is_subagent => Moment::SubagentStart,
-            "AfterTool" if is_subagent => Moment::SubagentEnd,
-            "PostToolUse" | "PostToolUseFailure" | "AfterTool" | "postToolUse"
-            | "postToolUseFailure" => Moment::Tool { ours: is_ours(tool) },
-            "PostToolBatch" => {
+            Kind::Prompt => Moment::Prompt(self.prompt.clone().unwrap_or_default()),
+            Kind::Tool => Moment::Tool { ours: self.tool_name.as_deref().is_some_and(is_ours) },
+            Kind::Batch => {
                 let calls = self.tool_calls.as_ref()?;
                 Moment::Batch { ours: calls.iter().all(|call| is_ours(&call.tool_name)) }
             }
-            "BeforeModel" => Moment::BeforeModel,
-            "BeforeStop" => Moment::BeforeStop,
-            "Stop" | "AfterAgent" => {
-                Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) }
-            }
-            "stop" if self.status.as_deref() == Some("completed") => {
-                Moment::Stop { going_on: self.loop_count != Some(0) }
-            }
-            "stop" | "Interrupt" | "StopFailure" => Moment::Interrupt,
-            // Claude Code has no event for Esc. This one follows a minute later.
-            "Notification" if self.notification_type.as_deref() == Some("idle_prompt") => {
-                Moment::Interrupt
-            }
-            "SessionEnd" => Moment::End,
-            _ => return None,
+            Kind::BeforeModel => Moment::BeforeModel,
+            Kind::SubagentStart => Moment::SubagentStart,
+            Kind::BeforeStop => Moment::BeforeStop,
+            Kind::Stop => Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) },
+            Kind::Interrupt => Moment::Interrupt,
+            Kind::End => Moment::End,
         })
     }
-}
-
-/// Whether Gemini CLI reports a failed tool, or a result of an unknown shape.
-fn has_error(input: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct After {
-        tool_response: Response,
-    }
-    #[derive(Deserialize)]
-    struct Response {
-        error: Option<IgnoredAny>,
-    }
-    !serde_json::from_slice(input).is_ok_and(|after: After| after.tool_response.error.is_none())
 }
 
 /// One call of a hook.

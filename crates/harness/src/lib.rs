@@ -3,6 +3,7 @@
 //! A harness starts an MCP server for an agent and runs hooks at moments of the agent's work. Both are this person's programs
 //! and act for one agent, so both act as one session with the daemon.
 //!
+//! - [`table`] the facts about each harness; [`settings`] its files.
 //! - [`seat`] the session's key, written by the server for the hooks and for the agent's shell; [`folder`] where it is written.
 //! - [`hook`] what is said at a moment of the agent's work; [`input`] how each harness puts it, [`note`] the words, [`shown`]
 //!   what hooks remember, [`turn`] what an event proves.
@@ -18,8 +19,10 @@ pub mod input;
 pub mod note;
 pub mod save;
 pub mod seat;
+pub mod settings;
 pub mod shell;
 pub mod shown;
+pub mod table;
 #[cfg(test)]
 mod testing;
 pub mod turn;

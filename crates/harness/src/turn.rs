@@ -24,11 +24,11 @@ pub struct Turn {
     id: Option<String>,
     /// The daemon's mark of the sealed offers.
     sealed: Option<u64>,
-    /// Codex only: the transcript's length when they were sealed.
+    /// The transcript's length when they were sealed inside a script.
     sealed_at: Option<u64>,
     /// The highest mark that was confirmed.
     confirmed: u64,
-    /// Gemini CLI only: running subagents, whose events look like the agent's own.
+    /// Running subagents whose events look like the agent's own.
     subagents: u32,
 }
 
@@ -68,6 +68,7 @@ impl Turn {
 
     /// Takes an event, and says what to do about it.
     pub(crate) fn step(&mut self, harness: Harness, event: &Event) -> Step {
+        let hooks = &harness.row().hooks;
         match &event.moment {
             Moment::Start { .. } => {
                 self.sealed = None;
@@ -76,14 +77,14 @@ impl Turn {
             // A prompt typed during a turn waits in a queue, and can be withdrawn.
             Moment::Prompt(_) if event.turn.is_some() && event.turn == self.id => SILENT,
             Moment::Prompt(_) => {
-                let proof = match harness {
-                    _ if !self.open => Proof::None,
-                    // Without turn ids an interrupted turn looks like a running one. Claude Code
-                    // and Codex send the text of either along with this prompt.
-                    Harness::ClaudeCode | Harness::Codex if event.turn.is_none() => {
-                        Proof::Sent(None)
-                    }
-                    _ => Proof::Lost,
+                let proof = if !self.open {
+                    Proof::None
+                } else if hooks.keeps_interrupted_text && event.turn.is_none() {
+                    // Without turn ids an interrupted turn looks like a running one, but the text
+                    // of either is sent along with this prompt.
+                    Proof::Sent(None)
+                } else {
+                    Proof::Lost
                 };
                 let (id, confirmed) = (event.turn.clone(), self.confirmed);
                 *self = Self { open: true, id, confirmed, ..Self::default() };
@@ -111,7 +112,7 @@ impl Turn {
                     proof: self.answered(event),
                     // The results of our own tools say what is new.
                     shows: !ours && event.takes_text,
-                    seals: is_batch || harness == Harness::Codex,
+                    seals: is_batch || hooks.runs_scripts,
                 }
             }
             Moment::BeforeModel => Step { seals: true, ..SILENT },
@@ -149,10 +150,10 @@ impl Turn {
         self.waiting = true;
     }
 
-    /// Notes that a stop was held. Claude Code ignores the ninth hold in a row without a tool, so
-    /// its turn stays open: a prompt that comes next then shows the text again.
+    /// Notes that a stop was held. Where a hold may be ignored the turn stays
+    /// open: a prompt that comes next then shows the text again.
     pub(crate) fn held(&mut self, harness: Harness, event: &Event) {
-        if harness == Harness::ClaudeCode {
+        if harness.row().hooks.may_ignore_hold {
             (self.open, self.id) = (true, event.turn.clone());
         }
     }
@@ -161,7 +162,8 @@ impl Turn {
     pub(crate) fn seal(&mut self, harness: Harness, event: &Event, mark: u64) {
         // Most events offer nothing, and the next hook then has one call less to make.
         self.sealed = (mark > self.confirmed).then_some(mark);
-        let is_in_script = harness == Harness::Codex && matches!(event.moment, Moment::Tool { .. });
+        let is_in_script =
+            harness.row().hooks.runs_scripts && matches!(event.moment, Moment::Tool { .. });
         let length = || Some(std::fs::metadata(event.transcript.as_ref()?).ok()?.len());
         self.sealed_at =
             (is_in_script && self.sealed.is_some()).then(|| length().unwrap_or(u64::MAX));

@@ -1,14 +1,7 @@
 //! The waiter: blocks until the daemon says that an idle agent should wake, then starts a turn.
 //! Spec: §11 "Clients"
 //!
-//! | Harness | Who starts the waiter | How it starts a turn |
-//! |---|---|---|
-//! | Claude Code | an `asyncRewake` hook | the nudge on standard error, status 2 |
-//! | Codex | our hook, when a turn ends | `codex queue` |
-//! | Gemini CLI | the model, as a background command | the nudge on standard output |
-//! | OpenCode | our plugin | a JSON line for the plugin |
-//!
-//! The turn's prompt hook then shows the news. The daemon applies consent and the wake budget.
+//! [`Wake`] lists the ways. The turn's prompt hook then shows the news. The daemon applies consent and the wake budget.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -21,7 +14,7 @@ use messaging_core::ids::PersonId;
 use messaging_ipc::call::NewsWait;
 use messaging_ipc::params::news::WaitForNews;
 use messaging_ipc::results::news::Waited;
-use messaging_runtime::family::{Family, Process};
+use messaging_runtime::family::Family;
 use messaging_runtime::program;
 use serde_json::json;
 
@@ -29,6 +22,7 @@ use crate::input::{Event, Harness};
 use crate::note::NUDGE;
 use crate::seat::{self, Found};
 use crate::shown::look;
+use crate::table::Wake;
 use crate::{codex, hook};
 
 /// The variable that tells Codex's waiter its seat: it outlives the hook, and so has no ancestors.
@@ -43,27 +37,23 @@ const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 /// Waits, and wakes the agent once. Ends silently in a headless run or a worker, and with the session.
 #[must_use]
 pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
-    let woken = place.and_then(|place| match harness {
-        Harness::Codex => wake_codex(place),
-        Harness::Cursor => None,
-        _ => wake_host(harness, place),
-    });
-    // Claude Code starts a turn on this status.
-    if woken.is_some() && harness == Harness::ClaudeCode {
-        ExitCode::from(2)
-    } else {
-        ExitCode::SUCCESS
-    }
+    let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
+    let woken = match way {
+        Wake::Queue => wake_codex(place),
+        _ => wake_host(harness, way, place),
+    };
+    if woken.is_some() && way == Wake::Rewake { ExitCode::from(2) } else { ExitCode::SUCCESS }
 }
 
 /// Wakes the harness that this process descends from.
-fn wake_host(harness: Harness, place: &Place) -> Option<()> {
-    // Gemini CLI's shell gives its commands no event, and its process has one conversation.
-    let event = match harness {
-        Harness::Gemini => None,
+fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
+    let hooks = &harness.row().hooks;
+    // A shell gives its commands no event, and that harness's process has one conversation.
+    let event = match way {
+        Wake::Background => None,
         _ => Some(hook::read_event(harness)?),
     };
-    if is_headless(harness, Family::mine()?.parent_program()?)
+    if (hooks.is_headless)(Family::mine()?.parent_program()?)
         || seat::worker::of_hook(place).is_some()
     {
         return None;
@@ -73,12 +63,12 @@ fn wake_host(harness: Harness, place: &Place) -> Option<()> {
         let mut seats = seat::around(place);
         match seats.iter().position(|seat| conversation.is_some_and(|id| seat.is_of(id))) {
             Some(at) => Some(seats.swap_remove(at)),
-            None => seats.pop().filter(|_| seats.is_empty() && !harness.shares_server()),
+            None => seats.pop().filter(|_| seats.is_empty() && !hooks.shares_server),
         }
     };
     // A session's first hook may run before its server, and Claude Code can restart a server.
     let patient = || {
-        let until = Instant::now() + if harness.shares_server() { Duration::ZERO } else { STARTUP };
+        let until = Instant::now() + if hooks.shares_server { Duration::ZERO } else { STARTUP };
         loop {
             match find() {
                 None if Instant::now() < until && has_parent() => std::thread::sleep(RETRY),
@@ -86,11 +76,11 @@ fn wake_host(harness: Harness, place: &Place) -> Option<()> {
             }
         }
     };
-    let peer = wait(place, harness == Harness::Opencode, patient)?;
-    match (harness, peer) {
-        (Harness::ClaudeCode, _) => writeln!(std::io::stderr(), "{NUDGE}"),
-        (Harness::Opencode, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
-        (Harness::Opencode, Some(peer)) => {
+    let peer = wait(place, way == Wake::Plugin, patient)?;
+    match (way, peer) {
+        (Wake::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
+        (Wake::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
+        (Wake::Plugin, Some(peer)) => {
             writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE, "guardedPeer": peer}))
         }
         _ => writeln!(std::io::stdout(), "{NUDGE}"),
@@ -153,19 +143,6 @@ fn wait(
             Ok(Waited::Replaced) | Err(ClientError::Mismatch(_)) => return None,
             Ok(Waited::Gone) | Err(_) => std::thread::sleep(RETRY),
         }
-    }
-}
-
-/// Whether the harness exits after one prompt, which a waiter must not delay.
-pub(crate) fn is_headless(harness: Harness, host: Process) -> bool {
-    match harness {
-        Harness::ClaudeCode => {
-            let entry = std::env::var("CLAUDE_CODE_ENTRYPOINT").unwrap_or_default();
-            entry.starts_with("sdk") || host.has_argument(&["-p", "--print"])
-        }
-        Harness::Gemini => !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
-        // Codex's transcript and OpenCode's plugin decide this before a waiter starts.
-        Harness::Codex | Harness::Opencode | Harness::Cursor => false,
     }
 }
 

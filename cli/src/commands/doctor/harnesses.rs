@@ -5,7 +5,6 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::ValueEnum as _;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
@@ -21,7 +20,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
     let Ok(places) = places(context) else { return Vec::new() };
     let here = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
     let mut checks = Vec::new();
-    for &harness in Harness::value_variants() {
+    for &harness in Harness::EVERY {
         let mut waking = Vec::new();
         for scope in scopes(&here, &places) {
             let subject = Subject { harness, scope: &scope };
@@ -34,7 +33,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
                 Err(trouble) => {
                     let (message, next) = describe(trouble);
                     checks
-                        .push(Check::warn(harness.word(), message, next).coded("settings_invalid"));
+                        .push(Check::warn(harness.name(), message, next).coded("settings_invalid"));
                 }
             }
         }
@@ -47,7 +46,7 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
 
 /// Whether a harness has our hooks, for the user or for a folder.
 pub(in crate::commands) fn is_set_up(context: &Context, harness: &str, folder: &Path) -> bool {
-    let (Ok(places), Ok(harness)) = (places(context), Harness::from_str(harness, false)) else {
+    let Some((places, harness)) = places(context).ok().zip(Harness::parse(harness)) else {
         return false;
     };
     let has_hooks = |scope| matches!(Installed::read(harness, &scope, &places), Ok(Some(found)) if found.has_hooks);
@@ -87,7 +86,9 @@ impl Subject<'_> {
             true => !Path::new(program).is_file(),
             false => on_path(context, program).is_none(),
         };
-        if let Some(program) = self.harness.program().filter(|program| is_missing(program)) {
+        let program = self.harness.row().command;
+        // An editor need not be on PATH.
+        if self.harness.runs_unattended() && is_missing(program) {
             let next = format!("install {title}, or run `{} --remove`.", self.command());
             checks.push(self.warn("harness_missing", &format!("`{program}` is not on PATH"), next));
         }
@@ -138,7 +139,7 @@ impl Subject<'_> {
                 _ => "tools",
             };
             checks.push(Check::ok(
-                self.harness.word(),
+                self.harness.name(),
                 format!("{parts} are set up{}", self.place()),
             ));
         }
@@ -166,7 +167,7 @@ impl Subject<'_> {
     }
 
     fn warn(&self, code: &'static str, message: &str, next: impl Into<String>) -> Check {
-        Check::warn(self.harness.word(), format!("{message}{}", self.place()), next).coded(code)
+        Check::warn(self.harness.name(), format!("{message}{}", self.place()), next).coded(code)
     }
 
     fn place(&self) -> String {
@@ -177,7 +178,7 @@ impl Subject<'_> {
     }
 
     fn command(&self) -> String {
-        let command = format!("messaging setup {}", self.harness.word());
+        let command = format!("messaging setup {}", self.harness.name());
         match self.scope {
             Scope::User => command,
             Scope::Project(folder) => format!("{command} --project={}", path_of(folder)),
@@ -203,14 +204,14 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
         })
     };
     let idle = listed.agents.iter().filter(|agent| {
-        let is_ours = agent.client.as_ref().is_some_and(|client| client.as_str() == harness.word());
+        let is_ours = agent.client.as_ref().is_some_and(|client| client.as_str() == harness.name());
         is_ours && agent.state == AgentState::Idle && is_covered(agent)
     });
     idle.map(|AgentView { agent, wakes, .. }| match wakes {
-        true => Check::ok(harness.word(), format!("mail wakes the idle agent {agent}")),
+        true => Check::ok(harness.name(), format!("mail wakes the idle agent {agent}")),
         false => {
             let message = format!("mail cannot wake the idle agent {agent}");
-            Check::warn(harness.word(), message, next).coded("wake_not_live")
+            Check::warn(harness.name(), message, next).coded("wake_not_live")
         }
     })
     .collect()

@@ -1,7 +1,6 @@
 //! The harnesses' part of `init`: finds the installed ones and sets each up.
 //! Spec: §11
 
-use clap::ValueEnum as _;
 use serde_json::{Value, json};
 
 use crate::commands::setup::{Setup, describe, on_path, path_of, places, word};
@@ -38,8 +37,10 @@ impl Harnesses {
     pub(super) fn plan(context: &Context) -> Result<Self, Fault> {
         let places = places(context)?;
         let mut found = Vec::new();
-        for &harness in Harness::value_variants() {
-            if harness.folder(&places).is_dir() || on_path(context, harness.command()).is_some() {
+        for &harness in Harness::EVERY {
+            if (harness.row().folder)(&places).is_dir()
+                || on_path(context, harness.row().command).is_some()
+            {
                 found.push((harness, plan(context, harness, &places)?));
             }
         }
@@ -85,14 +86,12 @@ impl Harnesses {
             facts.add("Harnesses", if is_skipped { "skipped (--no-setup)" } else { "none found" });
         }
         for (harness, state) in &self.0 {
-            let (text, style) = match (state, harness) {
-                (State::Failed(why), _) => (format!("NOT set up: {why}"), Style::Bad),
-                (State::Changed, Harness::Codex) => {
+            let (text, style) = match state {
+                State::Failed(why) => (format!("NOT set up: {why}"), Style::Bad),
+                State::Changed if harness.row().hooks.needs_trust => {
                     ("set up; restart it, and trust the hooks when it asks".to_owned(), Style::Good)
                 }
-                (State::Changed, _) => {
-                    ("set up; restart it if it is running".to_owned(), Style::Good)
-                }
+                State::Changed => ("set up; restart it if it is running".to_owned(), Style::Good),
                 _ => ("set up".to_owned(), Style::Good),
             };
             facts.styled(harness.title(), text, style);
@@ -104,7 +103,7 @@ impl Harnesses {
         match self.0.iter().find(|(_, state)| !matches!(state, State::Failed(_))) {
             Some((harness, _)) => format!(
                 "  Start `{}` in a project. An agent in the folder api has the address me/api.",
-                harness.command()
+                harness.row().command
             ),
             None => "  Connect a coding agent with `messaging setup HARNESS`.".to_owned(),
         }
@@ -114,7 +113,7 @@ impl Harnesses {
         let row = |(harness, state): &(Harness, State)| {
             let error = if let State::Failed(why) = state { Some(why) } else { None };
             let changed = matches!(state, State::Changed);
-            json!({"harness": harness.word(), "changed": changed, "error": error})
+            json!({"harness": harness.name(), "changed": changed, "error": error})
         };
         self.0.iter().map(row).collect()
     }

@@ -6,6 +6,7 @@ use messaging_client::Place;
 use crate::input::{Event, Harness, Moment};
 use crate::seat::{self, Found, conversations};
 use crate::shown::look;
+use crate::table::Wake;
 
 /// Finds the seat of an event: that of a server beside this process, or of the worker above it.
 pub(super) fn find(harness: Harness, place: &Place, event: &Event) -> Option<Found> {
@@ -20,7 +21,7 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
     if let Some(at) = seats.iter().position(|seat| seat.is_of(&event.conversation)) {
         return Some(seats.swap_remove(at));
     }
-    if harness.shares_server() {
+    if harness.row().hooks.shares_server {
         return claim(harness, seats, event);
     }
     let (mut free, mut taken): (Vec<_>, Vec<_>) =
@@ -33,8 +34,9 @@ pub(super) fn choose(harness: Harness, mut seats: Vec<Found>, event: &Event) -> 
         (1, 0, _) | (1, _, Some(true)) => free.pop(),
         // The process went on to another conversation.
         (0, 1, Some(false)) => taken.pop(),
-        // Cursor's tool calls name no conversation, so the address follows the person's prompts.
-        (0, 1, _) if harness == Harness::Cursor && event.moment.is_persons() => taken.pop(),
+        (0, 1, _) if harness.row().hooks.follows_prompts && event.moment.is_persons() => {
+            taken.pop()
+        }
         _ => None,
     }
 }
@@ -46,7 +48,7 @@ fn claim(harness: Harness, mut servers: Vec<Found>, event: &Event) -> Option<Fou
     }
     servers.retain(|seat| seat.record.beside.is_none());
     // A Codex process of one window has one server, wherever the settings make it run.
-    let is_alone = harness == Harness::Codex
+    let is_alone = harness.row().wake == Some(Wake::Queue)
         && servers.len() == 1
         && servers.first()?.host().is_some_and(|host| !host.has_argument(&["app-server"]));
     if let Some(cwd) = event.cwd.as_ref().filter(|_| !is_alone) {

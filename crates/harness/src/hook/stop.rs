@@ -19,7 +19,7 @@ use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, SessionState, TaskRole};
 
 use super::{CALLS, Hook, Print, Session};
-use crate::input::{Harness, Moment};
+use crate::input::Moment;
 use crate::note::long;
 use crate::note::{self, Budget, Note, reminder};
 use crate::seat::Found;
@@ -192,9 +192,7 @@ impl Hook<'_> {
         };
         *count += 1;
         let bodies = session.bodies(entries.iter().take(ITEMS));
-        // Codex cuts the middle out of a longer text.
-        let bytes = if self.harness == Harness::Codex { note::MOST_BYTES } else { long::BYTES };
-        let budget = Budget { items: ITEMS, bytes };
+        let budget = Budget { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
         note::with_bodies(&entries, &bodies, long::BYTES, unseen, pointers, budget, rng)
     }
 

@@ -8,6 +8,8 @@ use std::ffi::OsString;
 use messaging_ipc::shapes::Worker;
 use serde::{Deserialize, Serialize};
 
+use crate::table::{Harness, WorkerCommand};
+
 /// A harness that can be a worker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Preset {
@@ -28,25 +30,28 @@ impl Preset {
     /// Returns its name on a command line.
     #[must_use]
     pub const fn name(self) -> &'static str {
-        match self {
-            Self::ClaudeCode => "claude-code",
-            _ => self.program(),
-        }
+        self.harness().name()
     }
 
-    /// Returns the preset of a name.
+    /// Returns the preset of a harness's name or command.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|preset| preset.name() == name)
+        Self::ALL.into_iter().find(|preset| Some(preset.harness()) == Harness::parse(name))
+    }
+
+    /// Returns its entry in the table of harnesses.
+    #[must_use]
+    pub const fn harness(self) -> Harness {
+        match self {
+            Self::ClaudeCode => Harness::ClaudeCode,
+            Self::Codex => Harness::Codex,
+            Self::Gemini => Harness::Gemini,
+            Self::Opencode => Harness::Opencode,
+        }
     }
 
     pub(super) const fn program(self) -> &'static str {
-        match self {
-            Self::ClaudeCode => "claude",
-            Self::Codex => "codex",
-            Self::Gemini => "gemini",
-            Self::Opencode => "opencode",
-        }
+        self.harness().row().command
     }
 
     /// Builds the program and its arguments.
@@ -56,11 +61,9 @@ impl Preset {
         resume: Option<String>,
         prompt: &str,
     ) -> Vec<OsString> {
-        let (head, resume_by, tail): (&[&str], _, &[&str]) = match self {
-            Self::ClaudeCode => (&[], "--resume", &["--allowedTools=mcp__messaging", "-p"]),
-            Self::Codex => (&["exec"], "resume", &[]),
-            Self::Gemini => (&[], "--resume", &["-p"]),
-            Self::Opencode => (&["run"], "--session", &[]),
+        let Some(WorkerCommand { head, resume: resume_by, tail }) = self.harness().row().worker
+        else {
+            return Vec::new();
         };
         // The space keeps a prompt from being read as an option.
         let prompt = if prompt.starts_with('-') { format!(" {prompt}") } else { prompt.to_owned() };

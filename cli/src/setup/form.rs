@@ -1,0 +1,192 @@
+//! Writes our server, hooks and approvals into each format of settings file, and removes them.
+//!
+//! Spec: §11
+
+use std::path::Path;
+
+use messaging_harness::settings::{Form, Shape};
+use messaging_harness::shell::Shell;
+use messaging_harness::table::Harness;
+use serde_json::{Value, json};
+
+use super::edit::{self, Refused};
+use super::generated;
+use super::options::{self, Added};
+use super::{hooks, toml};
+
+/// What is to be written.
+#[derive(Clone, Debug)]
+pub(crate) struct Want {
+    /// The `messaging` program.
+    pub(crate) program: String,
+    /// The server's program and its arguments.
+    pub(crate) server: Vec<String>,
+    /// The hook's program and its arguments; `None` for no hooks.
+    pub(crate) hook: Option<Vec<String>>,
+    /// Whether our tools run without a question.
+    pub(crate) allow: bool,
+    /// Whether mail wakes an idle agent.
+    pub(crate) wake: bool,
+    /// The shell that runs the hook.
+    pub(crate) shell: Shell,
+}
+
+impl Want {
+    /// Whether the server has the tools for workers.
+    pub(super) fn has_workers(&self) -> bool {
+        self.server.iter().any(|word| word == "--workers")
+    }
+
+    /// The hook as a shell command.
+    pub(super) fn hook_command(&self) -> Option<String> {
+        Some(self.shell.line(self.hook.as_ref()?))
+    }
+
+    /// The shell command that waits for mail; `None` without `--wake`.
+    pub(super) fn waiter_command(&self) -> Option<String> {
+        self.hook_command().filter(|_| self.wake).map(|hook| hook + " --wait")
+    }
+}
+
+/// The server's name in every file.
+const NAME: &str = "messaging";
+/// How Gemini CLI's file holds servers.
+const GEMINI: Form = Form::Servers { under: "mcpServers", shape: Shape::Plain };
+/// How OpenCode's file holds servers.
+const OPENCODE: Form = Form::Servers { under: "mcp", shape: Shape::Listed };
+
+/// The edits of a file of one format.
+pub(super) trait Edit {
+    /// Returns the file with what is wanted in it, and updates the record of `added` settings.
+    fn set(
+        self,
+        text: &str,
+        harness: Harness,
+        want: &Want,
+        added: &mut Added,
+    ) -> Result<String, Refused>;
+
+    /// Returns our server's program and arguments, if the file has it.
+    fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused>;
+
+    /// Returns the file without anything of ours.
+    fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused>;
+}
+
+impl Edit for Form {
+    fn set(
+        self,
+        text: &str,
+        harness: Harness,
+        want: &Want,
+        added: &mut Added,
+    ) -> Result<String, Refused> {
+        match self {
+            Self::Servers { under, shape } => set_server(text, under, shape, &want.server),
+            Self::Hooks => hooks::set(text, harness, Some(want)),
+            Self::UngroupedHooks => hooks::set_ungrouped(text, harness, want),
+            Self::Claude => {
+                options::claude_allow(&hooks::set(text, harness, Some(want))?, Some(want), added)
+            }
+            Self::Codex => toml::set(text, want, added),
+            Self::Gemini => {
+                let text = GEMINI.set(text, harness, want, added)?;
+                let text = hooks::set(&text, harness, Some(want))?;
+                let text = options::gemini_allow(&text, want, added)?;
+                options::gemini_wake(&text, want.wake, added)
+            }
+            Self::Opencode if want.hook.is_some() => OPENCODE.remove(text, harness, added),
+            Self::Opencode => OPENCODE.set(text, harness, want, added),
+            Self::Generated(kind) => match generated::text(kind, want) {
+                Some(wanted) if text.is_empty() || generated::is_ours(kind, text) => Ok(wanted),
+                Some(_) => Err(Refused::Foreign),
+                None => self.remove(text, harness, added),
+            },
+        }
+    }
+
+    fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused> {
+        match self {
+            Self::Servers { under, .. } => {
+                Ok(edit::get(text, &[under, NAME])?.filter(is_our_server).map(|entry| {
+                    let values = ["command", "args"].into_iter().filter_map(|key| entry.get(key));
+                    let words = values.flat_map(|value| {
+                        value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
+                    });
+                    words.filter_map(Value::as_str).map(str::to_owned).collect()
+                }))
+            }
+            Self::Codex => toml::server(text),
+            Self::Gemini => GEMINI.server(text),
+            Self::Opencode => OPENCODE.server(text),
+            Self::Hooks | Self::UngroupedHooks | Self::Claude | Self::Generated(_) => Ok(None),
+        }
+    }
+
+    fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused> {
+        match self {
+            Self::Servers { under, .. } => match edit::get(text, &[under, NAME])? {
+                Some(there) if is_our_server(&there) => edit::remove(text, &[under, NAME]),
+                _ => Ok(text.to_owned()),
+            },
+            Self::Hooks | Self::UngroupedHooks => hooks::set(text, harness, None),
+            Self::Claude => {
+                // Approvals are removed with the server, hand-written ones too.
+                let mut all = options::rules(options::CLAUDE).collect();
+                options::claude_allow(&hooks::set(text, harness, None)?, None, &mut all)
+            }
+            Self::Codex => toml::remove(text),
+            Self::Gemini => {
+                let text = hooks::set(&GEMINI.remove(text, harness, added)?, harness, None)?;
+                let mut all = options::rules(options::GEMINI).collect();
+                let text = options::gemini_tools(&text, None, &mut all)?;
+                options::gemini_wake(&text, false, &mut added.clone())
+            }
+            Self::Opencode => OPENCODE.remove(text, harness, added),
+            Self::Generated(kind) if generated::is_ours(kind, text) => Ok(String::new()),
+            Self::Generated(_) => Ok(text.to_owned()),
+        }
+    }
+}
+
+/// Whether a program is one of this project's.
+pub(crate) fn is_ours(command: &str) -> bool {
+    let name = Path::new(command).file_name().and_then(|name| name.to_str());
+    name.is_some_and(|name| name.starts_with(NAME))
+}
+
+fn is_our_server(entry: &Value) -> bool {
+    match entry.get("command") {
+        Some(Value::String(command)) => is_ours(command),
+        Some(Value::Array(words)) => words.first().and_then(Value::as_str).is_some_and(is_ours),
+        _ => false,
+    }
+}
+
+fn set_server(text: &str, under: &str, shape: Shape, server: &[String]) -> Result<String, Refused> {
+    let (command, args) = match server.split_first() {
+        Some((command, args)) => (command, args),
+        None => return Ok(text.to_owned()),
+    };
+    let wanted = match shape {
+        Shape::Plain => json!({"command": command, "args": args}),
+        Shape::Typed => json!({"type": "stdio", "command": command, "args": args}),
+        Shape::Listed => json!({"type": "local", "command": server, "enabled": true}),
+    };
+    let Some(there) = edit::get(text, &[under, NAME])? else {
+        return edit::set(text, &[under, NAME], &wanted);
+    };
+    if !is_our_server(&there) {
+        return Err(Refused::Taken(format!("{under}.{NAME}")));
+    }
+    // Whatever else a person wrote into the entry stays.
+    let mut text = text.to_owned();
+    for (key, value) in wanted.as_object().into_iter().flatten() {
+        let switch = key == "enabled" && there.get(key).is_some();
+        let none = key == "args" && args.is_empty() && there.get(key).is_none();
+        if !switch && !none {
+            text = edit::set(&text, &[under, NAME, key], value)?;
+        }
+    }
+    Ok(text)
+}

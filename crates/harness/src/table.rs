@@ -1,0 +1,276 @@
+//! The table of harnesses: every fact about one harness is in its row, in its own file.
+//! Spec: §11 "Clients"
+//!
+//! To add a harness, add a file beside the others and a line to the list below.
+
+use std::path::PathBuf;
+
+use messaging_runtime::family::Process;
+use serde_json::{Value, json};
+
+use crate::input::Event;
+use crate::note;
+use crate::settings::{Places, Scope, Target};
+
+macro_rules! harnesses {
+    ($($variant:ident => $file:ident,)*) => {
+        /// A program that runs coding agents.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Harness {
+            $(#[doc = concat!("See `table/", stringify!($file), ".rs`.")] $variant,)*
+        }
+
+        impl Harness {
+            /// Every harness, in the order in which lists show them.
+            pub const EVERY: &[Self] = &[$(Self::$variant,)*];
+
+            /// Returns its row of the table.
+            #[must_use]
+            pub const fn row(self) -> &'static Row {
+                match self {
+                    $(Self::$variant => &$file::ROW,)*
+                }
+            }
+        }
+    };
+}
+
+mod claude_code;
+mod codex;
+mod cursor;
+mod gemini;
+mod opencode;
+mod vscode;
+mod zed;
+
+harnesses! {
+    ClaudeCode => claude_code,
+    Codex => codex,
+    Gemini => gemini,
+    Opencode => opencode,
+    Cursor => cursor,
+    Vscode => vscode,
+    Zed => zed,
+}
+
+impl Harness {
+    /// The harnesses whose settings list hooks in Claude Code's format.
+    pub const ALL: [Self; 3] = [Self::ClaudeCode, Self::Codex, Self::Gemini];
+
+    /// Returns its name on a command line.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    /// Returns its name for people.
+    #[must_use]
+    pub const fn title(self) -> &'static str {
+        self.row().title
+    }
+
+    /// Finds a harness by its name or by its command, in any case.
+    #[must_use]
+    pub fn parse(name: &str) -> Option<Self> {
+        let is_named =
+            |row: &Row| [row.name, row.command].iter().any(|it| it.eq_ignore_ascii_case(name));
+        Self::EVERY.iter().copied().find(|harness| is_named(harness.row()))
+    }
+
+    /// Whether it calls our hook.
+    #[must_use]
+    pub const fn has_hooks(self) -> bool {
+        !self.row().hooks.events.is_empty()
+    }
+
+    /// Whether it runs in a terminal and without one. Only these have `--allow`, `--wake` and workers.
+    #[must_use]
+    pub const fn runs_unattended(self) -> bool {
+        self.row().worker.is_some()
+    }
+
+    /// Returns its names for the events [`Kind::Start`], [`Kind::Prompt`], [`Kind::Tool`] and
+    /// [`Kind::Stop`]. They are empty for a harness without hooks.
+    #[must_use]
+    pub const fn events(self) -> [&'static str; 4] {
+        let mut names = [""; 4];
+        let mut rest = self.row().hooks.events;
+        while let [earlier @ .., event] = rest {
+            match event.kind {
+                Kind::Start => names[0] = event.name,
+                Kind::Prompt => names[1] = event.name,
+                Kind::Tool => names[2] = event.name,
+                Kind::Stop => names[3] = event.name,
+                _ => {}
+            }
+            rest = earlier;
+        }
+        names
+    }
+}
+
+/// The facts about one harness.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Row {
+    /// Its name on a command line, and its agents' client kind.
+    pub name: &'static str,
+    /// Its name for people.
+    pub title: &'static str,
+    /// The command that starts it.
+    pub command: &'static str,
+    /// Returns the folder of the user's settings.
+    pub folder: fn(&Places) -> PathBuf,
+    /// Lists the files that hold its servers and hooks.
+    pub targets: fn(&Places, &Scope) -> Vec<Target>,
+    /// How it runs hooks.
+    pub hooks: Hooks,
+    /// How mail starts a turn; `None` if nothing can.
+    pub wake: Option<Wake>,
+    /// How it runs as a worker.
+    pub(crate) worker: Option<WorkerCommand>,
+}
+
+/// How a harness runs hooks. Each flag is a difference from Claude Code's documented behaviour.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Hooks {
+    /// The events that our hook handles.
+    pub events: &'static [HookEvent],
+    /// Whether the person must trust new hooks in the harness.
+    pub needs_trust: bool,
+    /// Whether hooks run in Git Bash on Windows, and not in PowerShell.
+    pub uses_git_bash: bool,
+    /// Corrects an event from the raw input, or drops it.
+    pub(crate) refine: fn(Event, &[u8]) -> Option<Event>,
+    /// Builds the output that adds text for the model.
+    pub(crate) context: fn(&Event, &str) -> Value,
+    /// Builds the output that continues a turn with a text.
+    pub(crate) hold: fn(&str) -> Value,
+    /// The most bytes of that text that the model gets unchanged.
+    pub(crate) hold_bytes: usize,
+    /// A turn may end although a hook continued it.
+    pub(crate) may_ignore_hold: bool,
+    /// One server serves several conversations, each as a session of its own.
+    pub(crate) shares_server: bool,
+    /// Tool calls name no conversation, so the address follows the person's prompts.
+    pub(crate) follows_prompts: bool,
+    /// The text of an interrupted turn is sent along with the next prompt.
+    pub(crate) keeps_interrupted_text: bool,
+    /// Tools run inside a script, so only the transcript shows where a request ends.
+    pub(crate) runs_scripts: bool,
+    /// Without a terminal, the text of a conversation's start becomes a part of the prompt.
+    pub(crate) start_joins_prompt: bool,
+    /// Whether this process exits after one prompt, which a waiter must not delay.
+    pub(crate) is_headless: fn(Process) -> bool,
+}
+
+impl Hooks {
+    /// No events, and no differences.
+    const NONE: Self = Self {
+        events: &[],
+        needs_trust: false,
+        uses_git_bash: false,
+        refine: |event, _| Some(event),
+        context: |event, text| json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}}),
+        hold: |text| json!({"decision": "block", "reason": text}),
+        hold_bytes: note::long::BYTES,
+        may_ignore_hold: false,
+        shares_server: false,
+        follows_prompts: false,
+        keeps_interrupted_text: false,
+        runs_scripts: false,
+        start_joins_prompt: false,
+        is_headless: |_| false,
+    };
+}
+
+/// An event that runs our hook.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct HookEvent {
+    /// The harness's name for it.
+    pub name: &'static str,
+    /// What it means.
+    pub kind: Kind,
+    /// Restricts the hook to some tools or notifications.
+    pub matcher: Option<&'static str>,
+    /// The hook's time limit, in the harness's unit.
+    pub timeout: u32,
+    /// Whether `--wake` also starts the waiter here.
+    pub waits: bool,
+}
+
+impl HookEvent {
+    const fn new(name: &'static str, kind: Kind, timeout: u32) -> Self {
+        Self { name, kind, matcher: None, timeout, waits: false }
+    }
+
+    const fn matching(self, matcher: &'static str) -> Self {
+        Self { matcher: Some(matcher), ..self }
+    }
+
+    const fn waiting(self) -> Self {
+        Self { waits: true, ..self }
+    }
+}
+
+/// The meaning of an event: the [`Moment`](crate::input::Moment) of the same name, without its details.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "each variant is documented at `Moment`")]
+pub enum Kind {
+    Start,
+    Prompt,
+    Tool,
+    Batch,
+    BeforeModel,
+    SubagentStart,
+    BeforeStop,
+    Stop,
+    Interrupt,
+    End,
+}
+
+/// How the waiter is started, and how it starts a turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Wake {
+    /// A background hook writes the prompt on standard error, and exits with status 2.
+    Rewake,
+    /// A process that our hook leaves behind gives the prompt to Codex.
+    Queue,
+    /// A background command, which the model must start, prints the prompt.
+    Background,
+    /// Our plugin starts the waiter, and reads a JSON line from it.
+    Plugin,
+}
+
+/// The arguments that run a harness without a terminal.
+#[derive(Debug)]
+pub(crate) struct WorkerCommand {
+    /// The arguments before the caller's.
+    pub(crate) head: &'static [&'static str],
+    /// The argument before the id of a conversation to continue.
+    pub(crate) resume: &'static str,
+    /// The arguments before the prompt.
+    pub(crate) tail: &'static [&'static str],
+}
+
+/// How long a stop hook may run, in seconds. It waits up to 600 for the agent's workers.
+const STOP_SECONDS: u32 = 630;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_name_and_command_finds_its_own_row() {
+        for &harness in Harness::EVERY {
+            let row = harness.row();
+            assert_eq!(Harness::parse(row.name), Some(harness));
+            assert_eq!(Harness::parse(&row.command.to_uppercase()), Some(harness));
+            assert_eq!(harness.events().contains(&""), !harness.has_hooks(), "{}", row.name);
+        }
+    }
+}

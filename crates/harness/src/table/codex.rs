@@ -1,0 +1,50 @@
+//! Codex.
+//! Spec: §11 "Clients"
+
+use std::path::PathBuf;
+
+use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use crate::note;
+use crate::settings::{Form, Generated, Places, Scope, Target};
+
+pub(super) const ROW: Row = Row {
+    name: "codex",
+    title: "Codex",
+    command: "codex",
+    folder,
+    targets,
+    hooks: Hooks {
+        events: &[
+            HookEvent::new("SessionStart", Kind::Start, 5),
+            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
+            HookEvent::new("PostToolUse", Kind::Tool, 5),
+            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
+            // Codex warns about more than three seconds for these two.
+            HookEvent::new("Interrupt", Kind::Interrupt, 3),
+            HookEvent::new("SessionEnd", Kind::End, 3),
+        ],
+        needs_trust: true,
+        // It cuts the middle out of a longer text.
+        hold_bytes: note::MOST_BYTES,
+        shares_server: true,
+        keeps_interrupted_text: true,
+        runs_scripts: true,
+        ..Hooks::NONE
+    },
+    wake: Some(Wake::Queue),
+    worker: Some(WorkerCommand { head: &["exec"], resume: "resume", tail: &[] }),
+};
+
+fn folder(places: &Places) -> PathBuf {
+    places.codex.clone().unwrap_or_else(|| places.user.join(".codex"))
+}
+
+fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+    let file =
+        |name: &str, form| scope.target(folder(places).join(name), &format!(".codex/{name}"), form);
+    vec![
+        file("config.toml", Form::Codex),
+        file("hooks.json", Form::Hooks),
+        file("rules/messaging.rules", Form::Generated(Generated::CodexRule)),
+    ]
+}

@@ -1,0 +1,87 @@
+//! Gemini CLI.
+//! Spec: §11 "Clients"
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
+
+use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use crate::input::{Event, Moment};
+use crate::settings::{Form, Generated, Places, Scope, Target};
+
+pub(super) const ROW: Row = Row {
+    name: "gemini",
+    title: "Gemini CLI",
+    command: "gemini",
+    folder,
+    targets,
+    hooks: Hooks {
+        // Its time limits are in milliseconds.
+        events: &[
+            HookEvent::new("SessionStart", Kind::Start, 5_000),
+            HookEvent::new("BeforeAgent", Kind::Prompt, 5_000),
+            HookEvent::new("BeforeModel", Kind::BeforeModel, 5_000),
+            HookEvent::new("BeforeTool", Kind::SubagentStart, 5_000).matching(SUBAGENT),
+            HookEvent::new("AfterTool", Kind::Tool, 5_000),
+            HookEvent::new("AfterAgent", Kind::Stop, STOP_SECONDS * 1_000),
+        ],
+        refine,
+        hold: |text| json!({"decision": "deny", "reason": text}),
+        start_joins_prompt: true,
+        is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        ..Hooks::NONE
+    },
+    wake: Some(Wake::Background),
+    worker: Some(WorkerCommand { head: &[], resume: "--resume", tail: &["-p"] }),
+};
+
+/// The tool that runs a subagent, whose events look like the agent's own.
+const SUBAGENT: &str = "invoke_agent";
+
+fn folder(places: &Places) -> PathBuf {
+    places.user.join(".gemini")
+}
+
+fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+    let settings = folder(places).join("settings.json");
+    let mut targets = vec![scope.target(settings, ".gemini/settings.json", Form::Gemini)];
+    // Gemini CLI ignores a project's policies.
+    if *scope == Scope::User {
+        let path = folder(places).join("policies/messaging.toml");
+        targets.push(Target { path, form: Form::Generated(Generated::GeminiPolicy) });
+    }
+    targets
+}
+
+/// The members that only Gemini CLI's rules look at.
+#[derive(Default, Deserialize)]
+struct Details {
+    source: Option<String>,
+    tool_name: Option<String>,
+    tool_response: Option<Response>,
+}
+
+#[derive(Deserialize)]
+struct Response {
+    error: Option<IgnoredAny>,
+}
+
+/// Marks subagents, and the events whose text Gemini CLI drops: after `/clear` and a failed tool.
+fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+    let details = || serde_json::from_slice::<Details>(input).unwrap_or_default();
+    match event.moment {
+        Moment::Start { .. } => event.takes_text = details().source.as_deref() != Some("clear"),
+        Moment::SubagentStart if details().tool_name.as_deref() != Some(SUBAGENT) => return None,
+        Moment::Tool { .. } => {
+            let Details { tool_name, tool_response, .. } = details();
+            event.takes_text = tool_response.is_some_and(|response| response.error.is_none());
+            if tool_name.as_deref() == Some(SUBAGENT) {
+                event.moment = Moment::SubagentEnd;
+            }
+        }
+        _ => {}
+    }
+    Some(event)
+}

@@ -1,0 +1,68 @@
+//! OpenCode, through our plugin, which raises the events itself.
+//! Spec: §11 "Clients"
+
+use std::path::PathBuf;
+
+use serde::Deserialize;
+
+use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use crate::input::{Event, Moment};
+use crate::settings::{Form, Generated, Places, Scope, Target};
+
+pub(super) const ROW: Row = Row {
+    name: "opencode",
+    title: "OpenCode",
+    command: "opencode",
+    folder,
+    targets,
+    hooks: Hooks {
+        events: &[
+            HookEvent::new("SessionStart", Kind::Start, 5),
+            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
+            HookEvent::new("BeforeModel", Kind::BeforeModel, 5),
+            HookEvent::new("PostToolUse", Kind::Tool, 5),
+            HookEvent::new("BeforeStop", Kind::BeforeStop, 5),
+            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
+            HookEvent::new("Interrupt", Kind::Interrupt, 5),
+            HookEvent::new("SessionEnd", Kind::End, 5),
+        ],
+        refine,
+        shares_server: true,
+        ..Hooks::NONE
+    },
+    wake: Some(Wake::Plugin),
+    worker: Some(WorkerCommand { head: &["run"], resume: "--session", tail: &[] }),
+};
+
+fn folder(places: &Places) -> PathBuf {
+    places.config.join("opencode")
+}
+
+fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
+    let file = |name: &str| scope.target(folder(places).join(name), name, Form::Opencode);
+    // It reads either; the one that exists is the person's.
+    let commented = file("opencode.jsonc");
+    let plain = file("opencode.json");
+    let plugin = folder(places).join("plugins/messaging.js");
+    vec![
+        if commented.path.exists() && !plain.path.exists() { commented } else { plain },
+        scope.target(
+            plugin,
+            ".opencode/plugins/messaging.js",
+            Form::Generated(Generated::OpencodePlugin),
+        ),
+    ]
+}
+
+/// Marks the events whose text the plugin drops.
+fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
+    /// The plugin sends this member only when it can continue the turn.
+    #[derive(Deserialize)]
+    struct Stop {
+        stop_hook_active: Option<bool>,
+    }
+    if let Moment::Stop { .. } = event.moment {
+        event.takes_text = serde_json::from_slice::<Stop>(input).ok()?.stop_hook_active.is_some();
+    }
+    Some(event)
+}

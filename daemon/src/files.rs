@@ -86,3 +86,6 @@ impl Files {
         self.relay.delete(id).await;
     }
 }
+
+#[cfg(test)]
+mod released;

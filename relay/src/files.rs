@@ -151,3 +151,6 @@ impl Files {
         self.index.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
+
+#[cfg(test)]
+mod released;

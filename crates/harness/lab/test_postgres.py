@@ -2,23 +2,41 @@
 
 import json
 import os
+import pathlib
 import signal
 import subprocess
 import time
 
-from lab import BIN, free_port, until
+from lab import BIN, Lab, free_port, until
 from servers import PASSWORD, Postgres, Relay, balance, get, relay_command
+
+
+def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
+    built = [path for path in (BIN / "deps").glob("messaging_relay_engine-*") if not path.suffix]
+    variables |= {"PGPASSWORD": PASSWORD}
+    tests = max(built, key=lambda path: path.stat().st_mtime)
+    done = subprocess.run([tests, *filters], env=variables, cwd=lab.dir, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout.partition("failures:")[2]
 
 
 def test_the_engines_tests_pass_on_postgres(lab):
     server = Postgres(lab)
     server.set(fsync="off")
-    built = [path for path in (BIN / "deps").glob("messaging_relay_engine-*") if not path.suffix]
-    variables = {"MESSAGING_TEST_POSTGRES": server.url, "PGPASSWORD": PASSWORD}
-    tests = max(built, key=lambda path: path.stat().st_mtime)
-    done = subprocess.run([tests], env=variables, cwd=lab.dir, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout.partition("failures:")[2]
+    run_engine_tests(lab, MESSAGING_TEST_POSTGRES=server.url)
     assert int(server.sql("SELECT count(*) FROM pg_tables WHERE tablename = 'lease'")) > 200
+
+
+def test_the_shards_of_released_versions_open_whole(lab: Lab) -> None:
+    server = Postgres(lab)
+    released = pathlib.Path(__file__).parents[2] / "daemon-engine/src/tests/released/797eb4b6"
+    for shard in ("team", "directory"):
+        at = ["-h127.0.0.1", f"-p{server.port}", "-Uadmin", "-drelay"]
+        server.run("psql", "-Xq1", "-vON_ERROR_STOP=1", *at, "-f", released / shard / "postgres.sql")
+    terms = "SELECT term FROM messaging_team.lease UNION ALL SELECT term FROM messaging_directory.lease"
+    before = server.sql(terms).split()
+    run_engine_tests(lab, "tests::released::", MESSAGING_TEST_RELEASED_POSTGRES=server.url)
+    # The tests took both leases, so they ran on this server.
+    assert server.sql(terms).split() == [str(int(term) + 1) for term in before]
 
 
 def test_nothing_acknowledged_is_lost_when_relays_or_the_primary_fail_under_load(lab):

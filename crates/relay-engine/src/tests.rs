@@ -5,6 +5,7 @@ mod delivering;
 mod directory;
 mod faults;
 mod limits;
+mod released;
 mod sending;
 mod teams;
 

@@ -296,3 +296,6 @@ pub(crate) fn audit(
     )
     .map(drop)
 }
+
+#[cfg(test)]
+mod released;

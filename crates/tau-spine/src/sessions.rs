@@ -289,3 +289,6 @@ fn put_message(tx: &mut Tx<'_>, call: &Call) -> Done {
     let rows = tx.execute(sql, params![call.sid, call.aid, call.mid, data])?;
     call.replaced(tx, rows)
 }
+
+#[cfg(test)]
+mod released;

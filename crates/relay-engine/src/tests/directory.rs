@@ -12,11 +12,8 @@ mod starting;
 mod storms;
 mod waking;
 
-use super::*;
-use crate::directory::{
-    Answer, DirectoryConfig, DirectoryRefused, Errand, FeedAnswer, ServiceKey, WakeAnswer, WakeAsk,
-};
-use crate::{DIRECTORY_RELAY, directory_records};
+use std::collections::VecDeque;
+
 use messaging_core::bounded::List;
 use messaging_core::directory::testing::{ISSUER, Issuer, RESOURCE, device, key, person};
 use messaging_core::directory::{
@@ -28,7 +25,12 @@ use messaging_core::directory::{
 use messaging_core::ids::{EncKey, HostedPerson};
 use messaging_core::relay_auth::{DirReadProof, HostedHello};
 use messaging_store::{FaultPlan, How, StoreError};
-use std::collections::VecDeque;
+
+use super::*;
+use crate::directory::{
+    Answer, DirectoryConfig, DirectoryRefused, Errand, FeedAnswer, ServiceKey, WakeAnswer, WakeAsk,
+};
+use crate::{DIRECTORY_RELAY, directory_records};
 
 /// The number of the first epoch key.
 const EPOCH_KEY: u8 = 200;
@@ -57,7 +59,7 @@ pub(super) struct Outside {
 }
 
 impl Outside {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self {
             issuer: Issuer::new([70; 32], "k1"),
             down: false,
@@ -136,7 +138,7 @@ impl Rig {
 
     /// A directory over a store, as its shell starts it.
     #[expect(clippy::result_large_err, reason = "a refusal gives the store back")]
-    fn serve(
+    pub(super) fn serve(
         store: Store,
         directory: DirectoryConfig,
         mut outside: Outside,

@@ -1,0 +1,326 @@
+"""Writes every stored format with the programs of a released version, from 797eb4b6 on.
+
+    MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/harness/lab python3 -B record.py OUT [PART...]
+
+Run `crates/harness/lab/run install` first. Each part has fresh homes and a network namespace of its own.
+The keys in OUT are made here and protect nothing.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import shutil
+import socket
+import sqlite3
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable
+from typing import Any
+
+from lab import BIN, Lab, Person, listens, until
+from servers import Postgres, Relay, get, node_modules, relay_command
+from tau import TOKEN
+
+# The engines' tests expect the relay here.
+PORT = 8080
+AWAY = "While you were away."
+
+
+class Empty(Lab):
+    """A lab in which nothing runs yet."""
+
+    def _begin(self) -> None:
+        pass
+
+
+def person(lab: Lab, name: str, **variables: str) -> Person:
+    one = Person(lab, name)
+    one.work = one.home
+    one.env |= variables
+    one.cli("daemon", "restart", "--yes")
+    return one
+
+
+def create_team(one: Person) -> None:
+    """Creates a team that has no relay."""
+    one.cli("api", "team.createPersonal", json.dumps({"team": "demo", "person": one.name, "label": "desk"}))
+
+
+def home(one: Person) -> pathlib.Path:
+    return one.home / ".messaging"
+
+
+def stop(one: Person) -> None:
+    one.cli("daemon", "stop", "--yes")
+
+
+def connect(path: pathlib.Path | str) -> Callable[..., Any]:
+    stream = socket.socket(socket.AF_UNIX)
+    stream.connect(str(path))
+    lines = stream.makefile()
+
+    def call(method: str, **params: object) -> Any:
+        stream.sendall(json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode() + b"\n")
+        answer = next(frame for frame in map(json.loads, lines) if "id" in frame)
+        assert "result" in answer, answer
+        return answer["result"]
+
+    return call
+
+
+def vacuum(database: pathlib.Path, to: pathlib.Path) -> None:
+    assert database.exists(), database
+    with contextlib.closing(sqlite3.connect(database)) as connection:
+        connection.execute("VACUUM INTO ?", [str(to)])
+
+
+def copy(out: pathlib.Path, *files: pathlib.Path) -> None:
+    for file in files:
+        shutil.copyfile(file, out / file.name)
+
+
+def write(path: pathlib.Path, value: object) -> None:
+    path.write_text(json.dumps(value) + "\n")
+
+
+def dump(lab: Lab, server: Postgres, out: pathlib.Path, *flags: object) -> None:
+    """Saves the shard `out.name`, and the same rows as a SQLite file."""
+    at = ["-h127.0.0.1", f"-p{server.port}", "-Uadmin"]
+    lines = server.run("pg_dump", *at, f"--schema=messaging_{out.name}", "relay").splitlines()
+    # Older versions of psql do not know \restrict.
+    kept = [line for line in lines if line and not line.startswith(("--", "\\restrict", "\\unrestrict"))]
+    (out / "postgres.sql").write_text("\n".join(kept) + "\n")
+    moved = relay_command("migrate", "--from", server.url, "--shard", out.name, "--to", lab.dir / "relay.db", *flags)
+    assert moved.returncode == 0, moved.stderr
+    vacuum(lab.dir / "relay.db", out / "relay.db")
+
+
+def team(lab: Lab, out: pathlib.Path) -> None:
+    """Bob's home and spool, and a relay with a message and a file for him."""
+    server = Postgres(lab)
+    files = lab.dir / "files"
+    relay = Relay(lab, PORT, "--db", server.url, "--shard=team", "--files", files, "--genesis-allow=any", port=PORT)
+    alice = person(lab, "alice")
+    bob = person(lab, "bob")
+    alice.cli("team", "create", f"--relay=ws://127.0.0.1:{PORT}", "--name=demo", "--person=alice", "--label=laptop")
+    bob.cli("team", "join", "--label=desk", stdin=alice.cli("team", "invite", "bob")["ticket"])
+    alice.welcome("bob")
+    bob.welcome("alice")
+    bob.cli("inbox", "--as=db")
+
+    def send_file(sender: Person, to: str, name: str) -> list[str]:
+        (sender.work / name).write_text(f"The text of {name}.\n")
+        return ["send", to, "--file", name]
+
+    alice.cli("send", "bob", "Hello, Bob.")
+    bob.cli("channel", "create", "ops", "alice")
+    bob.cli("send", "#ops", "Deploying now.")
+    alice.mail("bob/cli", "Mail for Bob.")
+    bob.mail("alice/cli", "Mail for Alice.")
+    # The server's parent counts as the agent's harness, so it must not be this script.
+    command = [sys.executable, "-c", "import subprocess; subprocess.run(['messaging-mcp', '--name=api'])"]
+    agent = subprocess.Popen(command, env=bob.env, cwd="/", stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+    hello = {"protocolVersion": "2025-06-18", "capabilities": {}, "clientInfo": {"name": "record", "version": "1"}}
+    agent.stdin.write(json.dumps({"jsonrpc": "2.0", "id": 1, "method": "initialize", "params": hello}).encode() + b"\n")
+    agent.stdin.flush()
+    assert alice.knows("bob/api")
+    alice.cli("send", "bob/api", "--task", "A task for Bob.", "--wait=delivered")
+    agent.communicate()
+    bob.cli("spawn", "--name=build", "--title=Build it", "--cwd=/", "--wait", "--", "echo", "The build is green.")
+    bob.cli("group", "add", "backend", "db")
+    keys = {file.stem: file.read_text().strip() for file in home(bob).rglob("*.key")}
+    mailboxes = {name: {"key": key, "agent": "cli", "name": name} for name, key in keys.items()}
+    call = connect(home(bob) / "run/admin.sock")
+    call("session.register", **mailboxes["db"])
+    call("session.note", key=keys["db"], title="Migrate the db", state="blocked", now="The tests are red.")
+    alice.cli(*send_file(alice, "bob", "relayed.txt"))
+    bob.cli(*send_file(bob, "me", "local.txt"))
+    bob.cli("grant", "set", "alice", "--ask=request", "--yes")
+    alice.cli("send", "bob/cli", "This waits for approval.")
+    assert until(lambda: "waits" in bob.run("request", "list").stdout)
+    time.sleep(3)  # Lets the receipts arrive.
+    stop(bob)
+    alice.cli("send", "bob", AWAY)
+    time.sleep(2)
+    stop(alice)
+    assert relay.stop() == 0
+    dump(lab, server, out, "--from-files", files)
+    shutil.copytree(files / "team", out / "relay-files")
+
+    # With the relay away this file stays in the spool, and the command waits.
+    bob.cli("daemon", "start")
+    command = [BIN / "messaging", *send_file(bob, "alice", "waiting.txt")]
+    sending = subprocess.Popen(command, env=bob.env, cwd=bob.work, stdin=subprocess.DEVNULL)
+    assert until(lambda: "waiting.txt" in bob.run("chat", "alice").stdout)
+    sending.kill()
+    lists = ["conv.list", "grant.list", "request.list", "notice.list", "device.list", "mail.export"]
+    lists += ["agents.list", "agents.tasks"]
+    calls: list[tuple[str, dict[str, object]]] = [(method, {}) for method in lists]
+    calls += [
+        ("conv.read", {"conversation": "channel:ops"}),
+        ("conv.read", {"conversation": "dm:alice"}),
+        ("search", {"query": "hello"}),
+        ("mail.search", {"query": "mail"}),
+        ("session.register", mailboxes["cli"]),
+        ("session.register", mailboxes["db"]),
+        ("worker.list", {"key": keys["cli"], "all": True}),
+        ("group.list", {"key": keys["cli"]}),
+        ("task.list", {"key": keys["cli"]}),
+        ("session.note", {"key": keys["db"]}),
+    ]
+    call = connect(home(bob) / "run/admin.sock")
+    with open(out / "answers.jsonl", "w") as answers:
+        for method, params in calls:
+            result = call(method, **params)
+            print(json.dumps({"method": method, "params": params, "result": result}), file=answers)
+    stop(bob)
+    vacuum(home(bob) / "messaging.db", out / "messaging.db")
+    copy(out, home(bob) / "identity.json", home(bob) / "config.json")
+    shutil.copytree(home(bob) / "files", out / "spool")
+    # The keys of the files, as their messages have them.
+    with contextlib.closing(sqlite3.connect(out / "messaging.db")) as connection:
+        rows = connection.execute("SELECT files FROM lines WHERE files IS NOT NULL").fetchall()
+    write(out / "files.json", [file for (text,) in rows for file in json.loads(text)])
+
+
+def directory(lab: Lab, out: pathlib.Path) -> None:
+    """An issuer with a replaced key and a deleted account, and a directory with a message for Bob."""
+    server = Postgres(lab)
+    issuer = "http://127.0.0.1:8090"
+    db = f"--db={lab.dir}/issuer.db"
+    oidc = [shutil.which("node"), pathlib.Path(sys.modules["lab"].__file__).resolve().with_name("oidc.cjs")]
+    node = {"NODE_PATH": str(node_modules()), "CHROMIUM": shutil.which("chromium"), "PATH": "/usr/bin:/bin"}
+    node |= {"HOME": str(lab.dir), "TMPDIR": str(lab.dir)}
+    subprocess.Popen([*oidc, "provider", "8091", f"{issuer}/callback"], env=node, stderr=subprocess.DEVNULL)
+    assert until(lambda: listens(8091))
+    (lab.dir / "secret").write_text("made-up-secret")
+    flags = [db, "--listen=127.0.0.1:8090", f"--url={issuer}", f"--relay=ws://127.0.0.1:{PORT}"]
+    flags += ["--oidc-issuer=http://localhost:8091", "--oidc-client-id=messaging", "--allowed-domains=example.org"]
+    flags += [f"--oidc-client-secret-file={lab.dir}/secret"]
+    serving = subprocess.Popen([BIN / "messaging-relay", "issuer", *flags], env={}, stderr=subprocess.DEVNULL)
+    assert until(lambda: listens(8090))
+
+    def browse(name: str, *approval: str) -> None:
+        command = [*oidc, "browser", f"{issuer}/link", f"{name}@example.org", *approval]
+        subprocess.check_output(command, env=node, timeout=90)
+
+    browse("carol")
+    relay_command("issuer", "delete-account", db, "carol@example.org").check_returncode()
+    relay_command("issuer", "rotate-key", db).check_returncode()
+    relay_command("keygen", lab.dir / "epoch.jwk", lab.dir / "service.jwk").check_returncode()
+    flags = ["--directory=on", f"--issuer={issuer}", f"--resource=http://127.0.0.1:{PORT}", "--org-domains=example.org"]
+    flags += [f"--epoch-key={lab.dir}/epoch.jwk", f"--service-key={lab.dir}/service.jwk"]
+    flags += ["--db", server.url, "--shard=directory", f"--sth-witness={lab.dir}/witness"]
+    relay = Relay(lab, PORT, *flags, port=PORT)
+    alice = person(lab, "alice")
+    bob = person(lab, "bob")
+    for one in (alice, bob):
+        shown = one.cli("login", f"127.0.0.1:{PORT}", "--label=desk", "--yes", "--no-wait")
+        browse(one.name, "Approve", shown.get("login", shown)["userCode"])
+        one.cli("login", "status", "--wait=50")
+    assert until(lambda: alice.run("send", "bob@example.org", "Hello, Bob.").returncode == 0)
+    assert until(lambda: "Hello" in bob.run("chat", "alice@example.org").stdout, 90)
+    stop(bob)
+    alice.cli("send", "bob@example.org", AWAY)
+    time.sleep(2)
+    stop(alice)
+    assert relay.stop() == 0
+    dump(lab, server, out, "--from-files=off", f"--from-witness={lab.dir}/witness")
+    copy(out, lab.dir / "epoch.jwk", lab.dir / "service.jwk", home(bob) / "identity.json")
+    write(out / "jwks.json", json.loads(get(f"{issuer}/.well-known/jwks-history.json")[1]))
+    serving.terminate()
+    serving.wait()
+    vacuum(lab.dir / "issuer.db", out / "issuer.db")
+
+
+def tau(lab: Lab, out: pathlib.Path) -> None:
+    """Bob's hub with unfinished work, and his spine in cloud mode with an envelope for him."""
+
+    def join(name: str, port: int) -> tuple[Person, subprocess.Popen[bytes]]:
+        command = [BIN / "messaging", "tau", "spine", f"--listen=127.0.0.1:{port}", f"--db={lab.dir}/{name}.db"]
+        variables = {"HOME": str(lab.dir), "HUB_TOKEN": TOKEN, "ALLOW_INSECURE_PEERS": "1", "TAU_MODE": "cloud"}
+        spine = subprocess.Popen(command, env=variables, stderr=subprocess.DEVNULL)
+        assert until(lambda: listens(port))
+        one = person(lab, name, TAU_NET_ALLOW_INSECURE="1")
+        create_team(one)
+        one.cli("inbox")
+        (lab.dir / "token").write_text(TOKEN)
+        one.cli("tau", "init", f"--name={name}", f"--spine=http://127.0.0.1:{port}", f"--token-file={lab.dir}/token")
+        return one, spine
+
+    alice, her_spine = join("alice", 8081)
+    bob, his_spine = join("bob", 8082)
+    alice.cli("tau", "add", "127.0.0.1:8082", "We met.")
+    assert until(lambda: bob.run("tau", "accept", "127.0.0.1:8081", "--yes").returncode == 0)
+    assert until(lambda: alice.run("tau", "send", "127.0.0.1:8082", "Hello, Bob.").returncode == 0)
+    assert until(lambda: bob.got("Hello, Bob."))
+    mail = next(item for item in bob.cli("inbox")["items"] if item["preview"] == "Hello, Bob.")
+    bob.cli("send", mail["from"]["address"], "Hello, Alice.", "--reply", mail["id"])
+    assert until(lambda: alice.got("Hello, Alice."))
+    # This command is still running when the hub stops.
+    bob.cli("tau", "expose", "faq", "--yes", "--", "/bin/sleep", "600")
+    alice.cli("tau", "send", "127.0.0.1:8082/faq", "Where is it?")
+    assert until(lambda: bob.got("Where is it?"))
+    stop(bob)
+    alice.cli("tau", "send", "127.0.0.1:8082", AWAY)
+    her_spine.terminate()
+    her_spine.wait()
+    bob.cli("tau", "send", "127.0.0.1:8081", "This waits for her spine.")
+    folder = home(bob) / "tau"
+    vacuum(folder / "tau.db", out / "tau.db")
+    copy(out, folder / "settings.json", folder / "identity.json", folder / "token")
+
+    for method, path, body in [
+        ("PUT", "state/net.contacts", {"value": {"alice": "accepted"}}),
+        ("PUT", "files/persona/net.md", "Bob keeps bees."),
+        ("POST", "sessions", {"session_id": "s1", "data": {"topic": "bees"}}),
+        ("PATCH", "sessions/s1/meta", {"meta": {"title": "Bees"}}),
+        ("POST", "sessions/s1/agents", {"agent_id": "a1", "data": {"role": "keeper"}}),
+        ("POST", "sessions/s1/agents/a1/messages", {"message_id": 0, "data": {"text": "How many hives?"}}),
+        ("POST", "sessions/s1/events", {"data": {"kind": "started"}}),
+    ]:
+        data = (body if isinstance(body, str) else json.dumps(body)).encode()
+        headers = {"Authorization": f"Bearer {TOKEN}"}
+        request = urllib.request.Request(f"http://127.0.0.1:8082/hub/{path}", data, headers, method=method)
+        urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request).close()
+    his_spine.terminate()
+    his_spine.wait()
+    vacuum(lab.dir / "bob.db", out / "spine.db")
+
+
+def scp(lab: Lab, out: pathlib.Path) -> None:
+    """Two endpoints, a read and an unread message, a grant and a group."""
+    bob = person(lab, "bob")
+    create_team(bob)
+    bob.cli("config", "set", "scp.serve", "scp/1")
+    bob.cli("daemon", "restart", "--yes")
+    path = until(lambda: bob.cli("scp", "status")["servers"])[0]["socket"]
+
+    def claim(handle: str) -> Callable[..., Any]:
+        call = connect(path)
+        call("hello", protocol="scp/1", claim={"handle": handle, "labels": {"team": "backend"}})
+        return call
+
+    api = claim("api")
+    web = claim("web")
+    api("send", to="web", body="This is read.")
+    web("ack", seqs=[web("inbox", wait_s=30)["messages"][0]["seq"]])
+    api("send", to="web", body="This is unread.")
+    assert web("inbox", wait_s=30)["messages"]
+    api("grant", name="tests", title="Run the tests", groups=["backend"])
+    api("group", action="create", name="backend")
+    stop(bob)
+    vacuum(next(home(bob).glob("scp/*.db")), out / "scp.db")
+
+
+if __name__ == "__main__":
+    for part in (team, directory, tau, scp):
+        if part.__name__ in sys.argv[2:] or not sys.argv[2:]:
+            folder = pathlib.Path(sys.argv[1], part.__name__).resolve()
+            os.makedirs(folder)
+            with Empty() as empty:
+                part(empty, folder)
+            write(folder / "time", time.time_ns() // 1_000_000)

@@ -1,0 +1,33 @@
+//! Opens the databases that released versions wrote.
+
+#[path = "../../../daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use messaging_runtime::entropy::SystemRandom;
+use serde_json::json;
+
+use super::{Account, LAYOUT, Records};
+use crate::Body;
+use recording::{Recording, contains};
+
+#[test]
+fn an_issuer_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/directory");
+    let records = Records::open(&old.copy("issuer.db"), &mut SystemRandom).unwrap();
+    old.check_rows("issuer.db", &LAYOUT, records.0.view());
+
+    let keys = records.keys().unwrap();
+    let published = old.json("jwks.json");
+    contains(&keys.history(), &published, "jwks");
+    assert_eq!(json!(keys.signer().key.machine()), published["keys"][1]["x"]);
+    let accounts = records.accounts().unwrap();
+    let emails: Vec<_> = accounts.iter().map(|account| account.email.as_str()).collect();
+    assert_eq!(emails, ["alice@example.org", "bob@example.org"]);
+
+    let Body::Json(page) = records.feed().unwrap().page("", "", 10).body else {
+        panic!("not JSON")
+    };
+    let id = page["events"][0]["sub"].as_str().unwrap().parse().unwrap();
+    let deleted = Account { id, email: "carol@example.org".into(), name: None };
+    assert!(!records.sign_in(&deleted, old.time()).unwrap());
+}

@@ -1,0 +1,83 @@
+//! Opens the PostgreSQL shards that released versions wrote, and delivers the mail that waits in them.
+//!
+//! The lab's `test_postgres.py` restores each `postgres.sql` and runs these tests on it. Without a server they run on
+//! `relay.db`, which that version's `migrate` made from the same shard.
+
+#[path = "../../../daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use messaging_core::relay_auth::HostedHello;
+use messaging_store::Layout;
+
+use super::directory::Outside;
+use super::*;
+use crate::{DIRECTORY_RELAY, DirectoryConfig, ServiceKey};
+use recording::Recording;
+
+#[expect(clippy::disallowed_methods, reason = "the test run chooses the back end")]
+fn open(old: &Recording, shard: &str, layout: &Layout) -> Store {
+    let Ok(url) = std::env::var("MESSAGING_TEST_RELEASED_POSTGRES") else {
+        return old.open("relay.db", layout);
+    };
+    let database = messaging_postgres::Database::new(&url, shard.parse().unwrap(), None).unwrap();
+    let store =
+        Store::over(Box::new(database.lease(Some((layout, &[]))).unwrap()), layout).unwrap();
+    old.check_rows("relay.db", layout, store.view());
+    store
+}
+
+/// Connects Bob's device, and checks that it gets each envelope that waited for it.
+fn check_mail(
+    old: &Recording,
+    layout: &Layout,
+    mut rig: Rig,
+    hello: impl FnOnce(&Challenge, &Hash, &SigningKey) -> Value,
+) {
+    let key = old.key("identity.json", "signingKey");
+    let sql = "SELECT realm, env FROM queue WHERE recipient = ?1 ORDER BY pos";
+    let original = old.original("relay.db", layout);
+    let queued: Vec<(String, String)> =
+        original.view().rows(sql, [key.machine().as_str()], |row| row.try_into()).unwrap();
+    let conn = rig.open();
+    let challenge = Challenge { relay: RELAY.to_owned(), nonce: rig.preparers[&conn].1 };
+    let realm = queued[0].0.parse().unwrap();
+    let frames = rig.ask(conn, &named("hello", hello(&challenge, &realm, &key)));
+    for (_, env) in queued {
+        let env: Value = serde_json::from_str(&env).unwrap();
+        assert!(
+            frames.iter().any(|frame| frame["t"] == "deliver" && frame["env"] == env),
+            "{frames:?}"
+        );
+    }
+}
+
+#[test]
+fn a_team_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/team");
+    let now = Now { wall: old.time(), ..START };
+    let rig = Rig::over(open(&old, "team", &TEAM_RELAY), Config::new(RELAY), now);
+    check_mail(&old, &TEAM_RELAY, rig, |challenge, team, key| {
+        json!(RosterHello::sign(challenge, team, now.wall, key).unwrap())
+    });
+}
+
+#[test]
+fn a_directory_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/directory");
+    let now = Now { wall: old.time(), ..START };
+    let kid = old.json("service.jwk")["kid"].as_str().unwrap().to_owned();
+    let config = DirectoryConfig {
+        issuer: "http://127.0.0.1:8090".to_owned(),
+        resource: "http://127.0.0.1:8080".to_owned(),
+        epoch_key: old.key("epoch.jwk", "d"),
+        service_keys: vec![ServiceKey { kid, key: old.key("service.jwk", "d") }],
+        ..directory::config()
+    };
+    let store = open(&old, "directory", &DIRECTORY_RELAY);
+    let sql = "SELECT person FROM dir_persons WHERE handle = 'bob'";
+    let bob: String = store.view().row(sql, (), |row| row.get(0)).unwrap().unwrap();
+    let rig = Rig::serve(store, config, Outside::new(), now).map_err(|(why, _)| why).unwrap();
+    check_mail(&old, &DIRECTORY_RELAY, rig, |challenge, realm, key| {
+        json!(HostedHello::sign(challenge, realm, &bob.parse().unwrap(), now.wall, key).unwrap())
+    });
+}

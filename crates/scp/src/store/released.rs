@@ -1,0 +1,39 @@
+//! Opens the databases that released versions wrote.
+
+#[path = "../../../daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::{Db, Delivery, Endpoint, Grant, LAYOUT, Sent};
+use recording::{Recording, contains};
+
+/// Reads a table, and checks that `T` has every stored member: a renamed one would silently get its default.
+fn read<T: Serialize + DeserializeOwned>(db: &Db, table: &str) -> Vec<T> {
+    let sql = format!("SELECT doc FROM {table} ORDER BY id");
+    let docs: Vec<T> = db.docs(&sql, &[]).unwrap();
+    contains(&json!(docs), &json!(db.docs::<Value>(&sql, &[]).unwrap()), table);
+    docs
+}
+
+#[test]
+fn a_store_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/scp");
+    let db = Db::open(&old.copy("scp.db")).unwrap();
+    old.check_rows("scp.db", &LAYOUT, db.0.view());
+
+    let endpoints = read::<Endpoint>(&db, "endpoints");
+    let id = |handle: &str| &endpoints.iter().find(|one| one.handle == handle).unwrap().id;
+    let grant = read::<Grant>(&db, "grants").remove(0);
+    assert_eq!((&grant.issuer, grant.name.as_deref()), (id("api"), Some("tests")));
+    assert_eq!(read::<Delivery>(&db, "deliveries").len(), 2);
+    assert_eq!(read::<Sent>(&db, "sent").len(), 2);
+    for (seq, is_acked) in [(1, true), (2, false)] {
+        let delivery = db.delivery(id("web"), "seq", &seq).unwrap().unwrap();
+        assert_eq!(delivery.is_acked, is_acked);
+        let sent = db.sent(id("api"), "envelope", &delivery.envelope).unwrap();
+        assert_eq!(sent[0].address, "me/web");
+    }
+}

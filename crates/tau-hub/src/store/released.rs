@@ -1,0 +1,46 @@
+//! Opens the `tau/` folders that released versions wrote.
+
+#[path = "../../../daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use messaging_tau::contact::State;
+use serde_json::json;
+
+use super::work::{self, Turn};
+use super::{LAYOUT, is_handled, mail, outbox};
+use crate::{Node, Variables};
+use recording::{Recording, contains};
+
+#[test]
+fn a_hub_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6");
+    let folder = old.copy("tau");
+    let node = Node::open(folder.parent().unwrap(), Variables::default()).unwrap().unwrap();
+    let view = node.view();
+    old.check_rows("tau/tau.db", &LAYOUT, view);
+    contains(&json!(node.settings().unwrap()), &old.json("tau/settings.json"), "settings");
+    let (identity, address) = node.own().unwrap();
+    assert_eq!(address.as_str(), "127.0.0.1:8082");
+    contains(
+        &serde_json::from_str(&identity.to_file()).unwrap(),
+        &old.json("tau/identity.json"),
+        "keys",
+    );
+    assert_eq!(node.spine(None, None).unwrap().unwrap().token, old.text("tau/token").trim());
+
+    let alice = node.contacts().unwrap().remove(0);
+    assert_eq!((alice.name.as_untrusted(), alice.state), ("alice", State::Accepted));
+    assert!(alice.sign_key.is_some() && alice.box_key.is_some());
+    let log = node.log(None, 10).unwrap();
+    let texts: Vec<_> = log.iter().map(|entry| entry.text.as_untrusted()).collect();
+    assert_eq!(texts[2..5], ["Hello, Bob.", "Hello, Alice.", "Where is it?"]);
+    assert!(is_handled(&view, &alice.address, &log[2].id).unwrap());
+    let (_, session, _) = mail::origin(&view, &alice.address, &log[3].id).unwrap().unwrap();
+    assert_eq!(session.as_str(), "cli");
+
+    let (_, turn) = work::heads::<Turn>(&view).unwrap().remove(0);
+    assert_eq!(turn.message, log[4]);
+    assert_eq!(json!(turn.message.own_sub), "faq");
+    let (_, waiting) = outbox::oldest(&view, &alice.address, 1).unwrap().remove(0);
+    assert_eq!(waiting.content.text(), "This waits for her spine.");
+}

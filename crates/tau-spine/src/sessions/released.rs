@@ -1,0 +1,44 @@
+//! Opens the databases that released versions wrote. The test is here because the handlers of sessions are private.
+
+#[path = "../../../daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use http_body_util::BodyExt as _;
+use messaging_tau::{Envelope, Identity};
+use serde_json::{Value, json};
+
+use super::{Call, Handler};
+use crate::mailbox::{self, Arrival};
+use crate::store::LAYOUT;
+use recording::Recording;
+
+#[tokio::test]
+async fn a_spine_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/tau");
+    let store = old.open("spine.db", &LAYOUT);
+    let bob = Identity::from_file(old.text("identity.json").as_bytes()).unwrap();
+    let card = mailbox::card(&store.view()).unwrap().unwrap();
+    assert_eq!((card.sign_key, card.box_key), (bob.sign_key(), bob.box_key()));
+
+    let updates = mailbox::updates(&store.view(), 0, 10).unwrap();
+    let update: Value = serde_json::from_str(updates.last().unwrap()).unwrap();
+    let Envelope { header, sealed, .. } = Envelope::parse(&update["envelope"]).unwrap();
+    assert_eq!(sealed.open(header.binding(), &bob).unwrap().text(), "While you were away.");
+    let seen = (header.from.as_str(), header.id.as_str());
+    let again = store.write(|tx| mailbox::queue(tx, seen, "{}", old.time().seconds()));
+    assert_eq!(again, Ok(Arrival::Duplicate));
+
+    let call = Call { sid: "s1".into(), aid: "a1".into(), limit: 10, ..Call::default() };
+    let reads: [(Handler, Value); 5] = [
+        (super::session, json!({"data": {"topic": "bees"}})),
+        (super::meta, json!({"meta": {"title": "Bees"}})),
+        (super::agent, json!({"data": {"role": "keeper"}})),
+        (super::messages, json!({"messages": [{"text": "How many hives?"}]})),
+        (super::events, json!({"events": [{"kind": "started"}]})),
+    ];
+    for (read, expected) in reads {
+        let reply = store.write(|tx| Ok(read(tx, &call).ok())).unwrap().unwrap();
+        let body = reply.into_body().collect().await.unwrap().to_bytes();
+        assert_eq!(serde_json::from_slice::<Value>(&body).unwrap(), expected);
+    }
+}

@@ -1,0 +1,25 @@
+//! Opens the spools that released versions wrote.
+
+#[path = "../../../crates/daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use messaging_core::file::Layout;
+
+use super::spool::{Spool, read_segment};
+use recording::{Recording, decrypt};
+
+#[test]
+fn a_spool_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/team");
+    let spool = Spool { folder: old.copy("spool"), limit: 0 };
+    assert_eq!(spool.leftovers(), [(old.file("waiting.txt").id, true)]);
+    for name in ["local.txt", "waiting.txt"] {
+        let file = old.file(name);
+        let kept = spool.open(file.id).unwrap();
+        // An upload takes the size from the file's length.
+        let layout = Layout::of_sealed(kept.metadata().unwrap().len());
+        assert_eq!(layout, Layout(file.size));
+        let bytes = read_segment(&kept, layout, 0).unwrap();
+        assert_eq!(decrypt(&file, bytes), format!("The text of {name}.\n"));
+    }
+}

@@ -1,0 +1,23 @@
+//! Opens the file stores that released versions wrote.
+
+#[path = "../../../crates/daemon-engine/src/tests/released/recording.rs"]
+mod recording;
+
+use super::{FileSettings, FileStore, Index, Objects};
+use recording::{Recording, decrypt};
+
+#[tokio::test]
+async fn a_file_store_of_797eb4b6_opens_whole() {
+    let old = Recording::of("797eb4b6/team");
+    let folder = old.copy("relay-files");
+    let mut index = Index::new(&FileSettings::beside(&folder));
+    let objects = Objects::open(&FileStore::Folder(folder)).unwrap().unwrap();
+    // Git does not keep the time when a file was written.
+    objects.list(|name, segment, _| index.restore(name, segment, old.time())).await.unwrap();
+
+    let file = old.file("relayed.txt");
+    let entry = index.get(file.id, old.time()).unwrap();
+    assert_eq!((entry.name.layout.0, entry.next()), (file.size, 1));
+    let bytes = objects.get(&entry.name, 0).await.unwrap().unwrap();
+    assert_eq!(decrypt(&file, bytes.to_vec()), "The text of relayed.txt.\n");
+}

@@ -96,6 +96,11 @@ impl<K: Ord> Windows<K> {
         self.by_key.entry(key).or_insert_with(|| Window::new(most, span_ms)).take(now)
     }
 
+    /// Forgets the events of `key`.
+    pub fn reset(&mut self, key: &K) {
+        self.by_key.remove(key);
+    }
+
     /// How many keys are kept.
     #[must_use]
     pub fn keys(&self) -> usize {

@@ -29,6 +29,7 @@ mod notice;
 mod peek;
 mod people;
 mod person;
+mod reminders;
 mod repeat;
 mod request;
 mod screen;

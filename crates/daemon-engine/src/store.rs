@@ -29,6 +29,7 @@ pub(crate) mod notices;
 pub(crate) mod outbox;
 pub(crate) mod presence;
 pub(crate) mod references;
+pub(crate) mod reminders;
 pub(crate) mod rooms;
 pub(crate) mod roster;
 mod schema;

@@ -151,6 +151,10 @@ macro_rules! for_each_method {
                 $crate::params::news::SettleNews => $crate::results::Done, news::settle, "ours, §11";
             NewsWait "news.wait" [Agent] Local Free Grant Any Anyone
                 $crate::params::news::WaitForNews => $crate::results::news::Waited, news::wait, "ours, §11";
+            NewsDismiss "news.dismiss" [Agent] Local Free Grant Any Anyone
+                $crate::params::news::Dismiss => $crate::results::Done, news::dismiss, "ours, §11";
+            NewsEndTurn "news.endTurn" [Agent] Local Key Grant Any Anyone
+                $crate::params::news::EndTurn => $crate::results::news::TurnEnded, reminders::end_turn, "ours, §11";
             WorkerSpawn "worker.spawn" [Agent] Local Free Grant Any Device
                 $crate::params::worker::Spawn => $crate::results::worker::Spawned, worker::spawn, "ours, §11";
             WorkerStart "worker.start" [Agent] Local Free Grant Any Anyone
@@ -464,6 +468,8 @@ mod tests {
                 "news.ack",
                 "news.settle",
                 "news.wait",
+                "news.dismiss",
+                "news.endTurn",
                 "worker.spawn",
                 "worker.start",
                 "worker.watch",

@@ -19,7 +19,7 @@ mod task;
 mod team;
 mod worker;
 
-pub use a2a::{A2aObject, Content, Part, TaskStatus};
+pub use a2a::{A2aObject, Content, Part, TaskStatus, TypedIn};
 pub use chat::{ChatLine, ConversationKind, ConversationView, Direction, LineState};
 pub use consent::{
     AgentMail, Ask, ChatLevel, GrantSubject, GrantView, HeldAsk, RequestView, ReviewItem,

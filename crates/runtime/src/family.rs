@@ -115,6 +115,21 @@ impl Family {
         Some(if is_persons(name) { self.me } else { *process })
     }
 
+    /// Whether the process was seen to be typed by a person: it is the foreground job of a terminal,
+    /// reads that terminal, and only shells stand between it and a known terminal program or editor.
+    #[must_use]
+    pub fn is_typed(&self) -> bool {
+        self.is_typed_in(&System)
+    }
+
+    fn is_typed_in(&self, table: &impl Table) -> bool {
+        // Process 1 adopts orphans, whatever its name.
+        let starter = self.starter().filter(|(process, _)| process.pid != 1);
+        starter.is_some_and(|(_, name)| is_persons(name) || EDITORS.contains(&name.as_str()))
+            && table.reads_terminal(self.me.pid)
+            && table.is_foreground(self.me.pid)
+    }
+
     /// The nearest ancestor that is no shell and no launcher.
     fn starter(&self) -> Option<&(Process, String)> {
         self.ancestors.iter().find(|(_, name)| !is_between(name))
@@ -124,13 +139,23 @@ impl Family {
 /// How many processes of the program `name` read a terminal and work in `folder`.
 #[must_use]
 pub fn windows(name: &str, folder: &Path) -> usize {
+    window_processes(name, folder).len()
+}
+
+/// Lists the processes that [`windows`] counts.
+#[must_use]
+pub fn window_processes(name: &str, folder: &Path) -> Vec<Process> {
     windows_in(&System, name, folder)
 }
 
-fn windows_in(table: &impl Table, name: &str, folder: &Path) -> usize {
-    let named = |pid: &u32| table.entry(*pid).is_some_and(|found| found.name == name);
-    let pids = table.pids().into_iter().filter(named).filter(|pid| table.reads_terminal(*pid));
-    pids.filter(|pid| table.folder(*pid).is_some_and(|cwd| cwd == folder)).count()
+fn windows_in(table: &impl Table, name: &str, folder: &Path) -> Vec<Process> {
+    let entries = table.pids().into_iter().filter_map(|pid| table.entry(pid));
+    let named = entries.filter(|found| found.name == name).map(|found| found.process);
+    named
+        .filter(|it| {
+            table.reads_terminal(it.pid) && table.folder(it.pid).is_some_and(|cwd| cwd == folder)
+        })
+        .collect()
 }
 
 /// Among which processes ids mean anything: this start of this machine, this container.
@@ -216,7 +241,11 @@ const PERSONS: &[&str] = &[
     "zellij",
 ];
 
-/// The same two kinds on Windows. Elsewhere these names are other programs.
+/// Editors with a built-in terminal. Unlike [`PERSONS`], they may run agents themselves.
+const EDITORS: &[&str] =
+    &["Code Helper", "Cursor Helper", "code", "codium", "cursor", "zed", "zed-editor"];
+
+/// [`BETWEEN`] and [`PERSONS`] on Windows. Elsewhere these names are other programs.
 const BETWEEN_ON_WINDOWS: &[&str] = &["cmd", "powershell", "pwsh", "winpty", "winpty-agent"];
 const PERSONS_ON_WINDOWS: &[&str] =
     &["conemuc64", "conhost", "explorer", "mintty", "openconsole", "windowsterminal"];

@@ -61,6 +61,11 @@ pub(crate) trait Table {
             .to_str()
             .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
     }
+    /// Whether it belongs to its terminal's foreground job. True where the system has no jobs.
+    fn is_foreground(&self, _pid: u32) -> bool {
+        true
+    }
+
     /// The working folder.
     fn folder(&self, pid: u32) -> Option<PathBuf>;
 }

@@ -104,6 +104,7 @@ fn lineage(stream: &Stream) -> Lineage {
     Lineage {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
+        is_typed: family.is_typed(),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
     }
 }

@@ -156,6 +156,10 @@ pub(crate) fn hand_back(
     row.result = Some(result.clone());
     workers::update(cx.tx, &row)?;
     end_task(engine, cx, &row.task, &result)?;
+    // An agent with many workers is woken for each result.
+    if let Some(parent) = session.tree.parent {
+        engine.waiters.renew(parent, cx.mono());
+    }
     sessions::end(cx, &session)?;
     engine.ipc.release(&session);
     // Nothing waits for an ended worker, or the next one of its name would get it.

@@ -179,6 +179,13 @@ impl Ipc {
         })
     }
 
+    /// Whether the client was seen to be the person, at a terminal.
+    pub(crate) fn is_typed(&self, conn: ConnId) -> bool {
+        let connection = self.connections.get(&conn);
+        connection.is_some_and(|it| it.tier == Tier::Admin && it.lineage.is_typed)
+            && !self.is_in_agents_shell(conn)
+    }
+
     /// Whether any connection holds the session's key.
     pub(crate) fn holds(&self, row: &SessionRow) -> bool {
         self.connections.values().any(|connection| {

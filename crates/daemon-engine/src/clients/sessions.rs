@@ -4,6 +4,9 @@
 //! A session is a row with the hash of its key, never the key. [`ipc`](crate::clients::ipc) knows
 //! which connection holds it.
 
+pub(crate) mod mailbox;
+mod names;
+
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::jcs;
@@ -14,7 +17,7 @@ use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::results::peek::Note;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::WorkerScope;
-use messaging_store::{StoreError, View};
+use messaging_store::StoreError;
 use serde_json::Value;
 
 use crate::agents::news::offers::{self, Selection};
@@ -25,6 +28,7 @@ use crate::realm::host;
 use crate::store::sessions::{self, SessionId, SessionRow, Tenure, Tree};
 use crate::store::{groups, inbox, news, notes};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
+use names::{free_name, make_room, name_for};
 
 /// The properties that a client requests for a session.
 #[derive(Clone, Debug)]
@@ -137,10 +141,10 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
     }
     let (name, predecessor) = match &wish.tenure {
         Some(tenure) => (wish.name.clone(), host::predecessor(cx, &wish.name, tenure)?),
-        None => name_for(cx.tx, &wish)?,
+        None => name_for(cx, &wish)?,
     };
     if predecessor.is_none() {
-        check_room(cx.tx)?;
+        make_room(cx)?;
     }
     if let Some(old) = &predecessor {
         forget_conversation(cx, old)?;
@@ -192,16 +196,6 @@ fn clear(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
     notes::clear(cx.tx, session)
 }
 
-fn check_room(view: &View<'_>) -> CallResult<()> {
-    if sessions::count_open(view, false)? >= MAX_SESSIONS {
-        return Err(Halt::refused(
-            Code::RateLimited,
-            "this device has the maximum of 200 sessions",
-        ));
-    }
-    Ok(())
-}
-
 /// The properties of a new worker's session.
 pub(crate) struct NewWorker {
     pub(crate) key_hash: String,
@@ -217,11 +211,14 @@ pub(crate) struct NewWorker {
 /// Errors: `invalid_state` for a name or key in use; `rate_limited` past 200 sessions.
 pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<SessionRow> {
     let NewWorker { key_hash, name, agent, parent, scope, title } = new;
+    if let Some(ended) = sessions::finished(cx.tx)?.iter().find(|row| row.name == name) {
+        expire(cx, ended)?;
+    }
     if sessions::by_name(cx.tx, &name)?.is_some() || sessions::by_key(cx.tx, &key_hash)?.is_some() {
         let words = format!("the name \"{name}\" is in use by another agent");
         return Err(Refusal::new(Code::InvalidState, words).into());
     }
-    check_room(cx.tx)?;
+    make_room(cx)?;
     let wish = Wish {
         state: Activity::Busy,
         features: vec![TASKS.to_owned()],
@@ -256,7 +253,7 @@ pub(crate) fn register_guest(
             "this device has the maximum of 1,000 guests",
         ));
     }
-    let free = free_name(cx.tx, &name)?;
+    let free = free_name(cx, &name)?;
     let row = row_of(Wish::bare(key_hash, ClientKind::parse(GUEST_CLIENT)?, name), free, cx.wall());
     let mut row = SessionRow { is_guest: true, ..row };
     match ended {
@@ -294,49 +291,6 @@ fn row_of(wish: Wish, name: SessionName, now: Ms) -> SessionRow {
         title: None,
         is_guest: false,
     }
-}
-
-/// Returns a new session's name, and the kept session that it replaces.
-///
-/// A kept session with a folder is replaced only from that folder, under its exact name.
-fn name_for(view: &View<'_>, wish: &Wish) -> CallResult<(SessionName, Option<SessionRow>)> {
-    let Wish { name: wished, agent, folder, .. } = wish;
-    // A harness below a worker must not inherit the mail of one of the person's own agents.
-    let may_take_over = wish.tree.parent.is_none();
-    if let Some(folder) = folder.as_ref().filter(|_| may_take_over)
-        && let Some(kept) = sessions::kept_in(view, folder, wished, agent)?
-    {
-        return Ok((kept.name.clone(), Some(kept)));
-    }
-    if let Some(holder) = sessions::by_name(view, wished)?
-        && may_take_over
-        && holder.kept_at.is_some()
-        && holder.agent == *agent
-        && holder.folder.is_none()
-    {
-        return Ok((wished.clone(), Some(holder)));
-    }
-    Ok((free_name(view, wished)?, None))
-}
-
-/// Returns the wished name, or its first numbered variant that is free.
-fn free_name(view: &View<'_>, wished: &SessionName) -> CallResult<SessionName> {
-    for number in 1..=99 {
-        let name = if number == 1 { wished.clone() } else { suffixed(wished, number)? };
-        if sessions::by_name(view, &name)?.is_none() {
-            return Ok(name);
-        }
-    }
-    Err(Halt::refused(Code::RateLimited, "this name and all its numbered variants are in use"))
-}
-
-/// The name with `-number`, cut in front so that it stays a name.
-fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
-    let suffix = format!("-{number}");
-    let room = NAME_CHARS.saturating_sub(suffix.len());
-    // Names are ASCII.
-    let cut = base.as_str().get(..room).unwrap_or(base.as_str());
-    Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
 }
 
 /// Keeps a session for a day after its last connection closes. A terminal's, a worker's or a guest's
@@ -379,6 +333,15 @@ pub(crate) fn unregister(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), S
     end(cx, row)
 }
 
+/// Ends a kept session that no successor has taken over.
+fn expire(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
+    forget_conversation(cx, row)?;
+    close(cx, row)?;
+    clear(cx, row.id)?;
+    cx.log(LogEvent::SessionExpired { name: row.name.clone(), agent: row.agent.clone() });
+    Ok(())
+}
+
 /// Ends a session and drops its news.
 pub(crate) fn end(cx: &mut Ctx<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     close(cx, row)?;
@@ -411,10 +374,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
                 sessions::update(cx.tx, &SessionRow { kept_at: Some(now), since: now, ..row })?;
             }
             Some(kept_at) if kept_at.plus(KEPT_MS) <= now && engine.clock.may_expire() => {
-                forget_conversation(cx, &row)?;
-                close(cx, &row)?;
-                clear(cx, row.id)?;
-                cx.log(LogEvent::SessionExpired { name: row.name, agent: row.agent });
+                expire(cx, &row)?;
                 changed = true;
             }
             None if row.has_lapsed(now) => {
@@ -434,11 +394,7 @@ pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     engine.turns.prune(cx.tx)
 }
 
-/// Sessions of one machine, live and kept.
-const MAX_SESSIONS: u64 = 200;
 /// Guests, which do not count as sessions.
 const MAX_GUESTS: u64 = 1_000;
 /// How long a session is kept, ms.
 const KEPT_MS: u64 = 24 * 60 * 60 * 1000;
-/// The longest session name.
-const NAME_CHARS: usize = 64;

@@ -2,6 +2,7 @@
 //! Spec: §8.2 "msg.send", §3, §6.1
 
 mod answered;
+pub(super) mod automatic;
 mod draft;
 mod file_route;
 mod line;
@@ -14,7 +15,9 @@ use messaging_ipc::error::NO_TASKS;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Room, Target};
-use messaging_ipc::shapes::{DelegationSummary, Expect, SendResult, TaskOrMessage};
+use messaging_ipc::shapes::{
+    DelegationSummary, Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn,
+};
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
@@ -24,6 +27,7 @@ use crate::agents::addresses::{self, Found, Known};
 use crate::agents::tasks::{executor, follow_ups, requester};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::clients::lineage::{self, Counterpart};
+use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::judging::{self, Letter};
 use crate::membership::key_directory;
@@ -32,9 +36,10 @@ use crate::store::judging::Side;
 use crate::store::news;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
+use crate::store::{inbox, reminders};
 use crate::transport::outbound;
+use crate::turn::ctx::split_refusal;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
-
 use answered::Answered;
 use draft::Draft;
 
@@ -85,6 +90,8 @@ pub(super) fn send(
         About::Nothing | About::NewTask { .. } => &address.person,
     };
     key_directory::check(engine, cx, [addressee])?;
+    let is_typed = session.is_cli() && engine.ipc.is_typed(call.conn());
+    prepare_own(engine, cx, address, is_typed)?;
     let pinned =
         answered.as_ref().map(|answered| answered.pin(engine, address)).transpose()?.flatten();
     let (to, expect) =
@@ -116,6 +123,12 @@ pub(super) fn send(
     if row.stage.is_final() {
         news::forget_sent(cx.tx, &row)?;
     }
+    if is_typed && engine.is_me(&to.device) {
+        inbox::set_typed(cx.tx, &row.id, TypedIn::Terminal)?;
+    }
+    if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION)) {
+        reminders::set_asks(cx.tx, &row.id)?;
+    }
     crate::clients::subscriptions::agent(engine, cx, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
@@ -139,6 +152,34 @@ pub(super) fn send(
         return Ok(Answer::Later);
     }
     Ok(Answer::Now(result))
+}
+
+/// Readies a recipient on this device: creates `me/cli` before its first use, and renews the wake
+/// budget for a message that the person typed, because only agents can form a loop.
+fn prepare_own(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    address: &Address,
+    is_typed: bool,
+) -> CallResult<()> {
+    let me = engine.ready()?.me;
+    if address.person != me.person || address.label.as_ref().is_some_and(|label| *label != me.label)
+    {
+        return Ok(());
+    }
+    let changed = if address.session.as_str() == mailbox::NAME {
+        let is_unknown = split_refusal(addresses::resolve(engine, cx.tx, address))?.is_err();
+        is_unknown && engine.supervisor.is_none() && mailbox::reserve(cx)?
+    } else if is_typed {
+        sessions::by_name(cx.tx, &address.session)?
+            .is_some_and(|row| engine.waiters.renew(row.id, cx.mono()))
+    } else {
+        false
+    };
+    if changed {
+        engine.presence.changed();
+    }
+    Ok(())
 }
 
 const LOCAL_ONLY: &str = "a guest can write only to sessions of this device";

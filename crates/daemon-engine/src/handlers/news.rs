@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::receipt::ReceiptStage;
-use messaging_ipc::params::news::{AckNews, ListNews, SettleNews, WaitForNews};
+use messaging_ipc::params::news::{AckNews, Dismiss, ListNews, SettleNews, WaitForNews};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::news::{NewsMark, NewsPage, Waited};
 use messaging_ipc::scalars::List;
@@ -26,11 +26,7 @@ pub(super) fn list(
     params: ListNews,
 ) -> Handled<NewsPage> {
     let session = call.session()?.id;
-    let audience = match &params.peer {
-        Some(peer) => Audience::Peer(peer),
-        None if params.peer_turns => Audience::Session,
-        None => Audience::All,
-    };
+    let audience = Audience::of(params.peer.as_ref(), params.peer_turns);
     let unanswered = if params.at_stop {
         inbox::unanswered(cx.tx, session, engine.home.machine.as_ref(), cx.wall())?
     } else {
@@ -101,4 +97,18 @@ pub(super) fn wait(
     };
     engine.waiters.add(cx, session.id, call.reply.clone(), params.peer_turns);
     Ok(Answer::Later)
+}
+
+/// Ends the session's waiter. Knowing its key is the permission.
+pub(super) fn dismiss(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: Dismiss,
+) -> Handled<Done> {
+    let session = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
+    if session.is_some_and(|session| engine.waiters.dismiss(cx, session.id)) {
+        engine.presence.changed();
+    }
+    Ok(Answer::Now(Done::OK))
 }

@@ -5,6 +5,7 @@ use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::file::with_note;
 use messaging_core::ids::Ulid;
+use messaging_core::task::TaskState;
 use messaging_ipc::params::task::{
     ArtifactParam, Cancel, CancelAny, Get, GetAny, ListAll, ListTasks, Update,
 };
@@ -18,6 +19,7 @@ use super::{Answer, Call, Handled, field};
 use crate::agents::tasks::executor::{self, Artifact, By, Report};
 use crate::agents::tasks::{endings, requester, view};
 use crate::engine::DaemonEngine;
+use crate::store::reminders;
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::{self, Cursor, Filter, TaskRow};
 use crate::store::workers;
@@ -162,6 +164,9 @@ pub(super) fn update(
     let report = Report { state, artifact, metadata };
     let by = By { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::report(engine, cx, row, report, by)?;
+    if matches!(params.state, Some(TaskState::InputRequired | TaskState::AuthRequired)) {
+        reminders::set_task_reported(cx.tx, session.id, &row.id)?;
+    }
     Ok(Answer::Now(OneTask { task: view::record(cx.tx, &row)? }))
 }
 

@@ -215,7 +215,7 @@ pub(super) fn hold(
     class: Option<ConsentClass>,
 ) -> Result<Filed, StoreError> {
     match class {
-        Some(class) => judged::wait(engine, cx, letter, session, class),
+        Some(class) => judged::wait(engine, cx, letter, session, class, false),
         None => holds::keep(engine, cx, &letter.asked(session)),
     }
 }

@@ -29,11 +29,14 @@ pub(super) fn wait(
     letter: &Arrived<'_>,
     session: &SessionRow,
     class: ConsentClass,
+    approved: bool,
 ) -> Result<Filed, StoreError> {
     if !judging::has_room(&engine.config, cx.tx, &letter.envelope.from.device)? {
         return Ok(Err(Code::RateLimited));
     }
-    let row = HeldRow { judged_in: Some(class), ..holds::row(&letter.asked(session), cx.wall()) };
+    let row = holds::row(&letter.asked(session), cx.wall());
+    let shown = row.shown.map(|shown| held::Shown { approved, ..shown });
+    let row = HeldRow { judged_in: Some(class), shown, ..row };
     held::insert(cx.tx, &row, letter.wire, letter.raw)?;
     ask(engine, cx, letter).map(Ok)
 }
@@ -91,7 +94,12 @@ pub(crate) fn judged(
         holds::present(engine, cx, &row, &envelope, &payload)?
     } else {
         let message = json::decode(&payload).map_err(|_| StoreError::Corrupt)?;
-        release(engine, cx, Released { envelope, payload, message, class, was_judged: true })?
+        let approved = row.shown.is_some_and(|shown| shown.approved);
+        release(
+            engine,
+            cx,
+            Released { envelope, payload, message, class, approved, was_judged: true },
+        )?
     };
     match filed {
         Ok(()) => Ok(()),

@@ -13,6 +13,7 @@ use super::{judged, task};
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
 use crate::judging;
+use crate::store::inbox;
 use crate::turn::ctx::Ctx;
 
 /// An ask as it was held, and how far it may be acted on.
@@ -23,6 +24,8 @@ pub(crate) struct Released {
     /// The payload, parsed.
     pub(crate) message: MessagePayload,
     pub(crate) class: ConsentClass,
+    /// Whether the person approved it, so that it wakes its agent.
+    pub(crate) approved: bool,
     /// Whether the judge has seen it already.
     pub(crate) was_judged: bool,
 }
@@ -36,7 +39,7 @@ pub(crate) fn release(
     cx: &mut Ctx<'_, '_>,
     released: Released,
 ) -> Result<Filed, StoreError> {
-    let Released { envelope, payload, message, class, was_judged } = released;
+    let Released { envelope, payload, message, class, approved, was_judged } = released;
     let checked = Checked::read(envelope).map_err(|_| StoreError::Corrupt)?;
     let envelope = checked.envelope();
     let to = envelope.to().and_then(|to| to.agent.as_ref());
@@ -57,7 +60,7 @@ pub(crate) fn release(
     }
     if !was_judged && judging::of(engine, &sender.person).is_some_and(|judge| judge.enforces) {
         return match session_for(engine, cx, &letter, &sender)? {
-            Ok(session) => judged::wait(engine, cx, &letter, &session, class),
+            Ok(session) => judged::wait(engine, cx, &letter, &session, class, approved),
             Err(code) => Ok(Err(code)),
         };
     }
@@ -65,9 +68,13 @@ pub(crate) fn release(
         Ok(admitted) => admitted,
         Err(code) => return Ok(Err(code)),
     };
-    match (task, &message.message.task_id) {
+    let filed = match (task, &message.message.task_id) {
         (Some(id), _) => task::begin(engine, cx, &letter, admitted, &id, was_judged),
         (None, Some(id)) => task::go_on(engine, cx, &letter, admitted, id),
         (None, None) => keep(engine, cx, &letter, admitted, None, was_judged).map(Ok),
+    }?;
+    if approved {
+        inbox::set_approved(cx.tx, &envelope.id)?;
     }
+    Ok(filed)
 }

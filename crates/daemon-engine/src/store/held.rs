@@ -54,6 +54,9 @@ pub(crate) struct Shown {
     /// The pre-filter's warnings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) flags: Vec<Flag>,
+    /// Whether the person approved it before the judge read it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) approved: bool,
     /// Why the judge held it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,

@@ -1,12 +1,13 @@
 //! `inbox`: mail and task requests that were taken for a session of this machine.
 //! Spec: §8.2 "Inbox", §5, §8.8
 
+use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::prefilter::Flag;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::Kinship;
+use messaging_ipc::shapes::{Kinship, TypedIn};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::Value;
 
@@ -85,12 +86,12 @@ pub(crate) struct InboxRow {
     pub(crate) task_ended: Option<TaskState>,
 }
 
-const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
+pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
   message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts, arrived_at,
   exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor')";
 
-fn read(row: &Row<'_>) -> Read<InboxRow> {
+pub(super) fn read(row: &Row<'_>) -> Read<InboxRow> {
     let mut c = Columns::of(row);
     Ok(InboxRow {
         seq: c.row_id()?,
@@ -305,8 +306,17 @@ pub(crate) enum Audience<'a> {
 }
 
 impl<'a> Audience<'a> {
-    /// The values of `?2` and `?3` in [`UNSEEN`].
-    fn values(self) -> (Option<bool>, Option<&'a str>) {
+    /// Returns the audience of a peer's turn, or else of a turn of a session that has peer turns or none.
+    pub(crate) const fn of(peer: Option<&'a PersonId>, peer_turns: bool) -> Self {
+        match peer {
+            Some(peer) => Self::Peer(peer),
+            None if peer_turns => Self::Session,
+            None => Self::All,
+        }
+    }
+
+    /// The values of `?2` and `?3` in [`AUDIENCE`].
+    pub(super) fn values(self) -> (Option<bool>, Option<&'a str>) {
         match self {
             Self::All => (None, None),
             Self::Session => (Some(false), None),
@@ -315,10 +325,13 @@ impl<'a> Audience<'a> {
     }
 }
 
-/// Selects the items of session `?1` that it was not told of. A guarded sender's tasks and new
-/// mail are for a peer turn; an answer is for the session that asked.
-const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed
-  AND (?2 IS NULL OR ?2 = (consent IS 'guarded' AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
+/// Selects the items of session `?1` that it was not told of.
+const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed";
+
+/// Selects the items of an [`Audience`]. A guarded sender's tasks and new mail are for a peer
+/// turn; an answer is for the session that asked.
+pub(super) const AUDIENCE: &str =
+    "(?2 IS NULL OR ?2 = (consent IS 'guarded' AND (task_id IS NOT NULL OR (reply_to IS NULL AND wake_hint))))
   AND (?3 IS NULL OR from_person = ?3)";
 
 /// The first unseen items: those of `terminals` (a JSON array of `device/agent`), then those of
@@ -333,7 +346,7 @@ pub(crate) fn unseen(
     let (peer_turn, person) = audience.values();
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM inbox WHERE {UNSEEN}
+            "SELECT {COLUMNS} FROM inbox WHERE {UNSEEN} AND {AUDIENCE}
              ORDER BY from_device || '/' || from_agent IN (SELECT value FROM json_each(?4)) DESC,
                consent IS 'guarded', seq LIMIT ?5"
         ),
@@ -349,21 +362,22 @@ pub(crate) fn count_unseen(
     audience: Audience<'_>,
 ) -> Result<u64, StoreError> {
     let (peer_turn, person) = audience.values();
-    let sql = format!("SELECT count(*) FROM inbox WHERE {UNSEEN}");
+    let sql = format!("SELECT count(*) FROM inbox WHERE {UNSEEN} AND {AUDIENCE}");
     let row = view.row(&sql, params![session.0, peer_turn, person], |row| Columns::of(row).count());
     Ok(row?.unwrap_or_default())
 }
 
 /// The senders of unseen items that ask for a wake, earliest first: guarded ones for a peer
-/// turn, else only those of consent `self` or `trusted`. An ended task wakes nobody.
+/// turn, else those of own, trusted and approved mail. `None` is for a session without peer turns.
+/// An ended task wakes nobody.
 pub(crate) fn wakers(
     view: &View<'_>,
     session: SessionId,
-    peer_turn: bool,
+    peer_turn: Option<bool>,
 ) -> Result<Vec<PersonId>, StoreError> {
     view.rows(
         &format!(
-            "SELECT from_person FROM inbox WHERE {UNSEEN} AND wake_hint AND (?2 OR consent IN ('self', 'trusted'))
+            "SELECT from_person FROM inbox WHERE {UNSEEN} AND {AUDIENCE} AND wake_hint AND (?2 OR consent IN ('self', 'trusted') OR approved)
                AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor' AND state IN
                  ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
              GROUP BY from_person ORDER BY min(seq)"
@@ -371,6 +385,25 @@ pub(crate) fn wakers(
         params![session.0, peer_turn, None::<&str>],
         |row| Columns::of(row).value(),
     )
+}
+
+/// Records that the person approved an item.
+pub(crate) fn set_approved(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE inbox SET approved = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
+}
+
+/// Records in an item's provenance, and in that of the task it asks for, where the person typed it.
+pub(crate) fn set_typed(tx: &mut Tx<'_>, id: &Ulid, place: TypedIn) -> Result<(), StoreError> {
+    let path = format!("$.metadata.\"{PROVENANCE}\".{}", TypedIn::MEMBER);
+    let place = serde_json::json!(place).to_string();
+    for sql in [
+        "UPDATE inbox SET message = json_set(message, ?2, json(?3)) WHERE id = ?1",
+        "UPDATE tasks SET request = json_set(request, ?2, json(?3))
+         WHERE id = (SELECT task_id FROM inbox WHERE id = ?1) AND role = 'executor' AND request_id = ?1",
+    ] {
+        tx.execute(sql, params![id.as_str(), path, place])?;
+    }
+    Ok(())
 }
 
 /// Whether the agent was shown neither an item nor a pointer to it.

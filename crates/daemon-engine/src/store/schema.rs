@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 4,
+    schema: 5,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -100,6 +100,18 @@ const SCHEMA_4: Growth = Growth {
         Step::Create(
             "CREATE INDEX IF NOT EXISTS sent_peer ON sent(session_id, to_person || '/' || to_agent, ts) WHERE type = 'message'",
         ),
+    ],
+};
+
+/// Adds whether the person approved an item, its reminders, and whether a sent message is a question.
+const SCHEMA_5: Growth = Growth {
+    schema: 5,
+    steps: &[
+        Step::Column { table: "inbox", name: "approved", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "inbox", name: "reminders", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "inbox", name: "said", decl: "TEXT" },
+        Step::Column { table: "inbox", name: "reported", decl: "INTEGER NOT NULL DEFAULT 0" },
+        Step::Column { table: "sent", name: "asks", decl: "INTEGER NOT NULL DEFAULT 0" },
     ],
 };
 
@@ -285,7 +297,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_4", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_5", store.shape().unwrap());
     }
 
     #[test]
@@ -334,7 +346,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "4")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "5")]
         );
     }
 }

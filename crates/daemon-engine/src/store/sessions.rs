@@ -157,16 +157,28 @@ pub(crate) fn kept_in(
     view: &View<'_>,
     folder: &str,
     wished: &SessionName,
-    agent: &ClientKind,
 ) -> Result<Option<SessionRow>, StoreError> {
     view.row(
         &format!(
             "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND kept_at IS NOT NULL
-               AND folder = ?1 AND ?2 IN (wished, name) AND agent = ?3 ORDER BY length(name), name LIMIT 1"
+               AND folder = ?1 AND ?2 IN (wished, name) ORDER BY length(name), name LIMIT 1"
         ),
-        params![folder, wished.as_str(), agent.as_str()],
+        params![folder, wished.as_str()],
         read,
     )
+}
+
+/// Lists the kept sessions without unread mail, open tasks or requests that wait for approval, oldest first.
+pub(crate) fn finished(view: &View<'_>) -> Result<Vec<SessionRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM sessions AS s WHERE closed_at IS NULL AND kept_at IS NOT NULL
+           AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = s.id AND stage IN ('delivered', 'handed_to_agent'))
+           AND NOT EXISTS (SELECT 1 FROM held WHERE session_id = s.id)
+           AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = s.id AND state NOT IN
+             ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
+         ORDER BY kept_at, id"
+    );
+    view.rows(&sql, (), read)
 }
 
 /// The live and kept sessions that were given a channel.

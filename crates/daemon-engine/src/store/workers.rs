@@ -1,7 +1,7 @@
 //! `workers`: the processes, task and result of each worker. Its name, scope and parent are its session's.
 //! Spec: §11 "Workers"
 
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::shapes::WorkerResult;
 use messaging_store::{Row, StoreError, Tx, View, params};
@@ -168,13 +168,19 @@ pub(crate) fn unread(view: &View<'_>, session: SessionId) -> Result<Vec<Ulid>, S
     )
 }
 
-/// Whether a session has unseen mail from a descendant, or news of a worker's task.
-pub(crate) fn has_news(view: &View<'_>, session: SessionId) -> Result<bool, StoreError> {
+/// Whether a session has unseen mail from a descendant or from a terminal of `own` device, or news of a worker's task.
+pub(crate) fn has_news(
+    view: &View<'_>,
+    session: SessionId,
+    own: Option<&MachineId>,
+) -> Result<bool, StoreError> {
     let found = view.row(
-        "SELECT 1 FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed AND relation = 'child'
+        "SELECT 1 FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed
+           AND (relation = 'child' OR from_device = ?2
+             AND from_agent IN (SELECT name FROM sessions WHERE agent = 'cli' AND closed_at IS NULL))
          UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task AND role = 'requester'
            WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> 'TASK_STATE_WORKING'",
-        params![session.0],
+        params![session.0, own.map(MachineId::as_str)],
         |_| Ok(()),
     )?;
     Ok(found.is_some())

@@ -80,6 +80,7 @@ pub(crate) struct Daemon {
 }
 
 /// What a test can call a session by.
+#[derive(Clone)]
 pub(crate) struct Session {
     pub(crate) daemon: usize,
     pub(crate) conn: u64,

@@ -249,7 +249,6 @@ fn a_kept_session_is_taken_over_only_from_its_folder_under_its_exact_name() {
     for (more, texts) in [
         (json!({"folder": "/bank"}), &[][..]),
         (json!({}), &[]),
-        (json!({"folder": "/shop", "agent": "gemini"}), &[]),
         (json!({"folder": "/fix"}), &["for the fix"]),
         (json!({"folder": "/shop"}), &["for the shop"]),
     ] {
@@ -269,4 +268,31 @@ fn a_session_beside_another_lives_as_long_as_that_ones_connection() {
     assert_eq!(scene.bench.count(1, kept), 0);
     scene.bench.leave(&scene.bob);
     assert_eq!(scene.bench.count(1, kept), 2);
+}
+
+#[test]
+fn a_request_wakes_when_the_person_approves_it_and_stays_guarded() {
+    for answer in ["once", "always"] {
+        let mut scene = Scene::new();
+        scene.grants(json!({"ask": "request"}));
+        let call = scene.wait(false);
+        let id = scene.writes("x");
+        assert_eq!(scene.woken(&call), None);
+        scene.bench.call(1, CONN, "request.answer", json!({"id": id, "answer": answer})).unwrap();
+        assert_eq!(scene.woken(&call), Some(json!({"outcome": "wake"})), "{answer}");
+        assert_eq!(scene.bob("news.list", json!({}))["entries"][0]["item"]["consent"], "guarded");
+    }
+}
+
+#[test]
+fn a_dismissed_waiter_promises_no_wake() {
+    let mut scene = Scene::new();
+    scene.grants(json!({"ask": "open", "trust": true}));
+    let call = scene.wait(false);
+    assert_eq!(scene.expect(), "wake");
+    scene.bob("news.dismiss", json!({}));
+    assert_eq!(
+        (scene.expect(), scene.woken(&call)),
+        (json!("next_prompt"), Some(json!({"outcome": "replaced"})))
+    );
 }

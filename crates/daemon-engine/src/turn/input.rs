@@ -55,6 +55,8 @@ pub struct Lineage {
     /// The program that runs the agent, if the client is an agent's server or hook: the nearest ancestor that is no shell, or
     /// the client itself when a person started it in a terminal.
     pub host: Option<ProcessId>,
+    /// Whether the client is a command that a person typed in a terminal.
+    pub is_typed: bool,
     /// Every ancestor.
     pub ancestors: Vec<ProcessId>,
 }

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Params, keyed};
-use crate::scalars::{Count, List, SessionKey};
+use crate::scalars::{Count, List, SessionKey, Str};
 
 /// Lists the session's news, the most urgent first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -76,6 +76,50 @@ pub struct WaitForNews {
     pub peer_turns: bool,
 }
 
-impl Params for WaitForNews {}
+/// Reports that the session's turn is ending, and asks what it still has to answer.
+///
+/// The daemon counts each reminder. When a message has had its reminders, the daemon tells its
+/// sender that no answer came.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct EndTurn {
+    /// The session.
+    pub key: SessionKey,
+    /// The model's last text. Only senders of the same person get it, redacted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub text: Option<Str<0, LAST_TEXT_UNITS>>,
+    /// As in `news.list`.
+    #[serde(default)]
+    pub peer_turns: bool,
+    /// As in `news.list`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer: Option<PersonId>,
+    /// Only lists the reminders, and changes nothing.
+    #[serde(default)]
+    pub dry_run: bool,
+}
 
-keyed!(ListNews, AckNews, SettleNews);
+impl EndTurn {
+    /// Returns the call for a turn of the session itself, without a text.
+    #[must_use]
+    pub const fn new(key: SessionKey) -> Self {
+        Self { key, text: None, peer_turns: false, peer: None, dry_run: false }
+    }
+}
+
+/// The longest text of [`EndTurn`], in UTF-16 units.
+pub const LAST_TEXT_UNITS: usize = 16_384;
+
+/// Ends the session's `news.wait` call, because its client can no longer start a turn.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Dismiss {
+    /// The session. The connection need not register it.
+    pub key: SessionKey,
+}
+
+impl Params for WaitForNews {}
+impl Params for Dismiss {}
+
+keyed!(ListNews, AckNews, SettleNews, EndTurn);

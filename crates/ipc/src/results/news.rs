@@ -103,3 +103,11 @@ pub enum Waited {
     /// No client holds the session.
     Gone,
 }
+
+/// The result of `news.endTurn`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct TurnEnded {
+    /// The questions and tasks to remind the model of. If there are none, the turn may end.
+    pub remind: Vec<InboxItem>,
+}

@@ -1,6 +1,9 @@
 //! A2A values: parts as a request may give them, and objects passed on as they came.
 //! Spec: §8.2, §6.1
 
+use std::borrow::Cow;
+use std::fmt;
+
 use messaging_core::b64;
 use messaging_core::file::{self, StoredFile};
 use messaging_core::task::TaskState;
@@ -8,8 +11,6 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::borrow::Cow;
-use std::fmt;
 
 use crate::scalars::Str;
 
@@ -204,7 +205,37 @@ impl JsonSchema for Part {
 #[serde(transparent)]
 pub struct A2aObject(Map<String, Value>);
 
+/// Where the recipient's own person typed a message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum TypedIn {
+    /// A terminal of this device.
+    Terminal,
+}
+
+impl TypedIn {
+    /// The member of a received message's provenance that holds it.
+    pub const MEMBER: &str = "typedIn";
+}
+
 impl A2aObject {
+    /// Returns where the person typed this received message, if the daemon saw them do so. The
+    /// daemon replaces a message's whole provenance, so no sender can claim this.
+    #[must_use]
+    pub fn typed_in(&self) -> Option<TypedIn> {
+        let provenance =
+            self.members().get("metadata")?.get(messaging_core::delegation::PROVENANCE)?;
+        TypedIn::deserialize(provenance.get(TypedIn::MEMBER)?).ok()
+    }
+
+    /// Whether the sender's daemon wrote this reply, because its agent wrote none.
+    #[must_use]
+    pub fn is_automatic(&self) -> bool {
+        let reply = self.members().get("metadata").and_then(|it| it.get(super::REPLY_EXTENSION));
+        reply.is_some_and(|reply| reply["automatic"] == true)
+    }
+
     /// Takes an object that was checked when it arrived or was stored.
     pub fn new(members: Map<String, Value>) -> Self {
         Self(members)

@@ -153,6 +153,8 @@ fn agent_methods() -> Vec<Called> {
         ("news.ack", json!({"key": key, "ids": ["01ARZ3NDEKTSV4RRFFQ69G5FAV"]}), no_session),
         ("news.settle", json!({"key": key, "sent": true}), no_session),
         ("news.wait", json!({"key": key}), None),
+        ("news.dismiss", json!({"key": key}), None),
+        ("news.endTurn", json!({"key": key}), no_session),
         (
             "worker.spawn",
             json!({"key": "a-key-that-nobody-has-registered", "workerKey": key, "keeperKey": key, "name": "w", "title": "t"}),
@@ -290,7 +292,7 @@ fn messagingd_alone_is_the_command_line_too() {
 fn each_program_says_what_it_is() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 4, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 5, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = Process::command(executable(), name);
         command.arg("--version");

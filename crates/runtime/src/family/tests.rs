@@ -95,6 +95,23 @@ fn a_persons_terminal_is_no_agents_host() {
 }
 
 #[test]
+fn only_a_command_that_reads_a_known_terminal_through_shells_is_typed() {
+    for (names, input, is_typed) in [
+        (&["systemd", "tmux: server", "bash", "messaging"][..], "/dev/pts/3", true),
+        (&["systemd", "code", "zsh", "env", "messaging"], "/dev/pts/3", true),
+        (&["systemd", "tmux: server", "bash", "messaging"], "pipe:[7]", false),
+        (&["systemd", "tmux: server", "bash", "claude", "bash", "messaging"], "/dev/pts/3", false),
+        (&["systemd", "script", "sh", "messaging"], "/dev/pts/3", false),
+        (&["systemd", "bash", "messaging"], "/dev/pts/3", false),
+        (&["sshd", "bash", "messaging"], "/dev/pts/3", false),
+    ] {
+        let mut table = Chain::of(names);
+        table.files = vec![(input, "/"); names.len()];
+        assert_eq!(table.family().is_typed_in(&table), is_typed, "{names:?} {input}");
+    }
+}
+
+#[test]
 fn a_macos_terminal_is_the_persons() {
     for (chain, terminal) in [
         (&["launchd", "Terminal", "login", "-zsh"][..], "login"),
@@ -163,7 +180,7 @@ fn windows_read_a_terminal_in_the_folder() {
         ("/dev/ttys004", "/other"),
         ("/dev/ttys003", "/app"),
     ];
-    assert_eq!(windows_in(&chain, "codex", Path::new("/app")), 2);
+    assert_eq!(windows_in(&chain, "codex", Path::new("/app")).len(), 2);
 }
 
 #[test]

@@ -59,6 +59,11 @@ impl Table for System {
         Some(CStr::from_bytes_until_nul(&file.path).ok()?.to_str().ok()?.into())
     }
 
+    fn is_foreground(&self, pid: u32) -> bool {
+        let info = i32::try_from(pid).ok().and_then(|id| pidinfo::<BSDInfo>(id, 0).ok());
+        info.is_some_and(|info| info.pbi_pgid == info.e_tpgid)
+    }
+
     fn folder(&self, pid: u32) -> Option<PathBuf> {
         details::folder(pid)
     }

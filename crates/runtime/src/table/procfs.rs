@@ -45,6 +45,13 @@ impl Table for System {
         fs::read_link(format!("/proc/{pid}/fd/0")).ok()
     }
 
+    fn is_foreground(&self, pid: u32) -> bool {
+        let line = fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
+        let line = String::from_utf8_lossy(&line);
+        let fields = line.rsplit_once(')').unwrap_or_default().1.split_ascii_whitespace();
+        matches!(Vec::from_iter(fields)[..], [_, _, group, _, _, foreground, ..] if group == foreground)
+    }
+
     fn folder(&self, pid: u32) -> Option<PathBuf> {
         fs::read_link(format!("/proc/{pid}/cwd")).ok()
     }

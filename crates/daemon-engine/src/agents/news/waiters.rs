@@ -1,4 +1,4 @@
-//! Answers `news.wait` when an idle session has news from its own person or a trusted one.
+//! Answers `news.wait` when an idle session has news from its own person or a trusted one, or an approved request.
 //! Spec: §11 "Clients", "Peer turns"
 //!
 //! A session has at most one waiter. Waiters and the wake budget are in memory only.
@@ -74,6 +74,12 @@ impl Waiters {
     pub(crate) fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> bool {
         let old = self.by_session.remove(&session);
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
+    }
+
+    /// Gives a session its whole budget again. Returns whether its reach changed.
+    pub(crate) fn renew(&mut self, session: SessionId, now: Mono) -> bool {
+        self.budget.reset(&(session, false));
+        self.refresh(session, now)
     }
 
     /// Returns the number of sessions that have a waiter.
@@ -160,7 +166,9 @@ fn outcome(
     };
     let reach = engine.waiters.reach(session);
     if reach.trusted && row.state == Activity::Idle {
-        let mut causes = inbox::wakers(cx.tx, session, false)?;
+        let has_peer_turns =
+            engine.waiters.by_session.get(&session).is_some_and(|it| it.peer_turns);
+        let mut causes = inbox::wakers(cx.tx, session, has_peer_turns.then_some(false))?;
         causes.extend(trusted_causes(engine, cx, session)?);
         if first_unmuted(engine, cx, causes)?.is_some() {
             return Ok(Some(Waited::Wake { peer: None }));
@@ -169,7 +177,7 @@ fn outcome(
     if !reach.guarded {
         return Ok(None);
     }
-    let peer = first_unmuted(engine, cx, inbox::wakers(cx.tx, session, true)?)?;
+    let peer = first_unmuted(engine, cx, inbox::wakers(cx.tx, session, Some(true))?)?;
     Ok(peer.map(|peer| Waited::Wake { peer: Some(peer) }))
 }
 

@@ -1,6 +1,7 @@
 //! Holds the calls that wait for workers: keepers, `worker.wait` and stop hooks.
 //! Spec: §11 "Workers"
 
+use messaging_core::ids::MachineId;
 use messaging_core::time::Mono;
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{WaitedWorkers, WorkerNews};
@@ -36,7 +37,7 @@ pub(crate) enum Awaited {
     Stop(SessionId),
     /// The end of all these workers, or of any.
     End { workers: Vec<SessionId>, any: bool },
-    /// Mail or a result from this session's workers.
+    /// Mail or a result from this session's workers, or mail from its person.
     News(SessionId),
 }
 
@@ -104,8 +105,8 @@ pub(super) fn answer(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
                 }
             }
             Awaited::News(session) if changed || is_late || cx.is_stirred(*session) => {
-                if let Some(news) =
-                    news(cx.tx, *session)?.or(is_late.then_some(WorkerNews::Timeout))
+                if let Some(news) = news(cx.tx, *session, engine.home.machine.as_ref())?
+                    .or(is_late.then_some(WorkerNews::Timeout))
                 {
                     wait.reply.result(cx, &news);
                     continue;
@@ -129,14 +130,18 @@ fn have_ended(view: &View<'_>, awaited: &[SessionId], any: bool) -> Result<bool,
     Ok(ended == awaited.len() || (any && ended > 0))
 }
 
-fn news(view: &View<'_>, session: SessionId) -> Result<Option<WorkerNews>, StoreError> {
-    if workers::has_news(view, session)? {
+fn news(
+    view: &View<'_>,
+    session: SessionId,
+    own: Option<&MachineId>,
+) -> Result<Option<WorkerNews>, StoreError> {
+    let mut is_awaited = false;
+    for row in workers::running(view)?.iter().filter(|row| row.push) {
+        is_awaited |= sessions::parent(view, row.session)? == Some(session);
+    }
+    // The person's mail ends a wait, but is no reason to begin one.
+    if workers::has_news(view, session, own.filter(|_| is_awaited))? {
         return Ok(Some(WorkerNews::News));
     }
-    for row in workers::running(view)?.iter().filter(|row| row.push) {
-        if sessions::parent(view, row.session)? == Some(session) {
-            return Ok(None);
-        }
-    }
-    Ok(Some(WorkerNews::NoWorkers))
+    Ok((!is_awaited).then_some(WorkerNews::NoWorkers))
 }

@@ -11,8 +11,11 @@ const TERMINAL: ProcessId = ProcessId { pid: 30, start: 3 };
 
 /// A connection whose process descends from these, the first of which is no shell.
 fn connect(bench: &mut Bench, conn: u64, tier: Tier, ancestors: &[ProcessId]) -> u64 {
-    let lineage =
-        Lineage { process: None, host: ancestors.first().copied(), ancestors: ancestors.to_vec() };
+    let lineage = Lineage {
+        host: ancestors.first().copied(),
+        ancestors: ancestors.to_vec(),
+        ..Lineage::default()
+    };
     bench.input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage });
     conn
 }

@@ -167,7 +167,8 @@ fn settle(
             match class(engine, cx, row, &message, answer)? {
                 Ok(class) => {
                     let was_judged = row.shown.as_ref().is_some_and(|it| it.reason.is_some());
-                    let released = Released { envelope, payload, message, class, was_judged };
+                    let released =
+                        Released { envelope, payload, message, class, approved: true, was_judged };
                     inbound::release(engine, cx, released)?.err()
                 }
                 Err(code) => Some(code),

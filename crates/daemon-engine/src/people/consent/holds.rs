@@ -98,6 +98,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
         context: message.context().as_str().to_owned(),
         preview: crate::clients::views::message_preview(message),
         flags: crate::clients::views::warnings(&asked.payload["message"]),
+        approved: false,
         reason: None,
         chain: chain
             .and_then(|chain| jcs::to_value(&chain).ok())

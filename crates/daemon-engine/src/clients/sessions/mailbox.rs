@@ -1,0 +1,31 @@
+//! Keeps mail for `me/cli` until the person's first command opens that mailbox.
+//! Spec: §8.2 "Sessions"
+
+use messaging_core::ids::{ClientKind, SessionName};
+
+use super::{Wish, make_room, row_of};
+use crate::store::sessions::{self, SessionRow};
+use crate::turn::ctx::{CallResult, Ctx};
+
+/// The name of the person's default mailbox, and its client kind.
+pub(crate) const NAME: &str = "cli";
+/// What the reserved session's key hash starts with. No key has such a hash.
+const RESERVED: &str = "reserved ";
+
+/// Adds a session that the first terminal of this name takes over. Returns false if the name is in use.
+pub(crate) fn reserve(cx: &mut Ctx<'_, '_>) -> CallResult<bool> {
+    let name = SessionName::parse(NAME)?;
+    if sessions::by_name(cx.tx, &name)?.is_some() {
+        return Ok(false);
+    }
+    make_room(cx)?;
+    let wish =
+        Wish::bare(format!("{RESERVED}{}", cx.ulid()), ClientKind::parse(NAME)?, name.clone());
+    sessions::insert(cx.tx, &row_of(wish, name, cx.now.wall))?;
+    Ok(true)
+}
+
+/// Whether [`reserve`] added this session.
+pub(super) fn is_reserved(row: &SessionRow) -> bool {
+    row.key_hash.starts_with(RESERVED)
+}

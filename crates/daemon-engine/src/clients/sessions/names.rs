@@ -1,0 +1,82 @@
+//! Chooses a new session's name, and makes room for it among the ended ones.
+//! Spec: §8.2 "Sessions"
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+
+use super::{Wish, expire, mailbox};
+use crate::store::sessions::{self, SessionRow};
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+
+/// Returns a new session's name, and the session that it replaces.
+///
+/// A kept session with a folder is replaced only from that folder, by an agent of any harness.
+pub(super) fn name_for(
+    cx: &mut Ctx<'_, '_>,
+    wish: &Wish,
+) -> CallResult<(SessionName, Option<SessionRow>)> {
+    let Wish { name: wished, agent, folder, .. } = wish;
+    // A harness below a worker must not inherit the mail of one of the person's own agents.
+    let may_take_over = wish.tree.parent.is_none();
+    if let Some(folder) = folder.as_ref().filter(|_| may_take_over)
+        && let Some(kept) = sessions::kept_in(cx.tx, folder, wished)?
+    {
+        return Ok((kept.name.clone(), Some(kept)));
+    }
+    if let Some(holder) = sessions::by_name(cx.tx, wished)?
+        && may_take_over
+        && (holder.kept_at.is_some() || mailbox::is_reserved(&holder))
+        && holder.agent == *agent
+        && holder.folder.is_none()
+    {
+        return Ok((wished.clone(), Some(holder)));
+    }
+    Ok((free_name(cx, wished)?, None))
+}
+
+/// Returns the wished name, or its first numbered variant that is free. If none is, the oldest
+/// finished session among them gives up its name.
+pub(super) fn free_name(cx: &mut Ctx<'_, '_>, wished: &SessionName) -> CallResult<SessionName> {
+    let mut taken = Vec::new();
+    for number in 1..=99 {
+        let name = if number == 1 { wished.clone() } else { suffixed(wished, number)? };
+        if sessions::by_name(cx.tx, &name)?.is_none() {
+            return Ok(name);
+        }
+        taken.push(name);
+    }
+    let oldest = sessions::finished(cx.tx)?.into_iter().find(|row| taken.contains(&row.name));
+    let oldest = oldest.ok_or(Halt::refused(
+        Code::RateLimited,
+        "this name and all its numbered variants are in use",
+    ))?;
+    expire(cx, &oldest)?;
+    Ok(oldest.name)
+}
+
+/// Returns the name with `-number`, shortened so that it stays a name.
+fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
+    let suffix = format!("-{number}");
+    let room = NAME_CHARS.saturating_sub(suffix.len());
+    // Names are ASCII.
+    let cut = base.as_str().get(..room).unwrap_or(base.as_str());
+    Ok(SessionName::parse(&format!("{cut}{suffix}"))?)
+}
+
+/// Ends the oldest finished session if the device is full.
+///
+/// Errors: `rate_limited` if every session is running, or has unread mail or open tasks.
+pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
+    if sessions::count_open(cx.tx, false)? < MAX_SESSIONS {
+        return Ok(());
+    }
+    let oldest = sessions::finished(cx.tx)?.into_iter().next();
+    let oldest = oldest
+        .ok_or(Halt::refused(Code::RateLimited, "this device has the maximum of 200 sessions"))?;
+    Ok(expire(cx, &oldest)?)
+}
+
+/// Sessions of one device, live and kept.
+const MAX_SESSIONS: u64 = 200;
+/// The longest session name.
+const NAME_CHARS: usize = 64;

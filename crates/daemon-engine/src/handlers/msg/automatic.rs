@@ -1,0 +1,59 @@
+//! Sends the reply that the daemon writes for an agent that wrote none.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_core::code::Code;
+use messaging_core::ids::Address;
+use messaging_core::json;
+use messaging_ipc::params::msg::Send;
+use messaging_ipc::scalars::{SessionKey, Target};
+use messaging_ipc::shapes::REPLY_EXTENSION;
+use serde_json::{Value, json};
+
+use super::draft::Draft;
+use super::{About, ties};
+use crate::clients::{causal_budget, subscriptions};
+use crate::engine::DaemonEngine;
+use crate::realm::Recipient;
+use crate::store::inbox::InboxRow;
+use crate::store::news;
+use crate::store::sessions::SessionRow;
+use crate::transport::outbound;
+use crate::turn::ctx::{CallResult, Ctx, Halt};
+
+/// Replies to an item as the session. The reply counts towards loop protection like any other.
+///
+/// Errors: as `msg.send`.
+pub(in crate::handlers) fn reply(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    (session, key): (&SessionRow, &SessionKey),
+    item: &InboxRow,
+    parts: Value,
+) -> CallResult<()> {
+    let Some(agent) = item.from_agent.clone() else { return Ok(()) };
+    let to = Recipient {
+        person: item.from_person.clone(),
+        device: engine.realm.successor(&item.from_device).unwrap_or(item.from_device),
+        label: item.from_label.clone(),
+        agent: Some(agent.clone()),
+    };
+    let address =
+        Address { person: to.person.clone(), session: agent, label: Some(to.label.clone()) };
+    let invalid = |_| Halt::refused(Code::Internal, "the automatic reply is invalid");
+    let params = Send {
+        reply_to: Some(item.id),
+        metadata: Some(
+            json::decode(&json!({REPLY_EXTENSION: {"automatic": true}})).map_err(invalid)?,
+        ),
+        ..Send::new(key.clone(), Target::Agent(address), json::decode(&parts).map_err(invalid)?)
+    };
+    let place = causal_budget::place(engine, cx, session, &to, &ties(&params, &About::Nothing))?;
+    let context = Some(item.context_id.clone());
+    let draft = Draft::new(cx, session, &to, &params, &About::Nothing, context, place);
+    let prepared = outbound::prepare(engine, cx, &draft.mail(&draft.payload()))?;
+    let sent = outbound::send(engine, cx, prepared)?;
+    // The agent did not write it, so its refusal is no news.
+    news::forget_sent(cx.tx, &sent)?;
+    subscriptions::agent(engine, cx, &session.name);
+    Ok(())
+}

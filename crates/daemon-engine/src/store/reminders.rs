@@ -1,0 +1,89 @@
+//! The columns of `inbox` and `sent` that track questions and tasks without an answer.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::columns::Columns;
+use super::inbox::{self, AUDIENCE, Audience, COLUMNS, InboxRow};
+use super::sessions::SessionId;
+
+/// Lists the oldest 20 items that the session was shown and owes an answer: questions without a
+/// reply, and the newest message of each open task. A worker's own task ends with its process.
+pub(crate) fn owed(
+    view: &View<'_>,
+    session: SessionId,
+    audience: Audience<'_>,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let (peer_turn, person) = audience.values();
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {AUDIENCE}
+           AND (stage <> 'delivered' OR pointed) AND NOT reported AND exp > ?4
+           AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
+             THEN require_reply IS NOT NULL
+               AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = inbox.id)
+             ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND state NOT IN
+                 ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
+               AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND other.task_id = inbox.task_id)
+           END
+         ORDER BY seq LIMIT 20"
+    );
+    view.rows(&sql, params![session.0, peer_turn, person, now.as_i64()], inbox::read)
+}
+
+/// Whether the session waits for a task, worker or question that it began at `since` or later.
+/// A result that it has not been shown yet is still awaited.
+pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bool, StoreError> {
+    let row = view.row(
+        "SELECT 1 FROM tasks WHERE session_id = ?1 AND role = 'requester' AND created_at >= ?2
+           AND id NOT IN (SELECT task FROM workers WHERE NOT push)
+           AND (state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING')
+             OR id IN (SELECT id FROM news WHERE session_id = ?1 AND NOT offered))
+         UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS NULL
+           AND (stage NOT IN ('replied', 'rejected', 'expired')
+             OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))",
+        params![session.0, since.as_i64()],
+        |_| Ok(()),
+    )?;
+    Ok(row.is_some())
+}
+
+/// Returns how often the model was reminded of an item, and what it said before each reminder.
+pub(crate) fn given(view: &View<'_>, id: &Ulid) -> Result<(u64, String), StoreError> {
+    let sql = "SELECT reminders, coalesce(said, '') FROM inbox WHERE id = ?1";
+    let row = view.row(sql, params![id.as_str()], |row| {
+        let mut columns = Columns::of(row);
+        Ok((columns.count()?, columns.text()?))
+    })?;
+    Ok(row.unwrap_or_default())
+}
+
+/// Counts a reminder, and stores what the model has said so far.
+pub(crate) fn add(tx: &mut Tx<'_>, id: &Ulid, said: &str) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET reminders = reminders + 1, said = ?2 WHERE id = ?1";
+    tx.execute(sql, params![id.as_str(), said]).map(drop)
+}
+
+/// Records that an item's sender was told that no answer came.
+pub(crate) fn set_reported(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET reported = 1, said = NULL WHERE id = ?1";
+    tx.execute(sql, params![id.as_str()]).map(drop)
+}
+
+/// Records that the agent has answered all that it was shown of a task, by asking for input.
+pub(crate) fn set_task_reported(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE inbox SET reported = 1, said = NULL
+               WHERE session_id = ?1 AND task_id = ?2 AND (stage <> 'delivered' OR pointed OR kind = 'task')";
+    tx.execute(sql, params![session.0, task.as_str()]).map(drop)
+}
+
+/// Records that a sent message asks for a reply.
+pub(crate) fn set_asks(tx: &mut Tx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE sent SET asks = 1 WHERE id = ?1", params![id.as_str()]).map(drop)
+}

@@ -1,0 +1,82 @@
+//! Who gets a folder's name, what ended agents may block, and the person's own mailbox.
+//! Spec: §8.2 "Sessions"
+
+use serde_json::{Value, json};
+
+use super::bench::{Bench, Session};
+use crate::turn::input::{ConnId, In, Lineage, Tier};
+
+fn bench() -> Bench {
+    Bench::connected(&[("bob", "desk")])
+}
+
+#[test]
+fn an_agent_of_another_harness_takes_the_folders_name_with_its_mail() {
+    let mut bench = bench();
+    let sender = bench.session(0, "api", json!({}));
+    let codex = bench.session(0, "infra", json!({"agent": "codex", "folder": "/infra"}));
+    bench.leave(&codex);
+    bench.send(&sender, "bob/infra", "unread");
+    let elsewhere = bench.session(0, "infra", json!({"agent": "claude-code", "folder": "/other"}));
+    let claude = bench.session(0, "infra", json!({"agent": "claude-code", "folder": "/infra"}));
+    bench.send(&sender, "bob/infra", "new");
+    assert_eq!(bench.texts(&claude).len(), 2);
+    assert!(bench.texts(&elsewhere).is_empty());
+}
+
+#[test]
+fn finished_agents_make_room_and_those_with_mail_stay() {
+    // Many names fill the device; one name fills its numbered variants.
+    for name in [|n| format!("run{n}"), |_| "run0".to_owned()] as [fn(u32) -> String; 2] {
+        let mut bench = bench();
+        let sender = bench.session(0, "api", json!({}));
+        for n in 0..210 {
+            let run = bench.session(0, &name(n), json!({"folder": format!("/{n}")}));
+            bench.leave(&run);
+            if n == 0 {
+                bench.send(&sender, "bob/run0", "unread");
+            }
+        }
+        let again = bench.session(0, "run0", json!({"folder": "/0"}));
+        assert_eq!(bench.texts(&again), ["unread"]);
+    }
+}
+
+#[test]
+fn mail_for_the_person_waits_until_their_mailbox_is_opened() {
+    let mut bench = bench();
+    let agent = bench.session(0, "api", json!({}));
+    bench.send(&agent, "bob/cli", "first");
+    bench.send(&agent, "bob/cli", "second");
+    let named_alike = bench.session(0, "cli", json!({}));
+    assert!(bench.texts(&named_alike).is_empty());
+    let terminal = bench.session(0, "cli", json!({"agent": "cli"}));
+    assert_eq!(bench.texts(&terminal).len(), 2);
+}
+
+/// Sends from a new connection to `web`, claiming the person's mark, and returns the mark that arrives.
+fn mark(tier: Tier, agent: &str, is_typed: bool) -> Value {
+    let mut bench = bench();
+    let web: Session = bench.session(0, "web", json!({}));
+    let lineage = Lineage { is_typed, ..Lineage::default() };
+    bench.input(0, In::IpcOpened { conn: ConnId(900), tier, lineage });
+    let key = "k".repeat(32);
+    bench.call(0, 900, "session.register", json!({"key": key, "agent": agent})).unwrap();
+    let claim = json!({"urn:messaging:ext:provenance:v1": {"typedIn": "terminal"}});
+    let send =
+        json!({"key": key, "to": "bob/web", "parts": [{"text": "Stop."}], "metadata": claim});
+    let id = bench.call(0, 900, "msg.send", send).unwrap()["results"][0]["envelopeId"].take();
+    let mut got = bench.ask(&web, "inbox.get", json!({"id": id, "message": true})).unwrap();
+    got["message"]["metadata"]["urn:messaging:ext:provenance:v1"]["typedIn"].take()
+}
+
+#[test]
+fn only_a_terminal_that_was_seen_marks_its_text_as_the_persons() {
+    use Tier::{Admin, Agent};
+    assert_eq!(mark(Admin, "cli", true), "terminal");
+    for (tier, agent, is_typed) in
+        [(Admin, "cli", false), (Admin, "mcp", true), (Agent, "cli", true)]
+    {
+        assert_eq!(mark(tier, agent, is_typed), Value::Null, "{tier:?} {agent} {is_typed}");
+    }
+}

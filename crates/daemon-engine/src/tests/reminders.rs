@@ -1,0 +1,185 @@
+//! A turn that ends without an answer: the reminder, and what each requester is told.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_core::secrets::testing::table;
+use serde_json::{Value, json};
+
+use super::bench::{Bench, CONN, Session};
+
+/// Bob's `web` is asked by his own `api`, and by Alice's.
+struct Scene {
+    bench: Bench,
+    web: Session,
+    own: Session,
+    alice: Session,
+}
+
+fn question(required: bool) -> Value {
+    json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": required}}})
+}
+
+fn task() -> Value {
+    json!({"kind": "task"})
+}
+
+impl Scene {
+    fn new() -> Self {
+        let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        bench.admin(0);
+        bench.admin(1);
+        let alice = bench.session(0, "api", json!({}));
+        let own = bench.session(1, "api", json!({}));
+        let web = bench.session(1, "web", json!({"hooks": true}));
+        bench.advance(3_000);
+        Self { bench, web, own, alice }
+    }
+
+    fn send(&mut self, from: &Session, to: &str, mut params: Value) -> Value {
+        params["to"] = json!(to);
+        params["parts"] = json!([{"text": "Which port?"}]);
+        self.bench.advance(10);
+        self.bench.ask(from, "msg.send", params).unwrap()["results"][0].clone()
+    }
+
+    fn web(&mut self, method: &str, params: Value) -> Value {
+        self.bench.ask(&self.web, method, params).unwrap()
+    }
+
+    /// Shows `web` all its news.
+    fn show(&mut self) {
+        let page = self.web("news.list", json!({}));
+        let id = |entry: &Value| entry.get("item").unwrap_or(&entry["task"])["id"].clone();
+        let ids: Vec<Value> = page["entries"].as_array().unwrap().iter().map(id).collect();
+        self.web("news.ack", json!({"ids": ids}));
+    }
+
+    /// Ends a turn of `web`, and returns how many items it is reminded of.
+    fn stop(&mut self, text: &str) -> usize {
+        self.web("news.endTurn", json!({"text": text}))["remind"].as_array().unwrap().len()
+    }
+
+    fn status(&mut self, of: &Session, sent: &Value) -> Value {
+        self.bench.ask(of, "task.get", json!({"taskId": sent["taskId"]})).unwrap()["task"]["status"]
+            .take()
+    }
+}
+
+#[test]
+fn an_own_question_is_reminded_once_and_then_gets_the_redacted_text() {
+    let mut scene = Scene::new();
+    let own = scene.own.clone();
+    let sent = scene.send(&own, "bob/web", question(false));
+    assert_eq!(scene.stop("unrelated"), 0, "it was not shown yet");
+    scene.show();
+    for _ in 0..2 {
+        assert_eq!(
+            scene.web("news.endTurn", json!({"dryRun": true}))["remind"][0]["id"],
+            sent["envelopeId"]
+        );
+    }
+    let [secret, _] = table().remove(0).1;
+    assert_eq!(
+        [scene.stop("8080"), scene.stop(&format!("8080 {secret}")), scene.stop("later")],
+        [1, 0, 0]
+    );
+    let [reply] = &scene.bench.texts(&own)[..] else { panic!("one reply") };
+    assert!(reply.starts_with("[automatic]") && reply.matches("8080").count() == 1, "{reply}");
+    assert!(!reply.contains(&secret) && !reply.contains("unrelated"), "{reply}");
+    assert_eq!(scene.bench.stage(&own, sent["envelopeId"].as_str().unwrap()), "replied");
+}
+
+#[test]
+fn another_person_gets_only_the_notice_whether_trusted_or_not() {
+    for levels in [json!({"ask": "open"}), json!({"ask": "open", "trust": true})] {
+        let mut scene = Scene::new();
+        let mut grant = levels.clone();
+        grant["subject"] = json!({"person": "alice"});
+        scene.bench.call(1, CONN, "grant.set", grant).unwrap();
+        let alice = scene.alice.clone();
+        scene.send(&alice, "bob/web", question(false));
+        let asked = scene.send(&alice, "bob/web", task());
+        scene.show();
+        assert_eq!([scene.stop("private"), scene.stop("private")], [2, 0], "{levels}");
+        assert_eq!(
+            scene.bench.texts(&alice),
+            ["[automatic] The agent ended its turn without sending a reply."]
+        );
+        let status = scene.status(&alice, &asked);
+        assert_eq!(status["state"], "TASK_STATE_INPUT_REQUIRED");
+        assert!(!status.to_string().contains("private"), "{status}");
+    }
+}
+
+#[test]
+fn a_task_needs_input_again_after_each_follow_up_and_can_still_be_completed() {
+    let mut scene = Scene::new();
+    let own = scene.own.clone();
+    let sent = scene.send(&own, "bob/web", task());
+    for text in ["first", "second"] {
+        scene.show();
+        assert_eq!([scene.stop(text), scene.stop("Done."), scene.stop("later")], [1, 0, 0]);
+        let status = scene.status(&own, &sent);
+        assert_eq!(status["state"], "TASK_STATE_INPUT_REQUIRED");
+        assert_eq!(status["message"]["parts"][1]["text"], format!("{text}\n\nDone."));
+        scene.send(&own, "bob/web", json!({"taskId": sent["taskId"]}));
+    }
+    scene.show();
+    scene.web("task.update", json!({"taskId": sent["taskId"], "state": "TASK_STATE_COMPLETED"}));
+    assert_eq!(scene.stop("Done."), 0);
+}
+
+#[test]
+fn what_was_answered_or_asks_nothing_is_not_reminded() {
+    let mut scene = Scene::new();
+    let own = scene.own.clone();
+    scene.send(&own, "bob/web", json!({}));
+    let asked = scene.send(&own, "bob/web", question(true));
+    let given = scene.send(&own, "bob/web", task());
+    scene.show();
+    scene.web(
+        "msg.send",
+        json!({"to": "bob/api", "parts": [{"text": "8080"}], "replyTo": asked["envelopeId"]}),
+    );
+    scene.web(
+        "task.update",
+        json!({"taskId": given["taskId"], "state": "TASK_STATE_INPUT_REQUIRED"}),
+    );
+    assert_eq!(scene.stop("Done."), 0);
+    assert_eq!(scene.bench.texts(&own), ["8080"]);
+}
+
+#[test]
+fn a_required_reply_is_reminded_three_times() {
+    let mut scene = Scene::new();
+    let own = scene.own.clone();
+    scene.send(&own, "bob/web", question(true));
+    scene.show();
+    assert_eq!(["a"; 5].map(|text| scene.stop(text)), [1, 1, 1, 0, 0]);
+    assert_eq!(scene.bench.texts(&own).len(), 1);
+}
+
+#[test]
+fn an_agent_that_waits_for_its_own_request_has_not_ended() {
+    for request in [question(false), task()] {
+        let mut scene = Scene::new();
+        let own = scene.own.clone();
+        let web = scene.web.clone();
+        let docs = scene.bench.session(1, "docs", json!({}));
+        // An older request of its own is not what it waits for now.
+        scene.send(&web, "bob/docs", request.clone());
+        scene.send(&own, "bob/web", question(false));
+        scene.show();
+        let sent = scene.send(&web, "bob/docs", request);
+        assert_eq!([scene.stop("waiting"), scene.stop("waiting")], [0, 0]);
+        if sent["taskId"].is_null() {
+            scene.send(&docs, "bob/web", json!({"replyTo": sent["envelopeId"]}));
+        } else {
+            let done = json!({"taskId": sent["taskId"], "state": "TASK_STATE_COMPLETED"});
+            scene.bench.ask(&docs, "task.update", done).unwrap();
+        }
+        assert_eq!(scene.stop("waiting"), 0, "it has not seen the answer");
+        assert!(scene.bench.texts(&own).is_empty());
+        scene.show();
+        assert_eq!(scene.stop("8080"), 1);
+    }
+}

@@ -27,6 +27,11 @@ const WAIT_WORKERS_S = 600
 /** After this time a stop hook that still runs is waiting for workers, and later events need not wait for it. */
 const STOP_HEAD_START_MS = 2_000
 
+/** A window that is still starting loses a selection, so one is repeated until the plugin has run this long. */
+const WINDOW_START_MS = 8_000
+/** Stands for the conversation of a window that has none yet. */
+const FIRST = "first"
+
 /** `opencode run` exits as soon as its conversation is idle. */
 const HEADLESS = process.argv.slice(2).includes("run")
 /** The tools of `messaging-mcp --workers`, which a guarded turn does not get. */
@@ -94,14 +99,14 @@ export const Messaging = async ({ client, directory, worktree }) => {
 
     "chat.message": async ({ sessionID }, { message, parts }) => {
       await conversations.of(sessionID)
-      const prompt = parts.flatMap((part) => (part.type === "text" && !part.synthetic ? [part.text] : [])).join("\n")
+      const prompt = parts.flatMap((part) => (part.type === "text" && !part.synthetic && !part.ignored ? [part.text] : [])).join("\n")
       // `opencode run` puts its argument in quotes.
       const typed = HEADLESS ? prompt.replace(/^"(.*)"$/s, (_, inner) => inner.replaceAll('\\"', '"')) : prompt
-      const text = await conversations.own(sessionID)?.prompted(typed, message)
-      if (!text) return
-      // Parts are ordered by id.
-      const id = `${parts.at(-1)?.id ?? `prt_${message.id}`}m`
-      parts.push({ id, sessionID, messageID: message.id, type: "text", text, synthetic: true })
+      const note = await conversations.own(sessionID)?.prompted(typed, message)
+      for (const part of note ? partsOf(note) : []) {
+        // Parts are ordered by id.
+        parts.push({ ...part, id: `${parts.at(-1)?.id ?? `prt_${message.id}`}m`, sessionID, messageID: message.id })
+      }
     },
 
     "experimental.chat.messages.transform": async (_, { messages }) => {
@@ -130,9 +135,11 @@ export const Messaging = async ({ client, directory, worktree }) => {
       // An MCP tool has `content` instead of `output`.
       const content = output && "content" in output && Array.isArray(output.content) ? output.content : undefined
       if (!content && typeof output?.output !== "string") return
-      const text = await conversations.own(sessionID)?.show("PostToolUse", { tool_name: tool })
-      if (text && content) content.push({ type: "text", text })
-      else if (text) output.output += `\n\n${text}`
+      const note = await conversations.own(sessionID)?.show("PostToolUse", { tool_name: tool })
+      if (!note) return
+      if (content) content.push({ type: "text", text: note.text })
+      else output.output += `\n\n${note.text}`
+      if (note.lines && !HEADLESS) void client.tui.showToast({ body: { message: note.lines, variant: "info" } })
     },
 
     // OpenCode sends the events of its second API version, whatever the hook's type says.
@@ -260,6 +267,7 @@ class Conversations {
   /** The waiter of each working conversation, until its nudge has been submitted. @type {Map<string, ChildProcess>} */
   #waiters = new Map()
   #wakes = OPTIONS.wake && !HEADLESS
+  #startedAt = Date.now()
   #client
   #directory
 
@@ -305,6 +313,8 @@ class Conversations {
       this.own(event.properties.sessionID)?.changed(event.properties.status.type)
     } else if (event.type === "session.error") {
       this.own(event.properties.sessionID)?.failed()
+    } else if (event.type === "session.compacted") {
+      void this.own(event.properties.sessionID)?.report("SessionStart", { source: "compact" })
     } else if (event.type === "session.deleted") {
       const { id } = event.properties.info
       const conversation = this.own(id)
@@ -312,6 +322,7 @@ class Conversations {
       this.#waiters.get(id)?.kill()
       conversation?.close()
       if (conversation?.id === id) await conversation.report("SessionEnd")
+      this.#watch(FIRST)
     } else if (event.type === "permission.asked" && this.#known.get(event.properties.sessionID)?.guardedPeer) {
       // Nobody watches a guarded turn, so a question would block it forever.
       const path = { id: event.properties.sessionID, permissionID: event.properties.id }
@@ -321,6 +332,7 @@ class Conversations {
 
   /** Replaces the waiters that ended with the server. */
   watchAll() {
+    this.#watch(FIRST)
     for (const { id } of this.#known.values()) this.#watch(id)
   }
 
@@ -337,12 +349,13 @@ class Conversations {
    * @param {string} id
    */
   #watch(id) {
-    if (!this.#wakes || this.#waiters.has(id) || !this.#known.has(id)) return
+    if (!this.#wakes || this.#waiters.has(id) || !(id === FIRST || this.#known.has(id))) return
     const waiter = start([...OPTIONS.hook, "--wait"], this.#directory)
     this.#waiters.set(id, waiter)
-    void answer(waiter, { session_id: id, cwd: this.#directory, hook_event_name: "Stop" }).then(async (output) => {
+    const event = id === FIRST ? "SessionStart" : "Stop"
+    void answer(waiter, { session_id: id, cwd: this.#directory, hook_event_name: event }).then(async (output) => {
       try {
-        if (output?.nudge) await this.#wake(id, output.nudge, output.guardedPeer)
+        if (output?.nudge) await this.#wake(id === FIRST ? await this.#open() : id, output.nudge, output.guardedPeer)
       } catch (error) {
         logError(this.#client, `Cannot wake ${id}: ${error}`)
         return
@@ -352,6 +365,18 @@ class Conversations {
       // After a silent exit or a failure, the conversation's next event starts the next waiter.
       if (output?.nudge) this.#watch(id)
     })
+  }
+
+  /** Creates a conversation, shows it in the window, and returns its id. */
+  async #open() {
+    const { data } = await this.#client.session.create({ body: {}, throwOnError: true })
+    const event = /** @type {any} */ ({ type: "tui.session.select", properties: { sessionID: data.id } })
+    const select = () => {
+      void this.#client.tui.publish({ body: event })
+      if (Date.now() - this.#startedAt < WINDOW_START_MS) setTimeout(select, 1_000).unref()
+    }
+    select()
+    return data.id
   }
 
   /**
@@ -366,7 +391,7 @@ class Conversations {
     await target.idle()
     if (!this.#wakes) return
     const submitted = target.nextPrompt()
-    const body = working.promptOf(text)
+    const body = working.promptOf({ text })
     await this.#client.session.promptAsync({ path: { id: target.sessionID }, body, throwOnError: true })
     await submitted
   }
@@ -447,18 +472,19 @@ class Conversation {
   }
 
   /**
-   * Runs the hook after all earlier events, and returns its text for the model.
+   * Runs the hook after all earlier events, and returns its note.
    * @param {string} event
    * @param {object} [fields]
-   * @returns {Promise<string | undefined>}
+   * @returns {Promise<Note | undefined>}
    */
   report(event, fields) {
-    const text = this.reported.then(async () => {
+    const note = this.reported.then(async () => {
       const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), event, fields)
-      return output?.hookSpecificOutput?.additionalContext
+      const text = output?.hookSpecificOutput?.additionalContext
+      return text ? { text, lines: output.systemMessage } : undefined
     })
-    this.reported = text
-    return text
+    this.reported = note
+    return note
   }
 
   /**
@@ -474,9 +500,9 @@ class Conversation {
   }
 
   /**
-   * Runs the hook for a stop that can be held, after all earlier events. Returns the text that holds it.
+   * Runs the hook for a stop that can be held, after all earlier events. Returns the note that holds it.
    * @param {"Stop" | "BeforeStop"} event
-   * @returns {Promise<string | undefined>}
+   * @returns {Promise<Note | undefined>}
    */
   async #stop(event) {
     const fields = { stop_hook_active: false, last_assistant_message: this.#answer }
@@ -488,7 +514,8 @@ class Conversation {
     })
     const headStart = earlier.then(() => new Promise((resolve) => setTimeout(resolve, STOP_HEAD_START_MS).unref()))
     this.reported = Promise.race([output, headStart])
-    return (await output)?.reason
+    const { reason, systemMessage } = (await output) ?? {}
+    return reason === undefined ? undefined : { text: reason, lines: systemMessage }
   }
 
   /** Ends a wait for workers. */
@@ -499,20 +526,20 @@ class Conversation {
 
   /**
    * Returns a prompt with the conversation's last agent and model.
-   * @param {string} text
-   * @param {{ synthetic?: boolean, ignored?: boolean }} [marks]
+   * @param {Note} note
+   * @param {{ ignored?: boolean }} [marks]
    */
-  promptOf(text, marks) {
+  promptOf(note, marks) {
     const { agent, model } = this.lastPrompt ?? {}
-    return { agent, model, variant: model?.variant, parts: [{ type: /** @type {const} */ ("text"), text, ...marks }] }
+    return { agent, model, variant: model?.variant, parts: partsOf(note).map((part) => ({ ...part, ...marks })) }
   }
 
   /** Reports the stop of an idle conversation, and starts another turn if the hook holds it. */
   async #stopOrContinue() {
-    const reason = await this.#stop("Stop")
-    if (!reason || this.#closed) return
+    const note = await this.#stop("Stop")
+    if (!note || this.#closed) return
     try {
-      await this.#client.session.promptAsync({ path: { id: this.sessionID }, body: this.promptOf(reason), throwOnError: true })
+      await this.#client.session.promptAsync({ path: { id: this.sessionID }, body: this.promptOf(note), throwOnError: true })
     } catch (error) {
       logError(this.#client, `Cannot continue ${this.sessionID}: ${error}`)
       // Makes the text news again.
@@ -530,7 +557,7 @@ class Conversation {
   async answered(text) {
     this.#answer = text
     if (!HEADLESS || this.#stopped || this.#placeholder || (await this.#stop("BeforeStop")) === undefined) return
-    this.#placeholder = (await this.#add(this.promptOf("messaging", { synthetic: true, ignored: true })))?.info.id
+    this.#placeholder = (await this.#add(this.promptOf({ text: "messaging" }, { ignored: true })))?.info.id
   }
 
   /**
@@ -543,11 +570,11 @@ class Conversation {
     this.#placeholder = undefined
     const last = messages.findLast(({ info }) => info.role === "assistant")
     if (!placeholder || last?.parts.some((part) => part.type === "tool")) return
-    const reason = await this.#stop("Stop")
-    this.#stopped = !reason
-    const added = await this.#add({ ...this.promptOf(reason ?? NO_NEWS, { synthetic: true }), messageID })
+    const note = await this.#stop("Stop")
+    this.#stopped = !note
+    const added = await this.#add({ ...this.promptOf(note ?? { text: NO_NEWS }), messageID })
     placeholder.parts.push(...(added?.parts ?? []))
-    if (reason) this.#unsent.push(reason)
+    if (note) this.#unsent.push(note.text)
   }
 
   /**
@@ -564,9 +591,9 @@ class Conversation {
    * @param {object} fields
    */
   async show(event, fields) {
-    const text = await this.report(event, fields)
-    if (text) this.#unsent.push(text)
-    return text
+    const note = await this.report(event, fields)
+    if (note) this.#unsent.push(note.text)
+    return note
   }
 
   /**
@@ -577,9 +604,9 @@ class Conversation {
     this.lastPrompt = { agent, model }
     const starts = this.#status === "idle"
     if (starts) this.#reset()
-    const text = starts ? await this.show("UserPromptSubmit", { prompt }) : undefined
+    const note = starts ? await this.show("UserPromptSubmit", { prompt }) : undefined
     this.#onPrompt?.()
-    return text
+    return note
   }
 
   /**
@@ -627,7 +654,7 @@ class Conversation {
     if (!ended) return
     // A rejected permission ends a turn without an error, and without a request for the last tool results.
     if (this.#failed || this.#unsent.length > 0) void this.report("Interrupt")
-    else if (this.#requested && !HEADLESS && !this.guardedPeer) void this.#stopOrContinue()
+    else if (this.#requested && !HEADLESS) void this.#stopOrContinue()
     else if (this.#requested) void this.report("Stop", { last_assistant_message: this.#answer })
     this.#answer = undefined
     this.#reset()
@@ -668,8 +695,19 @@ function logError(client, message) {
 }
 
 /** @typedef {Parameters<NonNullable<Hooks["experimental.chat.messages.transform"]>>[1]["messages"]} Messages */
+/** @typedef {{ text: string, lines?: string }} Note Text for the model, and lines for the window. */
 /** @typedef {{ conversation: string, peer: string }} Guard */
 /** @typedef {Record<string, string | Record<string, string>>} Rules The `permission` member of OpenCode's configuration. */
+
+/**
+ * Returns a note's parts: one that only the model gets, and one that only the window shows.
+ * @param {Note} note
+ * @returns {{ type: "text", text: string, synthetic?: boolean, ignored?: boolean }[]}
+ */
+function partsOf({ text, lines }) {
+  const parts = [{ type: /** @type {const} */ ("text"), text, synthetic: true }]
+  return lines && !HEADLESS ? [...parts, { type: "text", text: lines, ignored: true }] : parts
+}
 
 /** @param {object} session */
 function guardOf(session) {

@@ -53,6 +53,9 @@ pub(crate) struct Args {
     /// Add the tools that start and control workers. They run outside the client's sandbox
     #[arg(long)]
     pub(crate) workers: bool,
+    /// Let mail start a turn in a Codex window that has had no prompt yet
+    #[arg(long)]
+    pub(crate) wake: bool,
     /// Save tokens: return results as short text instead of JSON, and list no output schemas
     #[arg(long)]
     pub(crate) compact: bool,

@@ -130,6 +130,7 @@ impl Prepared {
             ticket_file: args.ticket_file(environment),
             files: args.attachable(environment, &place),
             workers: args.workers,
+            wake: args.wake,
             cwd: environment.folder.clone(),
             channels: args.channels.clone(),
         };

@@ -9,8 +9,7 @@ use std::time::Duration;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
-use messaging_core::ids::Ulid;
-use messaging_core::ids::{ChannelName, ClientKind, SessionName};
+use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::Attachable;
 use messaging_harness::seat::{self, Record, Seat};
 use messaging_ipc::call::{EventsSubscribe, SessionRegister};
@@ -20,13 +19,11 @@ use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
-use messaging_ipc::shapes::A2aObject;
-use messaging_ipc::shapes::Worker;
-use messaging_ipc::shapes::{SessionState, SessionTier};
+use messaging_ipc::shapes::{A2aObject, SessionState, SessionTier, Worker};
 use messaging_runtime::log::{Level, Logger};
 use messaging_tools::link::{AgentLink, Attachment, LinkError, Session, SpawnRequest};
 use serde_json::Value;
-use tokio::sync::{Mutex, Notify, mpsc};
+use tokio::sync::{Mutex, Notify, mpsc, watch};
 use tokio::time::Instant;
 
 use crate::files;
@@ -52,6 +49,8 @@ pub(crate) struct Wish {
     pub(crate) files: Attachable,
     /// Whether the agent may start workers.
     pub(crate) workers: bool,
+    /// Whether mail may start the first turn.
+    pub(crate) wake: bool,
     pub(crate) cwd: Option<PathBuf>,
     pub(crate) channels: Vec<ChannelName>,
 }
@@ -144,18 +143,32 @@ impl DaemonLink {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
 
-    /// Keeps the session registered without any tool call. Never returns.
+    /// Keeps the session registered without any tool call, while its agent has a window. Never returns.
     pub(crate) async fn stay(&self) {
         let mut tried = None;
+        let (window, mut has_window) = watch::channel(true);
+        let mut is_watched = false;
         loop {
-            if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) = self.open().await
+            if !*has_window.borrow_and_update() {
+                // The daemon keeps a session that has no connection for the folder's next agent.
+                *self.open.lock().await = None;
+            } else if let Err(ClientError::Mismatch(Mismatch::Release { daemon })) =
+                self.open().await
                 && tried.as_ref() != Some(&daemon)
             {
                 // An idle agent makes no call that would upgrade this process.
                 self.waiting.wait(&daemon).await;
                 tried = Some(daemon);
             }
-            tokio::time::sleep(RECONNECT).await;
+            if !is_watched {
+                let window = window.clone();
+                let is_open = move |open| _ = window.send(open);
+                let start = |seat: &Seat| {
+                    messaging_harness::watch::start(&self.place, seat, self.wish.wake, is_open)
+                };
+                is_watched = self.with_seat(start).is_some();
+            }
+            let _ = tokio::time::timeout(RECONNECT, has_window.changed()).await;
         }
     }
 

@@ -226,6 +226,8 @@ impl Setup {
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
         server.extend(self.workers.then(|| "--workers".to_owned()));
+        let wakes_first_turn = self.wake && self.harness.row().wake == Some(Wake::Queue);
+        server.extend(wakes_first_turn.then(|| "--wake".to_owned()));
         server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
         server.extend(self.name_from_folder.then(|| "--name-from-folder".to_owned()));
         if let Some(name) = &self.name {

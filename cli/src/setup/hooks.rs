@@ -49,12 +49,14 @@ fn set_as(
     let mut text = text.to_owned();
     for event in harness.row().hooks.events {
         let at = ["hooks", event.name];
-        let mut missing = want.map(|want| entries(event, want, grouped)).unwrap_or_default();
+        let mut missing =
+            want.map(|want| entries(harness, event, want, grouped)).unwrap_or_default();
         let mut stale = Vec::new();
         for found in find(&text, harness, event)? {
             let matches = event.matcher.is_none() || found.matcher.as_deref() == event.matcher;
-            let same =
-                |entry: &Value| matches && entry.get("command") == found.entry.get("command");
+            let same = |entry: &Value| {
+                matches && KEPT.iter().all(|key| entry.get(key) == found.entry.get(key))
+            };
             match missing.iter().position(same) {
                 Some(index) => drop(missing.remove(index)),
                 None => stale.push(found),
@@ -112,18 +114,27 @@ pub(super) fn find(text: &str, harness: Harness, event: &HookEvent) -> Result<Ve
     Ok(all)
 }
 
-fn entries(event: &HookEvent, want: &Want, grouped: bool) -> Vec<Value> {
+fn entries(harness: Harness, event: &HookEvent, want: &Want, grouped: bool) -> Vec<Value> {
     let wait = if event.kind == Kind::Stop { WAIT_WORKERS } else { "" };
-    let hook = want.hook_command().map(|command| command + wait).map(|command| match grouped {
+    let mut hook = want.hook_command().map(|command| command + wait).map(|command| match grouped {
         true => json!({"type": "command", "command": command, "timeout": event.timeout}),
         false => json!({"command": command, "timeout": event.timeout}),
     });
+    if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
+        hook["name"] = label.into();
+    }
     let waiter = want.waiter_command().filter(|_| event.waits).map(|command| {
-        json!({"type": "command", "command": command, "asyncRewake": true, "timeout": WEEK})
+        json!({
+            "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
+            // Otherwise the window and the model are told of a hook's error.
+            "rewakeSummary": "New message", "rewakeMessage": "New message.",
+        })
     });
     hook.into_iter().chain(waiter).collect()
 }
 
+/// The members in which a hook must be as wanted, or it is written again.
+const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
 /// What a stop hook's command ends with.
 const WAIT_WORKERS: &str = " --wait-workers 600";
 /// How long Claude Code lets a waiter run, seconds.

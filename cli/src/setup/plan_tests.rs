@@ -231,7 +231,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
     }
     // Its own events, and milliseconds.
     let command = "/usr/bin/messaging hook gemini";
-    let hook = json!([{"hooks": [{"type": "command", "command": command, "timeout": 5000}]}]);
+    let hook = json!([{"hooks": [{"type": "command", "command": command, "name": "messaging", "timeout": 5000}]}]);
     let hooks = &user(".gemini/settings.json")["hooks"];
     for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
@@ -329,17 +329,17 @@ fn only_the_stop_hook_waits_for_workers() {
 }
 
 #[test]
-fn claude_code_gets_a_waiter_wherever_it_goes_idle() {
+fn claude_code_gets_a_waiter_at_its_start_and_with_each_prompt() {
     let machine = Machine::new();
     machine.set_up(Harness::ClaudeCode, &want_all(Harness::ClaudeCode));
     let hooks = json_of(&machine.places.user.join(".claude/settings.json"))["hooks"].take();
     let command = "/usr/bin/messaging hook claude-code --wait";
-    let waiter =
-        json!([{"type": "command", "command": command, "asyncRewake": true, "timeout": 604_800}]);
+    let waiter = json!([{"type": "command", "command": command, "asyncRewake": true, "timeout": 604_800,
+        "rewakeSummary": "New message", "rewakeMessage": "New message."}]);
     let events = hooks.as_object().unwrap().iter();
     let waits = events.filter(|(_, groups)| groups[1]["hooks"] == waiter).map(|(event, _)| event);
-    assert_eq!(Vec::from_iter(waits), ["Notification", "SessionStart", "Stop", "StopFailure"]);
-    assert_eq!(hooks["Notification"][1]["matcher"], "idle_prompt");
+    assert_eq!(Vec::from_iter(waits), ["SessionStart", "UserPromptSubmit"]);
+    assert_eq!(hooks["Notification"][0]["matcher"], "idle_prompt");
 }
 
 #[test]

@@ -12,13 +12,14 @@ const SERVERS: &str = "mcp_servers";
 const NAME: &str = "messaging";
 const APPROVAL: &str = "approval_mode";
 /// The variables that `messaging-mcp` reads. Codex passes a server only those in `env_vars`.
-const VARIABLES: [&str; 6] = [
+const VARIABLES: [&str; 7] = [
     "MESSAGING_HOME",
     "MESSAGING_RUN",
     "MESSAGING_DAEMON_UID",
     "MESSAGING_SESSION_NAME",
     "MESSAGING_SESSION_TICKET",
     "MESSAGING_WORKER",
+    "CODEX_HOME",
 ];
 
 /// Returns the file with the server in it. Wanted hooks are switched on, unless somebody switched them off.
@@ -222,7 +223,7 @@ mod tests {
         super::set(text, &want, &mut Added::new())
     }
 
-    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\"]\n";
+    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\", \"CODEX_HOME\"]\n";
 
     const MINE: &str = "# mine\nmodel = \"x\" # best\n\n[mcp_servers.other] # theirs\ncommand = \"o\"\n\n[features]\n# on\nweb = true\n";
 

@@ -64,7 +64,11 @@ impl Installed {
             return toml::hooks_are_off(text).then_some("features.hooks");
         }
         let disabled = get(text, &["hooksConfig", "disabled"]);
-        let is_ours = |name: &Value| self.hooks.iter().any(|(_, hook)| *name == hook.command);
+        let is_ours = |name: &Value| {
+            self.hooks
+                .iter()
+                .any(|(_, hook)| *name == hook.command || hook.entry.get("name") == Some(name))
+        };
         let settings = [
             ("disableAllHooks", get(text, &["disableAllHooks"]) == json!(true)),
             ("hooksConfig.enabled", get(text, &["hooksConfig", "enabled"]) == json!(false)),

@@ -1,6 +1,9 @@
 //! Reads what Codex's hook events do not say, from its transcript and its processes.
 //! Spec: §11 "After-tool delivery"
 
+mod app_server;
+pub(crate) mod waiter;
+
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::Path;

@@ -5,6 +5,7 @@
 //! the MCP server that the same harness started ([`crate::seat`]).
 
 mod choice;
+mod session;
 mod stop;
 
 use std::io::{Read, Write};
@@ -14,35 +15,33 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
-use messaging_core::bounded::List;
-use messaging_core::ids::{Address, PersonId, Ulid};
+use messaging_core::b64;
+use messaging_core::ids::{Address, PersonId};
 use messaging_core::json::utf16_cut;
-use messaging_core::random::Random;
+use messaging_core::random::{self, Random};
 use messaging_ipc::call::{
-    InboxGet, NewsAck, NewsList, NewsSettle, SessionRegister, SessionTurn, SessionUnregister,
-    SessionUpdate,
+    NewsList, NewsSettle, SessionRegister, SessionTurn, SessionUnregister, SessionUpdate,
 };
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::inbox::GetItem;
-use messaging_ipc::params::news::{AckNews, ListNews, SettleNews};
+use messaging_ipc::params::news::{ListNews, SettleNews};
 use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::params::session::{Register, Update};
 use messaging_ipc::results::news::{NewsEntry, NewsPage};
-use messaging_ipc::results::session::Registered;
-use messaging_ipc::scalars::{Count, Nullable, Printable, SessionKey, Str};
+use messaging_ipc::scalars::{Count, Nullable, Printable, Str};
 use messaging_ipc::shapes::{InboxItem, SessionState, TurnRole};
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
 use crate::input::{Event, Harness, Moment};
-use crate::note::long::{self, Bodies};
-use crate::note::{self, Budget, Note, reminder};
+use crate::note::long;
+use crate::note::{self, Budget, Note, Style, reminder};
 use crate::seat::{Found, conversations};
 use crate::shown::{Held, Shown, Stops};
 use crate::table::Wake;
 use crate::turn::{Proof, Turn};
-use crate::wake;
+use crate::{codex, wake};
+use session::Session;
 use stop::{Ending, Wait};
 
 /// How long a daemon has to accept a hook's connection.
@@ -153,54 +152,6 @@ struct Hook<'a> {
     event: Event,
 }
 
-/// The daemon, and the session that a hook speaks for.
-struct Session<'a> {
-    daemon: Blocking,
-    seat: &'a Found,
-    registered: Registered,
-}
-
-impl<'a> Session<'a> {
-    /// Registers as the seat's session.
-    fn open(mut daemon: Blocking, seat: &'a Found, register: &Register) -> Option<Self> {
-        let registered = daemon.call::<SessionRegister>(register).ok()?;
-        Some(Self { daemon, seat, registered })
-    }
-
-    fn key(&self) -> SessionKey {
-        self.seat.record.key.clone()
-    }
-
-    /// Fetches the whole texts of the items among these entries.
-    fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
-        let mut bodies = Bodies::new();
-        let mut bytes = 0;
-        for entry in entries.filter(|entry| matches!(entry, NewsEntry::Item { .. })) {
-            let get = GetItem { key: self.key(), id: entry.id(), message: true };
-            // Without its text an item is shown by its preview.
-            let Some(message) = self.daemon.call::<InboxGet>(&get).ok().and_then(|it| it.message)
-            else {
-                continue;
-            };
-            bytes += bodies.entry(get.id).or_insert_with(|| message.text()).len();
-            if bytes > long::BYTES {
-                break;
-            }
-        }
-        bodies
-    }
-
-    /// Offers what a printed note shows, and `also`. Returns the mark that covers the offer.
-    fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
-        let Note { whole, pointers, mut ids, .. } = note;
-        ids.extend(also);
-        let Ok(ids) = List::new(ids) else { return Some(mark) };
-        let (read, pointers) = (List::new(whole).ok(), List::new(pointers).ok());
-        let ack = AckNews { key: self.key(), ids, read, pointers, as_of: Some(mark) };
-        self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
-    }
-}
-
 impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
         let wait_until = Instant::now() + self.options.wait_workers;
@@ -213,18 +164,25 @@ impl Hook<'_> {
         let Some(seat) = find() else { return };
         // Whatever fails from here on, the next event tries again.
         if self.event.moment == Moment::End {
-            let _ = daemon.ok().and_then(|daemon| close(daemon, &seat));
-            return conversations::release(&seat);
+            return close(daemon.ok(), &seat);
         }
         let wait = Wait { until: wait_until, since: None };
-        if let Some(Ending::Waits(since)) = self.speak(daemon.ok(), &seat, &wait, print, rng) {
-            self.wait_for_workers(&seat, &Wait { since: Some(since), ..wait }, print, rng);
+        let ending = self.speak(daemon.ok(), &seat, &wait, print, rng);
+        if let Some(Ending::Waits(since)) = &ending {
+            self.wait_for_workers(&seat, &Wait { since: Some(since.clone()), ..wait }, print, rng);
         }
-        if let Some(command) = self.waiter(Wake::Queue)
-            && self.ends_turn()
-        {
-            wake::start_for_codex(command, &seat, &self.event);
+        if let Some(command) = self.ends_turn().then(|| self.queue_waiter(&seat)).flatten() {
+            codex::waiter::start(command, self.place, &seat);
+        } else if let Some(Ending::Wakes) = ending {
+            // The waiter then finds the reminder.
+            wake::dismiss(self.place, &seat);
         }
+    }
+
+    /// Returns the command line of the waiter that this hook leaves behind, if the agent has a window.
+    fn queue_waiter(&self, seat: &Found) -> Option<&[String]> {
+        let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
+        self.waiter(Wake::Queue).filter(|_| !seat.record.is_worker && !is_headless())
     }
 
     /// Returns the waiter's command line, if the person wants wakes and the harness has them in this way.
@@ -270,6 +228,9 @@ impl Hook<'_> {
             (shown.holds, shown.stops) = (0, Stops::default());
         }
         let step = self.turn(shown).step(self.harness, event);
+        if event.peer.is_none() {
+            shown.follow(event, step.proof);
+        }
         let may_hold = step.shows && matches!(event.moment, Moment::Stop { .. });
         let state = match event.moment {
             // A start in the middle of a turn is a compaction.
@@ -292,7 +253,7 @@ impl Hook<'_> {
             if !step.shows && !step.seals {
                 return Some(Ending::Done);
             }
-            let page = self.list(&mut session, may_hold)?;
+            let page = self.list(&mut session)?;
             if may_hold {
                 return self.at_stop(&mut session, shown, page, wait, print, rng);
             }
@@ -356,13 +317,13 @@ impl Hook<'_> {
         let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
     }
 
-    fn list(&self, session: &mut Session<'_>, at_stop: bool) -> Option<NewsPage> {
+    fn list(&self, session: &mut Session<'_>) -> Option<NewsPage> {
         let list = ListNews {
             key: session.key(),
             limit: Count::clamped(LOOK),
             peer_turns: self.waiter(Wake::Plugin).is_some(),
             peer: self.event.peer.clone(),
-            at_stop,
+            at_stop: false,
         };
         session.daemon.call::<NewsList>(&list).ok()
     }
@@ -380,6 +341,7 @@ impl Hook<'_> {
         let (event, NewsPage { mut entries, items, mark, has_waiter, .. }) = (&self.event, page);
         let (address, unread) = (session.registered.address.clone(), session.registered.unread);
         let mut texts = Vec::new();
+        let mut lines = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
             // A prompt that begins with this text is dropped on resume.
@@ -403,27 +365,54 @@ impl Hook<'_> {
             let is_pushed = |entry: &mut NewsEntry| {
                 matches!(entry, NewsEntry::Item { item, .. } if prompt.contains(item.id.as_str()))
                     && !event.moment.is_persons()
-                    && !reminder::is_in(prompt)
+                    && !prompt.starts_with(reminder::HEAD)
             };
             pushed.extend(entries.extract_if(.., is_pushed).map(|entry| entry.id()));
+            if let Some(reminder) = shown.reminder.take() {
+                texts.push(reminder.text);
+                lines = reminder.lines;
+            }
             texts.extend(self.waiter_request(session.seat).filter(|_| !has_waiter));
         }
-        // A peer turn is the place for a guarded sender's text.
-        let pointers = self.options.pointers && event.peer.is_none();
         let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
-        let steers = entries.iter().take(self.options.budget.items).filter(|it| long::is_steer(it));
-        let bodies = session.bodies(steers);
-        let (alone, budget) = match bodies.is_empty() {
-            true => (self.options.budget.bytes, self.options.budget),
-            false => (long::BYTES, Budget { bytes: note::MOST_BYTES, ..self.options.budget }),
-        };
-        let note = note::with_bodies(&entries, &bodies, alone, waits, pointers, budget, rng);
-        texts.extend(note.as_ref().map(|note| note.text.clone()));
+        let mut budget = self.options.budget;
+        if entries.iter().take(budget.items).any(long::is_steer) {
+            budget.bytes = note::MOST_BYTES;
+        }
+        let note = self.compose(session, shown, &entries, waits, budget, rng).unwrap_or_default();
+        texts.extend((!note.text.is_empty()).then(|| note.text.clone()));
+        lines.extend_from_slice(&note.lines);
         if !texts.is_empty() {
             // Print first: a hook that dies in between shows the same again.
-            print(&self.harness.context(event, &texts.join("\n\n"))).then_some(())?;
+            print(&self.harness.show(event, &texts.join("\n\n"), &lines)).then_some(())?;
         }
-        session.offer(note.unwrap_or_default(), pushed, mark)
+        shown.explained |= event.peer.is_none() && !note.ids.is_empty();
+        session.offer(note, pushed, mark)
+    }
+
+    /// Writes the note of the first entries. The conversation's first note explains the fence.
+    fn compose(
+        &self,
+        session: &mut Session<'_>,
+        shown: &mut Shown,
+        entries: &[NewsEntry],
+        waits: u64,
+        budget: Budget,
+        rng: &mut impl Random,
+    ) -> Option<Note> {
+        entries.first()?;
+        let bodies = session.bodies(entries.iter().take(budget.items));
+        let key = shown.key.get_or_insert_with(|| b64::encode(&random::bytes::<4>(rng)));
+        // A peer turn has its own context. It is the place for a guarded sender's text, and not for the key.
+        let is_own = self.event.peer.is_none();
+        let style = Style {
+            pointers: self.options.pointers && is_own,
+            budget,
+            alone: long::BYTES,
+            explains: !shown.explained || !is_own,
+            key: is_own.then_some(key),
+        };
+        note::with_bodies(entries, &bodies, waits, style, rng)
     }
 
     /// Asks the model to start the waiter, where only the model can.
@@ -438,8 +427,29 @@ const fn state_of(is_busy: bool) -> SessionState {
     if is_busy { SessionState::Busy } else { SessionState::Idle }
 }
 
-/// Tells the daemon that a conversation of a shared server was closed.
-fn close(mut daemon: Blocking, seat: &Found) -> Option<()> {
+/// Reports that Esc ended the turn `since`, unless the conversation has moved on.
+pub(crate) fn interrupt(
+    harness: Harness,
+    place: &Place,
+    seat: &Found,
+    conversation: &str,
+    since: Turn,
+) {
+    let event = Event::new(conversation, "Interrupt", Moment::Interrupt);
+    let hook = Hook { harness, place, options: &Options::default(), event };
+    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
+    let wait = Wait { until: Instant::now(), since: Some(since) };
+    hook.speak(daemon.ok(), seat, &wait, &mut |_| false, &mut SystemRandom);
+}
+
+/// Frees the seat of a shared server's conversation that was closed, and tells the daemon.
+pub(crate) fn close(daemon: Option<Blocking>, seat: &Found) {
+    // A daemon that misses this keeps the session until its server ends.
+    let _ = daemon.and_then(|daemon| unregister(daemon, seat));
+    conversations::release(seat);
+}
+
+fn unregister(mut daemon: Blocking, seat: &Found) -> Option<()> {
     daemon.set_deadline(Instant::now() + CALLS);
     let register = Register { hooks: Some(false), ..seat.record.registration(SessionState::Idle)? };
     daemon.call::<SessionRegister>(&register).ok()?;

@@ -1,20 +1,21 @@
 //! A hook against a scripted daemon, event by event.
 //! Spec: §11 "After-tool delivery"
 
-use super::choice::choose;
-use super::*;
-use crate::testing::{ATTACK, harmless, id, item_value};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
 use messaging_client::testing::{FakeDaemon, Step};
 use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::testing::SeededRandom;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::SessionTier;
 use serde_json::json;
-use std::collections::BTreeSet;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
 
+use super::choice::choose;
+use super::*;
 use crate::seat::Record;
+use crate::testing::{ATTACK, harmless, id, item_value};
 
 #[path = "hook/stop_tests.rs"]
 mod stop_tests;
@@ -158,10 +159,10 @@ fn a_conversation_is_introduced_once_and_counts_what_waits() {
     let mut scene = Scene::new();
     scene.arrives(1);
     let text = scene.text(Moment::Start { afresh: true }).unwrap();
-    assert!(text.contains("You are alice/mcp@laptop.") && text.contains("1 unread message: call"));
+    assert!(text.contains("You are alice/mcp.") && text.contains("1 unread message: call"));
     // It was counted, not shown.
     let text = scene.prompt().unwrap();
-    assert!(text.starts_with("New through messaging.") && text.contains(id(1).as_str()), "{text}");
+    assert!(text.starts_with("Messaging: Other people") && text.contains(id(1).as_str()), "{text}");
     let mut late = Scene::new();
     let text = late.prompt().unwrap();
     assert!(text.starts_with("Messaging is on"), "a server that was not up yet: {text}");
@@ -239,8 +240,13 @@ fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
     for n in 51..54 {
         scene.arrives(n);
         let document = scene.at(Moment::Stop { going_on: false }, true).unwrap();
-        assert_eq!(document["decision"], "block");
-        assert!(document["reason"].as_str().unwrap().contains(id(n).as_str()));
+        assert_eq!(document.get("decision"), None, "the window would report a problem");
+        assert!(
+            document["hookSpecificOutput"]["additionalContext"]
+                .as_str()
+                .unwrap()
+                .contains(id(n).as_str())
+        );
         assert_eq!(scene.text(Moment::Stop { going_on: true }), None);
     }
     scene.arrives(54);

@@ -24,7 +24,16 @@ impl Harness {
     /// Builds the output that continues the turn with this text.
     #[must_use]
     pub fn hold(self, text: &str) -> Value {
-        (self.row().hooks.hold)(text)
+        (self.row().hooks.hold)(text, "")
+    }
+
+    /// Builds the output that adds a note, and shows its lines in the window.
+    pub(crate) fn show(self, event: &Event, text: &str, lines: &[String]) -> Value {
+        let mut output = self.context(event, text);
+        if self.row().hooks.shows_lines && !lines.is_empty() {
+            output["systemMessage"] = lines.join("\n").into();
+        }
+        output
     }
 
     /// Reads what a harness writes to a hook; `None` for what is no event that a hook answers.
@@ -121,6 +130,8 @@ pub struct Event {
     pub peer: Option<PersonId>,
     /// The model's last answer, at the end of a turn.
     pub answer: Option<String>,
+    /// The hash of the summary that a compaction left in the model's request.
+    pub summary: Option<String>,
 }
 
 impl Event {
@@ -137,6 +148,7 @@ impl Event {
             transcript: None,
             peer: None,
             answer: None,
+            summary: None,
         }
     }
 }

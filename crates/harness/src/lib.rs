@@ -7,7 +7,7 @@
 //! - [`seat`] the session's key, written by the server for the hooks and for the agent's shell; [`folder`] where it is written.
 //! - [`hook`] what is said at a moment of the agent's work; [`input`] how each harness puts it, [`note`] the words, [`shown`]
 //!   what hooks remember, [`turn`] what an event proves.
-//! - [`wake`] starts a turn in an idle agent; [`workspace`] finds the folder that it works in.
+//! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
 //! - [`attach`] which files an agent may attach by their path.
 #![forbid(unsafe_code)]
 
@@ -27,5 +27,6 @@ pub mod table;
 mod testing;
 pub mod turn;
 pub mod wake;
+pub mod watch;
 pub mod worker;
 pub mod workspace;

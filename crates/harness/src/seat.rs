@@ -207,6 +207,11 @@ impl Seat {
         &self.record.key
     }
 
+    /// Returns the seat as a hook would find it.
+    pub(crate) fn found(&self) -> Found {
+        Found { record: self.record.clone(), shown: self.path.with_extension("shown") }
+    }
+
     /// Returns whether the agent is at work, as its hooks last saw it.
     #[must_use]
     pub fn state(&self) -> SessionState {

@@ -12,7 +12,8 @@ use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
 use crate::folder;
-use crate::turn::Turn;
+use crate::input::{Event, Moment};
+use crate::turn::{Proof, Turn};
 
 /// What is remembered between two hooks of a session.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,11 +23,23 @@ pub struct Shown {
     pub conversation: Option<String>,
     /// Whether the conversation was told what the tools are.
     pub introduced: bool,
+    /// Whether it was told what the fence means.
+    pub explained: bool,
+    /// The key that marks its person's words.
+    pub key: Option<String>,
+    /// The hash of its last summary, where only that shows a compaction.
+    pub summary: Option<String>,
+    /// The harness's id of the last prompt that a hook has handled.
+    pub prompt: Option<String>,
+    /// The prompts that programs have sent since the person last wrote.
+    pub wakes: u32,
+    /// The reminder that the next prompt shows, where a wake continues the turn instead of a hold.
+    pub reminder: Option<Reminder>,
     /// How often a stop was held since the person last wrote.
     pub holds: u32,
     /// How often a stop was held for each further reason since the person last wrote.
     pub stops: Stops,
-    /// The open questions for which a stop was held.
+    /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
     /// Where the conversation is in its turn.
     pub turn: Turn,
@@ -45,13 +58,25 @@ pub struct Shown {
     pub tasks_offered: Option<Ms>,
 }
 
+/// A reminder that waits for the next prompt.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Reminder {
+    /// The text for the model.
+    pub(crate) text: String,
+    /// The lines for the window.
+    pub(crate) lines: Vec<String>,
+    /// Whether a waiter has started a turn for it.
+    pub(crate) has_woken: bool,
+}
+
 /// Counts of held stops.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Stops {
     /// For a parent's messages.
     pub steers: u32,
-    /// For a missing reply.
+    /// Unused: the daemon counts reminders.
     pub replies: u32,
     /// For mail and results of workers.
     pub workers: u32,
@@ -65,6 +90,20 @@ impl Shown {
             tasks: self.tasks.or(Some(now)),
             ..Self::default()
         };
+    }
+
+    /// Notes a prompt, and forgets what the model was told when its context may have lost that.
+    pub(crate) fn follow(&mut self, event: &Event, proof: Proof) {
+        if let Moment::Prompt(_) = event.moment {
+            self.prompt.clone_from(&event.turn);
+            self.wakes = if event.moment.is_persons() { 0 } else { self.wakes.wrapping_add(1) };
+        }
+        let is_compacted = event.summary.is_some() && event.summary != self.summary;
+        if is_compacted {
+            self.summary.clone_from(&event.summary);
+        }
+        self.introduced &= !is_compacted && !matches!(event.moment, Moment::Start { .. });
+        self.explained &= !is_compacted && proof != Proof::Lost;
     }
 
     /// Takes the offered items, unless they were printed after `started`.
@@ -115,6 +154,18 @@ impl Held {
         file.rewind()?;
         file.write_all(&text)
     }
+}
+
+/// Returns whether a reminder waits for a wake. Of several callers, only one is told so.
+pub(crate) fn take_wake(path: &Path) -> bool {
+    let take = || {
+        // Most calls find none, and need no lock.
+        look(path).reminder?;
+        let mut held = Held::open_by(path, Instant::now() + Duration::from_secs(1))?;
+        held.shown.reminder.as_mut().filter(|it| !it.has_woken)?.has_woken = true;
+        held.save().ok()
+    };
+    take().is_some()
 }
 
 /// What a file says, without a lock.

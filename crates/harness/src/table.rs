@@ -10,7 +10,9 @@ use serde_json::{Value, json};
 
 use crate::input::Event;
 use crate::note;
+use crate::seat::Found;
 use crate::settings::{Places, Scope, Target};
+use crate::turn::Turn;
 
 macro_rules! harnesses {
     ($($variant:ident => $file:ident,)*) => {
@@ -131,7 +133,7 @@ pub struct Row {
     pub(crate) worker: Option<WorkerCommand>,
 }
 
-/// How a harness runs hooks. Each flag is a difference from Claude Code's documented behaviour.
+/// How a harness runs hooks. Each flag marks a difference from the common case.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Hooks {
@@ -139,14 +141,18 @@ pub struct Hooks {
     pub events: &'static [HookEvent],
     /// Whether the person must trust new hooks in the harness.
     pub needs_trust: bool,
+    /// The name under which the window shows our hook, instead of its command.
+    pub label: Option<&'static str>,
     /// Whether hooks run in Git Bash on Windows, and not in PowerShell.
     pub uses_git_bash: bool,
     /// Corrects an event from the raw input, or drops it.
     pub(crate) refine: fn(Event, &[u8]) -> Option<Event>,
     /// Builds the output that adds text for the model.
     pub(crate) context: fn(&Event, &str) -> Value,
-    /// Builds the output that continues a turn with a text.
-    pub(crate) hold: fn(&str) -> Value,
+    /// Whether the window shows an output's `systemMessage`.
+    pub(crate) shows_lines: bool,
+    /// Builds the output that continues a turn, from a text for the model and lines for the window.
+    pub(crate) hold: fn(&str, &str) -> Value,
     /// The most bytes of that text that the model gets unchanged.
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
@@ -163,6 +169,8 @@ pub struct Hooks {
     pub(crate) start_joins_prompt: bool,
     /// Whether this process exits after one prompt, which a waiter must not delay.
     pub(crate) is_headless: fn(Process) -> bool,
+    /// Finds out that Esc ended the running turn, where no event says so.
+    pub(crate) was_interrupted: Option<fn(&Found, &Turn) -> bool>,
 }
 
 impl Hooks {
@@ -170,10 +178,12 @@ impl Hooks {
     const NONE: Self = Self {
         events: &[],
         needs_trust: false,
+        label: None,
         uses_git_bash: false,
         refine: |event, _| Some(event),
         context: |event, text| json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}}),
-        hold: |text| json!({"decision": "block", "reason": text}),
+        shows_lines: true,
+        hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
         hold_bytes: note::long::BYTES,
         may_ignore_hold: false,
         shares_server: false,
@@ -182,6 +192,7 @@ impl Hooks {
         runs_scripts: false,
         start_joins_prompt: false,
         is_headless: |_| false,
+        was_interrupted: None,
     };
 }
 
@@ -238,7 +249,7 @@ pub enum Kind {
 pub enum Wake {
     /// A background hook writes the prompt on standard error, and exits with status 2.
     Rewake,
-    /// A process that our hook leaves behind gives the prompt to Codex.
+    /// A process that our hook leaves behind gives the prompt to Codex. Before the first hook, our server does.
     Queue,
     /// A background command, which the model must start, prints the prompt.
     Background,

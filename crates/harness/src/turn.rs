@@ -5,6 +5,8 @@
 //! event that the model caused then proves that the request was sent. A later event alone proves
 //! nothing, because both events may belong to one batch of tools.
 
+use std::path::{Path, PathBuf};
+
 use serde::{Deserialize, Serialize};
 
 use crate::codex;
@@ -22,6 +24,8 @@ pub struct Turn {
     waiting: bool,
     /// The harness's id of the running turn.
     id: Option<String>,
+    /// The conversation's transcript, and its length at this turn's prompt.
+    transcript: Option<(PathBuf, u64)>,
     /// The daemon's mark of the sealed offers.
     sealed: Option<u64>,
     /// The transcript's length when they were sealed inside a script.
@@ -66,6 +70,16 @@ impl Turn {
         (self.open || self.waiting) && !self.interrupted
     }
 
+    /// Whether Esc or a failure ended the last turn.
+    pub(crate) const fn is_interrupted(&self) -> bool {
+        self.interrupted
+    }
+
+    /// Returns the conversation's transcript, and its length at this turn's prompt.
+    pub(crate) fn transcript(&self) -> Option<(&Path, u64)> {
+        self.transcript.as_ref().map(|(path, length)| (path.as_path(), *length))
+    }
+
     /// Takes an event, and says what to do about it.
     pub(crate) fn step(&mut self, harness: Harness, event: &Event) -> Step {
         let hooks = &harness.row().hooks;
@@ -86,8 +100,17 @@ impl Turn {
                 } else {
                     Proof::Lost
                 };
-                let (id, confirmed) = (event.turn.clone(), self.confirmed);
-                *self = Self { open: true, id, confirmed, ..Self::default() };
+                let path = event.transcript.clone().filter(|_| hooks.was_interrupted.is_some());
+                let length =
+                    path.as_ref().and_then(|path| path.metadata().ok()).map_or(0, |it| it.len());
+                let transcript = path.map(|path| (path, length));
+                *self = Self {
+                    open: true,
+                    id: event.turn.clone(),
+                    transcript,
+                    confirmed: self.confirmed,
+                    ..Self::default()
+                };
                 Step { proof, shows: event.takes_text, seals: true }
             }
             Moment::SubagentStart => {
@@ -118,8 +141,7 @@ impl Turn {
             Moment::BeforeModel => Step { seals: true, ..SILENT },
             Moment::Stop { .. } => {
                 *self = Self { confirmed: self.confirmed, ..Self::default() };
-                let shows = event.takes_text && event.peer.is_none();
-                Step { proof: Proof::Sent(None), shows, seals: true }
+                Step { proof: Proof::Sent(None), shows: event.takes_text, seals: true }
             }
             // Offers stay open until the next prompt. Retracting them now would wake the agent
             // that its person has just stopped.

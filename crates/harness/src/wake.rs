@@ -4,33 +4,33 @@
 //! [`Wake`] lists the ways. The turn's prompt hook then shows the news. The daemon applies consent and the wake budget.
 
 use std::io::Write as _;
-use std::path::PathBuf;
-use std::process::{ExitCode, Stdio};
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::ids::PersonId;
-use messaging_ipc::call::NewsWait;
-use messaging_ipc::params::news::WaitForNews;
+use messaging_ipc::call::{NewsDismiss, NewsWait};
+use messaging_ipc::params::news::{Dismiss, WaitForNews};
 use messaging_ipc::results::news::Waited;
 use messaging_runtime::family::Family;
-use messaging_runtime::program;
 use serde_json::json;
 
-use crate::input::{Event, Harness};
+use crate::input::{Event, Harness, Moment};
 use crate::note::NUDGE;
 use crate::seat::{self, Found};
-use crate::shown::look;
+use crate::shown::{look, take_wake};
 use crate::table::Wake;
 use crate::{codex, hook};
 
-/// The variable that tells Codex's waiter its seat: it outlives the hook, and so has no ancestors.
-const SEAT: &str = "MESSAGING_WAITER_SEAT";
 /// The pause before the next try, while the server or the daemon is not there.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
 /// How long a server that is starting is waited for.
 const STARTUP: Duration = Duration::from_secs(30);
+/// How long the hook of the same prompt may run.
+const PROMPT_HOOK: Duration = Duration::from_secs(2);
+/// The pause after which Claude Code starts its count of wakes again.
+const REST: Duration = Duration::from_secs(3);
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -39,7 +39,7 @@ const CALL: Duration = Duration::from_secs(24 * 60 * 60);
 pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
     let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
     let woken = match way {
-        Wake::Queue => wake_codex(place),
+        Wake::Queue => codex::waiter::run(place),
         _ => wake_host(harness, way, place),
     };
     if woken.is_some() && way == Wake::Rewake { ExitCode::from(2) } else { ExitCode::SUCCESS }
@@ -63,7 +63,10 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
         let mut seats = seat::around(place);
         match seats.iter().position(|seat| conversation.is_some_and(|id| seat.is_of(id))) {
             Some(at) => Some(seats.swap_remove(at)),
-            None => seats.pop().filter(|_| seats.is_empty() && !hooks.shares_server),
+            None if hooks.shares_server => seats
+                .into_iter()
+                .find(|seat| event.as_ref().is_some_and(|it| is_unclaimed(seat, it))),
+            None => seats.pop().filter(|_| seats.is_empty()),
         }
     };
     // A session's first hook may run before its server, and Claude Code can restart a server.
@@ -76,7 +79,18 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
             }
         }
     };
+    if let Some(Event { moment: Moment::Prompt(_), turn, .. }) = &event {
+        // Until the prompt's own hook has run, the agent looks idle, and the same mail would wake it again.
+        let seat = patient()?;
+        let until = Instant::now() + PROMPT_HOOK;
+        while (turn.is_none() || look(&seat.shown).prompt != *turn) && Instant::now() < until {
+            std::thread::sleep(Duration::from_millis(20));
+        }
+    }
     let peer = wait(place, way == Wake::Plugin, patient)?;
+    if way == Wake::Rewake {
+        pace(&find()?);
+    }
     match (way, peer) {
         (Wake::Rewake, _) => writeln!(std::io::stderr(), "{NUDGE}"),
         (Wake::Plugin, None) => writeln!(std::io::stdout(), "{}", json!({"nudge": NUDGE})),
@@ -88,62 +102,62 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
     .ok()
 }
 
+/// Delays every sixth wake until the agent has rested. Claude Code refuses the ninth wake in a row
+/// that closely follows the end of a turn. The daemon's wake budget still ends a loop.
+fn pace(seat: &Found) {
+    let rested = seat
+        .shown
+        .metadata()
+        .and_then(|file| file.modified())
+        .ok()
+        .and_then(|at| at.elapsed().ok());
+    if look(&seat.shown).wakes % 6 == 5 {
+        std::thread::sleep(REST.saturating_sub(rested.unwrap_or_default()));
+    }
+}
+
+/// Whether a waiter that starts before any conversation is for this seat: its folder's, and nobody's yet.
+fn is_unclaimed(seat: &Found, event: &Event) -> bool {
+    let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
+    matches!(event.moment, Moment::Start { .. })
+        && seat.record.cwd == cwd
+        && look(&seat.shown).conversation.is_none()
+}
+
 fn has_parent() -> bool {
     Family::mine().is_some_and(|family| family.agents_host().is_some())
 }
 
-/// Starts a detached waiter for a Codex conversation whose turn has ended.
-pub(crate) fn start_for_codex(command: &[String], seat: &Found, event: &Event) {
-    let (Ok(executable), Some((name, args))) = (std::env::current_exe(), command.split_first())
-    else {
-        return;
-    };
-    if seat.record.is_worker || event.transcript.as_deref().is_some_and(codex::is_headless) {
-        return;
-    }
-    let mut waiter = program::named(&executable, name);
-    program::in_background(&mut waiter).args(args).env(SEAT, &seat.shown);
-    // Codex waits for a hook's streams to close.
-    waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    // Without a waiter, senders are told that the agent is not woken.
-    let _ = waiter.spawn();
-}
-
-fn wake_codex(place: &Place) -> Option<()> {
-    let path = PathBuf::from(std::env::var_os(SEAT)?);
-    let (seat, thread) = (Found::at(&path)?, look(&path).conversation?);
-    let host = seat.host()?;
-    let has_window = || seat.record.cwd.as_ref().is_some_and(|cwd| codex::windows(host, cwd) > 0);
-    let had_window = has_window();
-    let find = || Found::at(&path).filter(|seat| seat.is_of(&thread));
-    wait(place, false, find)?;
-    // Codex would run the turn with nobody watching, for a minute after its window was closed.
-    if find().is_none() || (had_window && !has_window()) {
-        return None;
-    }
-    let own =
-        host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
-    let mut queue = program::command(own.unwrap_or_else(|| "codex".into()).as_os_str());
-    queue.args(["queue", "--thread", &thread, "--message", NUDGE]).status().ok().map(drop)
-}
-
 /// Blocks until the session should wake, through restarts of the daemon, and returns the person
 /// of a peer turn. `None` when `find` finds no seat any more, or a newer waiter took over.
-fn wait(
+pub(crate) fn wait(
     place: &Place,
     peer_turns: bool,
     find: impl Fn() -> Option<Found>,
 ) -> Option<Option<PersonId>> {
     loop {
-        let call = WaitForNews { key: find()?.record.key, peer_turns };
+        let seat = find()?;
+        if take_wake(&seat.shown) {
+            return Some(None);
+        }
+        let call = WaitForNews { key: seat.record.key, peer_turns };
         let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALL);
         match daemon.and_then(|mut daemon| daemon.call::<NewsWait>(&call)) {
             Ok(Waited::Wake { peer }) => return Some(peer),
+            Ok(Waited::Replaced) => return take_wake(&seat.shown).then_some(None),
             // After an upgrade, the next turn starts a waiter of the daemon's version.
-            Ok(Waited::Replaced) | Err(ClientError::Mismatch(_)) => return None,
+            Err(ClientError::Mismatch(_)) => return None,
             Ok(Waited::Gone) | Err(_) => std::thread::sleep(RETRY),
         }
     }
+}
+
+/// Ends the waiter of a seat.
+pub(crate) fn dismiss(place: &Place, seat: &Found) {
+    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
+    // A daemon that does not answer has no waiter either.
+    let _ =
+        daemon.and_then(|mut it| it.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone() }));
 }
 
 /// Quotes a word for a POSIX shell, if it needs quotes.

@@ -49,7 +49,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 .map_err(|it| ToolError::new(it.code, "invalid member"))?;
             let params = SendParams {
                 context_id: context.clone(),
-                metadata: crate::send::reply_metadata(asked.require_reply),
+                metadata: crate::send::reply_metadata(asked.require_reply, false),
                 idempotency_key: Some(member_key(&key, member.as_str())?),
                 ..SendParams::new(
                     session.key.clone(),

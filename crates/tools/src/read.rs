@@ -9,7 +9,7 @@ use messaging_ipc::call::{InboxGet, ItemRead, TaskGet};
 use messaging_ipc::params::inbox::{GetItem, ReadItem};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
-use messaging_ipc::shapes::{A2aObject, Content, InboxStage};
+use messaging_ipc::shapes::{A2aObject, Content, InboxStage, TypedIn};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -177,6 +177,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut shown = self.item(session, item);
         // Its parts begin with the same words.
         shown.remove("preview");
+        if message.typed_in() == Some(TypedIn::Terminal) && item.task_ended.is_none() {
+            shown.insert("note".into(), notes::TYPED.into());
+        }
         // The item says what it is in `type`, since `kind` says what is read.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());

@@ -10,7 +10,7 @@ use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_ipc::call::{MsgSend, OutboxStatus, TaskGet};
 use messaging_ipc::params::inbox::OneSent;
-use messaging_ipc::params::msg::{ContactWish, OnBehalfOf, Send as SendParams};
+use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
@@ -26,7 +26,6 @@ use crate::files::text_only;
 use crate::link::{AgentLink, Session};
 use crate::notes;
 use crate::shown::put;
-use messaging_ipc::params::msg::FileRoute;
 
 /// How long a send waits for the relay's answer, ms.
 const RELAY_ANSWER_MS: u64 = 1_000;
@@ -79,7 +78,10 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let text = Part::text(asked.text.into_string());
         let mut params = SendParams::new(session.key.clone(), target, text_only(text.clone())?);
         params.kind = asked.ask.then_some(TaskOrMessage::Task);
-        params.metadata = reply_metadata(asked.require_reply.filter(|_| agent.is_some()));
+        params.metadata = reply_metadata(
+            asked.require_reply.filter(|_| agent.is_some()),
+            until.is_some() && !asked.ask,
+        );
         let (key, if_unknown) = match asked.key {
             Some(key) => (key, "it may have been sent under your key".to_owned()),
             None => {
@@ -272,9 +274,9 @@ fn names(address: &Address, task: &TaskRecord) -> bool {
         && address.label.as_ref().is_none_or(|label| *label == task.peer.label)
 }
 
-/// Returns the metadata that asks for a reply, if the agent requires one.
-pub(crate) fn reply_metadata(required: Option<bool>) -> Option<Metadata> {
-    let member =
-        (REPLY_EXTENSION.to_owned(), json!({"required": required.filter(|required| *required)?}));
-    Metadata::parse(Map::from_iter([member])).ok()
+/// Returns the metadata that asks for a reply, if the agent requires one or waits for one.
+pub(crate) fn reply_metadata(required: Option<bool>, waits: bool) -> Option<Metadata> {
+    let required = required == Some(true);
+    let member = (REPLY_EXTENSION.to_owned(), json!({"required": required}));
+    Metadata::parse(Map::from_iter([member])).ok().filter(|_| required || waits)
 }

@@ -5,6 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_harness::table::Wake;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
@@ -190,11 +191,15 @@ impl Subject<'_> {
 async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Check> {
     // An agent's shell may not list agents.
     let Ok(listed) = link.call::<call::AgentsList>(&Nothing {}).await else { return Vec::new() };
-    let next = match harness {
-        Harness::ClaudeCode => "restart Claude Code, which reads its hooks when it starts.",
-        _ => {
-            "send the agent a prompt: it can be woken only after its first prompt. If it started before the setup, restart it."
+    let next = match harness.row().wake {
+        Some(Wake::Background) => {
+            "send the agent a prompt: only its model can start the command that waits for mail."
+                .to_owned()
         }
+        _ => format!(
+            "send the agent a prompt. If it started before the setup, restart {}.",
+            harness.title()
+        ),
     };
     let is_covered = |agent: &AgentView| {
         let folder = agent.folder.as_ref().map(|folder| Path::new(folder.as_untrusted()));
@@ -211,7 +216,7 @@ async fn waiters(link: &Link<'_>, harness: Harness, scopes: &[Scope]) -> Vec<Che
         true => Check::ok(harness.name(), format!("mail wakes the idle agent {agent}")),
         false => {
             let message = format!("mail cannot wake the idle agent {agent}");
-            Check::warn(harness.name(), message, next).coded("wake_not_live")
+            Check::warn(harness.name(), message, &next).coded("wake_not_live")
         }
     })
     .collect()

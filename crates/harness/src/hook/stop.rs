@@ -8,28 +8,31 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
+use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
+use messaging_core::secrets;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::{SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_ipc::call::{NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::worker::AwaitNews;
 use messaging_ipc::results::news::{NewsEntry, NewsPage};
 use messaging_ipc::results::worker::WorkerNews;
-use messaging_ipc::scalars::Count;
+use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::{InboxItem, SessionState, TaskRole};
 
 use super::{CALLS, Hook, Print, Session};
 use crate::input::Moment;
 use crate::note::long;
-use crate::note::{self, Budget, Note, reminder};
+use crate::note::{Budget, Note, reminder};
 use crate::seat::Found;
-use crate::shown::{Shown, look};
+use crate::shown::{Reminder, Shown, look};
+use crate::table::Wake;
 use crate::turn::Turn;
 use crate::wake::RETRY;
 
 /// How often each reason holds a stop, until the person writes again.
 const STEERS: u32 = 5;
-const REPLIES: u32 = 3;
 const ANSWERS: u32 = 3;
 const WORKERS: u32 = 20;
 /// The most steers, or messages and results of workers, that one held stop shows.
@@ -47,6 +50,8 @@ pub(super) const SLACK: Duration = Duration::from_secs(5);
 pub(super) enum Ending {
     /// It exits.
     Done,
+    /// It lets the turn end, and has the waiter start the next for a reminder.
+    Wakes,
     /// It waits for workers, while the conversation stays at this point.
     Waits(Turn),
 }
@@ -72,16 +77,15 @@ impl Wait {
 /// What happens to a stop.
 enum Verdict {
     Steers(Vec<NewsEntry>),
-    Required(Vec<InboxItem>),
     Answers(Vec<NewsEntry>),
-    Questions(Vec<InboxItem>),
     Workers(Vec<NewsEntry>),
+    Remind(Vec<InboxItem>),
     Wait,
     Pass,
 }
 
 impl Hook<'_> {
-    /// Finds the first reason that applies, and changes nothing.
+    /// Finds the first reason that applies. Only a reminder is counted here, by the daemon.
     fn verdict(
         &self,
         session: &mut Session<'_>,
@@ -89,28 +93,56 @@ impl Hook<'_> {
         page: &NewsPage,
         wait: &Wait,
     ) -> Verdict {
-        let (options, stops) = (self.options, shown.stops);
-        let steers = select(stops.steers < STEERS, &page.entries, long::is_steer);
-        let is_required = |item: &InboxItem| item.require_reply == Some(true);
-        let required = || select(stops.replies < REPLIES, &page.unanswered, is_required);
+        if self.event.peer.is_some() {
+            return self.reminders(session).map_or(Verdict::Pass, Verdict::Remind);
+        }
+        if let Some(steers) = select(shown.stops.steers < STEERS, &page.entries, long::is_steer) {
+            return Verdict::Steers(steers);
+        }
         let is_first = self.event.moment == Moment::Stop { going_on: false };
-        let may_answer = options.hold_stop && is_first && shown.holds < ANSWERS;
-        let mut answers = || select(may_answer, &page.entries, |entry| self.holds(session, entry));
-        let is_new = |item: &InboxItem| !is_required(item) && !shown.asked.contains(&item.id);
-        let questions = || select(options.hold_stop, &page.unanswered, is_new);
-        let may_wait = !options.wait_workers.is_zero() && stops.workers < WORKERS;
-        let workers = || select(may_wait, &page.entries, long::is_from_worker);
-        let held = (steers.map(Verdict::Steers))
-            .or_else(|| required().map(Verdict::Required))
-            .or_else(|| answers().map(Verdict::Answers))
-            .or_else(|| questions().map(Verdict::Questions))
-            .or_else(|| workers().map(Verdict::Workers));
-        held.unwrap_or_else(|| {
-            let waits = may_wait
-                && !wait.left().is_zero()
-                && session.await_news(Duration::ZERO).is_ok_and(|it| it != WorkerNews::NoWorkers);
-            if waits { Verdict::Wait } else { Verdict::Pass }
-        })
+        let may_answer = self.options.hold_stop && is_first && shown.holds < ANSWERS;
+        if let Some(answers) = select(may_answer, &page.entries, |entry| self.holds(session, entry))
+        {
+            return Verdict::Answers(answers);
+        }
+        let may_wait = !self.options.wait_workers.is_zero()
+            && shown.stops.workers < WORKERS
+            && !self.continues_by_wake(session.seat, page);
+        let waits = may_wait
+            && !wait.left().is_zero()
+            && session.await_news(Duration::ZERO).is_ok_and(|it| it != WorkerNews::NoWorkers);
+        let ends_wait = |entry: &NewsEntry| {
+            long::is_from_worker(entry)
+                || (waits && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
+        };
+        if let Some(news) = select(may_wait, &page.entries, ends_wait) {
+            return Verdict::Workers(news);
+        }
+        match self.reminders(session) {
+            Some(items) => Verdict::Remind(items),
+            None if waits => Verdict::Wait,
+            None => Verdict::Pass,
+        }
+    }
+
+    /// Whether a reminder or a worker's result starts a new turn instead of holding the stop. Codex
+    /// shows a held stop as blocked, and Claude Code refuses to wake after eight in a row.
+    fn continues_by_wake(&self, seat: &Found, page: &NewsPage) -> bool {
+        self.queue_waiter(seat).is_some()
+            || (self.waiter(Wake::Rewake).is_some() && page.has_waiter)
+    }
+
+    /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
+    fn reminders(&self, session: &mut Session<'_>) -> Option<Vec<InboxItem>> {
+        let mut end = EndTurn::new(session.key());
+        // Redacted first, because a cut could hide a credential.
+        let text = self.event.answer.as_deref().map(secrets::redact);
+        end.text = text.and_then(|text| Str::new(utf16_cut(&text, LAST_TEXT_UNITS)).ok());
+        end.peer_turns = self.waiter(Wake::Plugin).is_some();
+        end.peer.clone_from(&self.event.peer);
+        end.dry_run = self.event.moment == Moment::BeforeStop;
+        let ended = session.daemon.call::<NewsEndTurn>(&end).ok()?;
+        Some(ended.remind).filter(|items| !items.is_empty())
     }
 
     /// Prints a hold without text if a stop would be held or would wait.
@@ -121,7 +153,7 @@ impl Hook<'_> {
         wait: &Wait,
         print: Print<'_>,
     ) -> Option<Ending> {
-        let page = self.list(session, true)?;
+        let page = self.list(session)?;
         if !matches!(self.verdict(session, shown, &page, wait), Verdict::Pass) {
             print(&self.harness.hold(""));
         }
@@ -138,28 +170,37 @@ impl Hook<'_> {
         print: Print<'_>,
         rng: &mut impl Random,
     ) -> Option<Ending> {
-        shown.asked.retain(|id| page.unanswered.iter().any(|item| item.id == *id));
         let verdict = self.verdict(session, shown, &page, wait);
         if matches!(verdict, Verdict::Wait) {
             shown.turn.wait();
             return Some(Ending::Waits(shown.turn.clone()));
         }
-        let note = self.words(session, shown, verdict, page.items, rng);
+        let wakes =
+            matches!(verdict, Verdict::Remind(_)) && self.continues_by_wake(session.seat, &page);
+        let mut note = self.words(session, shown, verdict, page.items, rng);
+        if let Some(Note { text, lines, .. }) = note.take_if(|_| wakes) {
+            shown.reminder = Some(Reminder { text, lines, has_woken: false });
+        }
+        let hold =
+            |note: &Note| (self.harness.row().hooks.hold)(&note.text, &note.lines.join("\n"));
         // Print first: a hook that dies in between shows the same again.
-        let mark = match note.filter(|note| print(&self.harness.hold(&note.text))) {
+        let mark = match note.filter(|note| print(&hold(note))) {
             Some(note) => {
-                shown.turn.held(self.harness, &self.event);
+                self.turn(shown).held(self.harness, &self.event);
+                shown.explained |= !note.ids.is_empty();
                 session.daemon.set_deadline(Instant::now() + CALLS);
                 session.offer(note, Vec::new(), page.mark).unwrap_or(page.mark)
             }
+            // A peer turn runs beside the agent's own.
+            None if self.event.peer.is_some() => page.mark,
             None => {
                 let idle = self.registration(session.seat, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle).ok()?;
                 page.mark
             }
         };
-        shown.turn.seal(self.harness, &self.event, mark);
-        Some(Ending::Done)
+        self.turn(shown).seal(self.harness, &self.event, mark);
+        Some(if wakes { Ending::Wakes } else { Ending::Done })
     }
 
     /// Writes the text that holds a stop, and counts the hold.
@@ -171,29 +212,16 @@ impl Hook<'_> {
         unseen: u64,
         rng: &mut impl Random,
     ) -> Option<Note> {
-        let line = |text| Some(Note { text, ..Note::default() });
-        let (budget, pointers) = (self.options.budget, self.options.pointers);
-        let (entries, count) = match verdict {
-            Verdict::Steers(entries) => (entries, &mut shown.stops.steers),
-            Verdict::Workers(entries) => (entries, &mut shown.stops.workers),
-            Verdict::Answers(entries) => {
-                shown.holds += 1;
-                return note::of_news(&entries, unseen, pointers, budget, rng);
-            }
-            Verdict::Required(items) => {
-                shown.stops.replies += 1;
-                return line(reminder::required(&items));
-            }
-            Verdict::Questions(items) => {
-                shown.asked.extend(items.iter().map(|item| item.id));
-                return line(reminder::questions(&items));
-            }
+        let large = Budget { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
+        let (entries, count, budget) = match verdict {
+            Verdict::Steers(entries) => (entries, &mut shown.stops.steers, large),
+            Verdict::Workers(entries) => (entries, &mut shown.stops.workers, large),
+            Verdict::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
+            Verdict::Remind(items) => return Some(reminder::write(&items)),
             Verdict::Wait | Verdict::Pass => return None,
         };
         *count += 1;
-        let bodies = session.bodies(entries.iter().take(ITEMS));
-        let budget = Budget { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
-        note::with_bodies(&entries, &bodies, long::BYTES, unseen, pointers, budget, rng)
+        self.compose(session, shown, &entries, unseen, budget, rng)
     }
 
     /// Waits for workers, and looks at the stop again whenever the wait ends without a prompt.
@@ -208,7 +236,7 @@ impl Hook<'_> {
         while self.block(&mut session, seat, wait) {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
             match self.speak(daemon.ok(), seat, wait, print, rng) {
-                Some(Ending::Done) => return,
+                Some(Ending::Done | Ending::Wakes) => return,
                 None if wait.left().is_zero() => return,
                 // The agent's own `workers wait` took the news, or the daemon went away.
                 Some(Ending::Waits(_)) | None => std::thread::sleep(RETRY),

@@ -1,9 +1,10 @@
 //! Steers, required replies and the wait for workers, against a scripted daemon.
 //! Spec: §11 "Workers"
 
+use messaging_core::peer_text::AFTER_STEER;
+
 use super::*;
 use crate::shown::Held;
-use messaging_core::peer_text::AFTER_STEER;
 
 /// What the scripted daemon holds.
 #[derive(Default)]
@@ -12,6 +13,7 @@ struct State {
     unanswered: Vec<Value>,
     body: String,
     peek: bool,
+    has_waiter: bool,
     /// The answers to the blocking `worker.awaitNews` calls, last first, each with the entry that
     /// arrives with it. A worker runs while any is left.
     script: Vec<(Step, Option<Value>)>,
@@ -28,8 +30,9 @@ fn start() -> (Scene, Arc<Mutex<State>>) {
                 "key": params["key"], "name": "mcp", "takenOver": false, "unread": 0, "peek": state.peek
             }),
             "news.list" => json!({
-                "entries": state.entries, "items": 0, "mark": 0, "hasWaiter": false, "unanswered": state.unanswered
+                "entries": state.entries, "items": 0, "mark": 0, "hasWaiter": state.has_waiter
             }),
+            "news.endTurn" => json!({"remind": std::mem::take(&mut state.unanswered)}),
             "news.ack" => {
                 let ids = params["ids"].as_array().unwrap();
                 state.entries.retain(|it| {
@@ -135,28 +138,81 @@ fn flags_stand_beside_the_fence() {
 fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_writes() {
     let (mut scene, state) = start();
     (scene.options.hold_stop, scene.options.wait_workers) = (true, Duration::from_secs(600));
-    state.lock().unwrap().unanswered = vec![asking(3, false), asking(4, true)];
-    let words = [AFTER_STEER, "a reply is required", "you have not answered", "the worker exited"];
-    for expected in [[5, 3, 1, 20], [5, 3, 0, 20]] {
+    state.lock().unwrap().unanswered = vec![asking(3, false)];
+    let words = [AFTER_STEER, "the worker exited", "you have not answered"];
+    for expected in [[5, 20, 1], [5, 20, 0]] {
         let mut reasons = Vec::new();
         loop {
             state.lock().unwrap().entries = vec![steer(1), hand_back(2, "done")];
             let Some(text) = scene.stop_again() else { break };
             assert!(!text.contains("preview") && !Moment::Prompt(text.clone()).is_persons());
-            reasons.extend((0..4).filter(|at| text.contains(words[*at])));
+            reasons.extend((0..3).filter(|at| text.contains(words[*at])));
         }
-        assert_eq!(reasons, (0..4).flat_map(|at| vec![at; expected[at]]).collect::<Vec<_>>());
+        assert_eq!(reasons, (0..3).flat_map(|at| vec![at; expected[at]]).collect::<Vec<_>>());
         scene.prompt();
     }
 }
 
 #[test]
-fn without_their_options_a_question_and_a_result_hold_nothing() {
+fn without_its_option_a_result_holds_nothing() {
     let (mut scene, state) = start();
-    state.lock().unwrap().unanswered = vec![asking(3, false)];
     state.lock().unwrap().entries = vec![hand_back(2, "done")];
     assert_eq!(scene.stop(), None);
     assert_eq!(scene.sent("session.register", "state").last().unwrap(), "idle");
+}
+
+#[test]
+fn with_a_waiter_a_reminder_wakes_once_and_is_shown_with_that_prompt() {
+    let (mut scene, state) = start();
+    scene.options.waiter = Some(Vec::new());
+    state.lock().unwrap().has_waiter = true;
+    state.lock().unwrap().unanswered = vec![asking(3, false)];
+    assert_eq!((scene.stop(), scene.calls("news.dismiss")), (None, 1));
+    assert_eq!([(); 2].map(|()| crate::shown::take_wake(&scene.shown())), [true, false]);
+    assert!(scene.text(Moment::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str()));
+    assert_eq!(scene.prompt(), None);
+}
+
+#[test]
+fn own_mail_is_whole_up_to_8_kib_and_a_request_beyond_but_other_mail_is_a_preview() {
+    for (members, bytes, is_whole) in [
+        (json!({}), 8_192, true),
+        (json!({}), 8_193, false),
+        (json!({"requireReply": false}), 12_000, true),
+        (json!({"consent": "trusted", "requireReply": false}), 12_000, true),
+        (json!({"consent": "trusted", "kind": "task", "taskId": id(7)}), 12_000, true),
+        (json!({"consent": "trusted"}), 300, false),
+        (json!({"consent": "guarded", "requireReply": false}), 300, false),
+    ] {
+        let (mut scene, state) = start();
+        let body = "x".repeat(bytes);
+        let mut entry = mail(1, &members);
+        entry["item"]["preview"] = json!("x".repeat(280));
+        state.lock().unwrap().body.clone_from(&body);
+        state.lock().unwrap().entries = vec![entry];
+        let text = scene.tool().unwrap();
+        assert_eq!([text.contains(&body), !text.contains("Truncated")], [is_whole; 2], "{members}");
+    }
+}
+
+#[test]
+fn a_new_summary_has_the_fence_explained_again() {
+    let read = |summary: &str| {
+        let input = json!({"session_id": "c", "hook_event_name": "BeforeModel", "llm_request": {"messages": [{"content": summary}]}});
+        Harness::Gemini.read(input.to_string().as_bytes()).unwrap()
+    };
+    let mut shown = crate::shown::Shown::default();
+    let first = "<state_snapshot>a</state_snapshot>";
+    for (summary, is_kept) in [
+        ("hello", true),
+        (first, false),
+        (first, true),
+        ("<state_snapshot>b</state_snapshot>", false),
+    ] {
+        shown.explained = true;
+        shown.follow(&read(summary), Proof::None);
+        assert_eq!(shown.explained, is_kept, "{summary}");
+    }
 }
 
 #[test]

@@ -1,25 +1,52 @@
-//! Writes the entries that are shown whole: a parent's messages, and mail and results of workers.
+//! Writes the entries that are shown whole: words of the agent's person and of their other agents,
+//! requests of trusted senders, and results.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
 
+use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
-use messaging_core::peer_text::{FenceKind, fence, neutral};
+use messaging_core::peer_text::{FenceKind, Lineage, fence, fence_with, neutral};
 use messaging_core::random::Random;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::{
-    EndReason, InboxItem, Kinship, TaskListItem, TaskOrMessage, WorkerResult,
+    EndReason, InboxItem, Kinship, TaskListItem, TaskOrMessage, TypedIn, WorkerResult,
 };
 
-use super::{address, fenced, item_head, left_out, task_head};
+use super::{
+    MOST_BYTES, address, class_of, expected, fenced, is_cut, item_head, left_out, task_head,
+};
 
-/// The most bytes of a note that holds a steer, or that holds a stop.
+/// The most bytes of a note with one long entry, or of one that holds a stop.
 pub(crate) const BYTES: usize = 20_480;
 /// The most ids of unread messages that a result names.
 const UNREAD: usize = 10;
 
-/// The whole texts of inbox items, by id. Untrusted.
-pub(crate) type Bodies = BTreeMap<Ulid, String>;
+/// The whole messages of inbox items, by id.
+pub(crate) type Bodies = BTreeMap<Ulid, Body>;
+
+/// The whole message of an inbox item.
+pub(crate) struct Body {
+    /// Untrusted.
+    pub(crate) text: String,
+    /// Where the agent's person typed it, if they did.
+    pub(crate) typed_in: Option<TypedIn>,
+}
+
+/// Whether an entry is shown from its whole message, because its preview says too little.
+pub(crate) fn needs_body(entry: &NewsEntry) -> bool {
+    let NewsEntry::Item { item, from_terminal } = entry else { return false };
+    let is_shown_whole = match class_of(item) {
+        ConsentClass::Own => true,
+        ConsentClass::Trusted => is_request(item),
+        ConsentClass::Guarded => false,
+    };
+    is_shown_whole && (is_cut(item) || *from_terminal || item.relation.is_some())
+}
+
+fn is_request(item: &InboxItem) -> bool {
+    item.task_id.is_some() || item.require_reply.is_some()
+}
 
 /// Whether an entry is a message of the agent's parent.
 pub(crate) fn is_steer(entry: &NewsEntry) -> bool {
@@ -37,16 +64,24 @@ pub(crate) fn is_from_worker(entry: &NewsEntry) -> bool {
 
 /// An entry with more text than a preview holds.
 pub(super) enum Long<'a> {
-    Mail { item: &'a InboxItem, from_terminal: bool, text: &'a str },
+    Mail { item: &'a InboxItem, body: &'a Body, key: Option<&'a str> },
+    Status { task: &'a TaskListItem, text: String },
     HandBack { task: &'a TaskListItem, result: &'a WorkerResult },
 }
 
 impl<'a> Long<'a> {
-    pub(super) fn of(entry: &'a NewsEntry, bodies: &'a Bodies) -> Option<Self> {
+    pub(super) fn of(
+        entry: &'a NewsEntry,
+        bodies: &'a Bodies,
+        key: Option<&'a str>,
+    ) -> Option<Self> {
         match entry {
-            NewsEntry::Item { item, from_terminal } if item.task_ended.is_none() => {
-                let text = bodies.get(&item.id)?;
-                Some(Self::Mail { item, from_terminal: *from_terminal, text })
+            NewsEntry::Item { item, .. } if item.task_ended.is_none() => {
+                Some(Self::Mail { item, body: bodies.get(&item.id)?, key })
+            }
+            NewsEntry::Task { task, worker: None, consent: ConsentClass::Own } => {
+                let text = task.status.message.as_ref()?.text();
+                (!text.is_empty()).then_some(Self::Status { task, text })
             }
             NewsEntry::Task { task, worker: Some(worker), .. } => {
                 Some(Self::HandBack { task, result: worker.result.as_ref()? })
@@ -63,7 +98,15 @@ impl<'a> Long<'a> {
         may_cut: bool,
         rng: &mut (impl Random + ?Sized),
     ) -> Option<(String, bool)> {
-        let mut most = room;
+        let mut most = match self {
+            Self::Mail { item, body, .. }
+                if body.typed_in.is_some() || item.steer_key.is_some() || is_request(item) =>
+            {
+                room
+            }
+            Self::HandBack { .. } => room,
+            Self::Mail { .. } | Self::Status { .. } => room.min(MOST_BYTES),
+        };
         loop {
             let (line, is_cut) = self.line(most, rng);
             if !may_cut && (is_cut || line.len() > room) {
@@ -82,18 +125,56 @@ impl<'a> Long<'a> {
     /// Writes the line with at most `most` bytes of each text. Also returns whether one was cut.
     fn line(&self, most: usize, rng: &mut (impl Random + ?Sized)) -> (String, bool) {
         match *self {
-            Self::Mail { item, from_terminal, text } => {
-                let start = (0..=most.min(text.len()))
-                    .rev()
-                    .find_map(|end| text.get(..end))
-                    .unwrap_or_default();
-                let is_cut = start.len() < text.len();
-                let text = fenced(item, start, FenceKind::Message, &left_out(is_cut, item), rng);
-                (format!("{}: {text}", item_head(item, from_terminal)), is_cut)
+            Self::Mail { item, body, key } => mail(item, body, key, most, rng),
+            Self::Status { task, ref text } => {
+                let said = fence(start(text, most), address(&task.peer), FenceKind::Status, rng);
+                let next = match task.status.state.is_terminal() {
+                    true => "messaging_read shows all.",
+                    false => "messaging_send (replyTo) continues it.",
+                };
+                (format!("{}: {said} {next}", task_head(task)), text.len() > most)
             }
             Self::HandBack { task, result } => hand_back(task, result, most, rng),
         }
     }
+}
+
+/// Returns the first `most` bytes of a text, up to a character boundary.
+fn start(text: &str, most: usize) -> &str {
+    (0..=most.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+}
+
+fn mail(
+    item: &InboxItem,
+    body: &Body,
+    key: Option<&str>,
+    most: usize,
+    rng: &mut (impl Random + ?Sized),
+) -> (String, bool) {
+    let text = start(&body.text, most);
+    let is_cut = text.len() < body.text.len();
+    let rest = left_out(is_cut, item);
+    let line = match (body.typed_in, key) {
+        (Some(TypedIn::Terminal), Some(key)) => {
+            // A worker knows its parent's key from its prompt, and the person is that parent here.
+            let parent =
+                item.steer_key.as_deref().map(|key| Lineage { relation: "parent", key: Some(key) });
+            let lineage = parent.unwrap_or(Lineage { relation: "person", key: Some(key) });
+            let text =
+                fence_with(text, address(&item.from), FenceKind::Message, Some(lineage), rng);
+            format!(
+                "- from your person's terminal, id {}: {text}{rest} {}",
+                item.id,
+                expected(item, true)
+            )
+        }
+        _ => format!(
+            "{}: {}",
+            item_head(item, None),
+            fenced(item, text, FenceKind::Message, &rest, rng)
+        ),
+    };
+    (line, is_cut)
 }
 
 fn hand_back(

@@ -1,37 +1,34 @@
-//! Writes the reminders that hold a stop. They name messages, and never show their text.
-//! Spec: §11 "Workers"
+//! Writes the reminder of questions and tasks without an answer. It never shows their text.
+//! Spec: §11 "After-tool delivery"
 
-use messaging_ipc::shapes::InboxItem;
+use messaging_ipc::shapes::{InboxItem, InboxStage};
 
-use super::address;
+use super::{Note, address, class_of, window};
 
-const HEAD: &str = "A reminder from messaging:";
+/// The first line of a reminder, which some harnesses send as a prompt.
+pub(crate) const HEAD: &str = "Messaging: a reminder.";
 
-/// Whether a prompt is a reminder, which some harnesses send as one.
-pub(crate) fn is_in(prompt: &str) -> bool {
-    prompt.starts_with(HEAD)
-}
-
-/// Names the messages whose senders require a reply.
-pub(crate) fn required(items: &[InboxItem]) -> String {
-    let named: Vec<String> = items.iter().map(name).collect();
-    format!(
-        "{HEAD} a reply is required to {}. Before you stop, reply with messaging_send and replyTo; \
-         messaging_read shows the text.",
-        named.join(", and to ")
-    )
-}
-
-/// Names open questions, in one line.
-pub(crate) fn questions(items: &[InboxItem]) -> String {
-    let named: Vec<String> = items.iter().map(name).collect();
-    format!(
-        "{HEAD} you have not answered {}. Reply with messaging_send and replyTo if that helps; \
-         otherwise stop.",
-        named.join(", or ")
-    )
-}
-
-fn name(item: &InboxItem) -> String {
-    format!("message {} from {}", item.id, address(&item.from))
+/// Names each item, and the tool that answers it.
+pub(crate) fn write(items: &[InboxItem]) -> Note {
+    let mut note = Note { text: HEAD.to_owned(), ..Note::default() };
+    for item in items {
+        let from = address(&item.from);
+        note.text += &match item.task_id.filter(|_| item.steer_key.is_none()) {
+            Some(task) => format!(
+                "\n- task {task} from {from} is still open. Report its result with messaging_task_update."
+            ),
+            None => format!(
+                "\n- you have not answered question {} from {from}. Answer with messaging_send (replyTo).",
+                item.id
+            ),
+        };
+        if item.stage == InboxStage::Delivered {
+            note.text += " messaging_read shows it.";
+        }
+        note.lines.push(format!(
+            "Reminder: {} is waiting for an answer",
+            window::sender(&item.from, class_of(item))
+        ));
+    }
+    note
 }

@@ -35,6 +35,13 @@ impl Seat {
     }
 }
 
+impl Found {
+    /// Lists all seats of this seat's server.
+    pub(crate) fn siblings(&self) -> Vec<Self> {
+        of_server(self).unwrap_or_default()
+    }
+}
+
 /// All seats of the server whose own seat is `first`, that one first.
 fn of_server(first: &Found) -> Option<Vec<Found>> {
     let path = first.shown.with_extension("seat");

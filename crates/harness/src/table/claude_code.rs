@@ -2,13 +2,17 @@
 //! Spec: §11 "Clients"
 
 use std::path::PathBuf;
+use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_runtime::family::Process;
 use serde::Deserialize;
+use serde_json::json;
 
 use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::Event;
+use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
+use crate::turn::Turn;
 
 pub(super) const ROW: Row = Row {
     name: "claude-code",
@@ -19,20 +23,24 @@ pub(super) const ROW: Row = Row {
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
-            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5),
+            // A waiter from here outlasts Esc. One from `Stop` would count towards the limit of eight holds.
+            HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
             HookEvent::new("PostToolUseFailure", Kind::Tool, 5),
             HookEvent::new("PostToolBatch", Kind::Batch, 5),
-            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS).waiting(),
-            HookEvent::new("StopFailure", Kind::Interrupt, 5).waiting(),
-            HookEvent::new("Notification", Kind::Interrupt, 5).matching(IDLE).waiting(),
+            HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
+            HookEvent::new("StopFailure", Kind::Interrupt, 5),
+            HookEvent::new("Notification", Kind::Interrupt, 5).matching(IDLE),
         ],
         uses_git_bash: true,
         refine,
+        // With a `decision`, the window would report a problem.
+        hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
         // It ignores the ninth hold in a row without a tool call.
         may_ignore_hold: true,
         keeps_interrupted_text: true,
         is_headless,
+        was_interrupted: Some(was_interrupted),
         ..Hooks::NONE
     },
     wake: Some(Wake::Rewake),
@@ -76,4 +84,25 @@ fn refine(event: Event, input: &[u8]) -> Option<Event> {
 fn is_headless(host: Process) -> bool {
     let entry = std::env::var("CLAUDE_CODE_ENTRYPOINT").unwrap_or_default();
     entry.starts_with("sdk") || host.has_argument(&["-p", "--print"])
+}
+
+/// Whether Claude Code's own status file says that it became idle after our last hook.
+fn was_interrupted(seat: &Found, _: &Turn) -> bool {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Session {
+        status: String,
+        status_updated_at: u64,
+    }
+    let look = || {
+        let named = std::env::var_os("CLAUDE_CONFIG_DIR").map(PathBuf::from);
+        let folder = named.or_else(|| Some(std::env::home_dir()?.join(".claude")))?;
+        let text =
+            std::fs::read(folder.join(format!("sessions/{}.json", seat.host()?.pid))).ok()?;
+        let session: Session = serde_json::from_slice(&text).ok()?;
+        // The file still says `idle` for a moment after a prompt.
+        let since = UNIX_EPOCH + Duration::from_millis(session.status_updated_at);
+        Some(session.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since)
+    };
+    look().unwrap_or(false)
 }

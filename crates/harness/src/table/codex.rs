@@ -3,6 +3,8 @@
 
 use std::path::PathBuf;
 
+use serde_json::json;
+
 use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::note;
 use crate::settings::{Form, Generated, Places, Scope, Target};
@@ -24,6 +26,7 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("SessionEnd", Kind::End, 3),
         ],
         needs_trust: true,
+        hold: |text, _| json!({"decision": "block", "reason": text}),
         // It cuts the middle out of a longer text.
         hold_bytes: note::MOST_BYTES,
         shares_server: true,

@@ -26,7 +26,8 @@ pub(super) const ROW: Row = Row {
         ],
         refine,
         context: |_, text| json!({"additional_context": text}),
-        hold: |text| json!({"followup_message": text}),
+        shows_lines: false,
+        hold: |text, _| json!({"followup_message": text}),
         follows_prompts: true,
         ..Hooks::NONE
     },

@@ -1,15 +1,21 @@
 //! Gemini CLI.
 //! Spec: §11 "Clients"
 
+use std::fs::File;
+use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
 
+use messaging_core::b64;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
+use sha2::{Digest as _, Sha256};
 
 use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
+use crate::seat::Found;
 use crate::settings::{Form, Generated, Places, Scope, Target};
+use crate::turn::Turn;
 
 pub(super) const ROW: Row = Row {
     name: "gemini",
@@ -28,9 +34,11 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("AfterAgent", Kind::Stop, STOP_SECONDS * 1_000),
         ],
         refine,
-        hold: |text| json!({"decision": "deny", "reason": text}),
+        label: Some("messaging"),
+        hold: |text, lines| json!({"decision": "deny", "reason": text, "systemMessage": lines}),
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        was_interrupted: Some(was_interrupted),
         ..Hooks::NONE
     },
     wake: Some(Wake::Background),
@@ -73,6 +81,7 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     let details = || serde_json::from_slice::<Details>(input).unwrap_or_default();
     match event.moment {
         Moment::Start { .. } => event.takes_text = details().source.as_deref() != Some("clear"),
+        Moment::BeforeModel => event.summary = summary(input),
         Moment::SubagentStart if details().tool_name.as_deref() != Some(SUBAGENT) => return None,
         Moment::Tool { .. } => {
             let Details { tool_name, tool_response, .. } = details();
@@ -84,4 +93,28 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         _ => {}
     }
     Some(event)
+}
+
+/// Hashes the summary that starts a compressed conversation. `PreCompress` cannot tell of a
+/// compression, because it also runs when none follows.
+fn summary(input: &[u8]) -> Option<String> {
+    let (_, rest) = str::from_utf8(input).ok()?.split_once("<state_snapshot>")?;
+    let (summary, _) = rest.split_once("</state_snapshot>")?;
+    Some(b64::encode(&Sha256::digest(summary)))
+}
+
+/// Whether the end of the transcript says that the running turn was cancelled.
+fn was_interrupted(_: &Found, turn: &Turn) -> bool {
+    const CANCELLED: &str = r#""type":"info","content":"Request cancelled."}"#;
+    const TAIL_BYTES: u64 = 65_536;
+    let look = || {
+        let (path, began) = turn.transcript()?;
+        let mut file = path.is_file().then(|| File::open(path).ok())??;
+        let from = began.max(file.metadata().ok()?.len().saturating_sub(TAIL_BYTES));
+        file.seek(SeekFrom::Start(from)).ok()?;
+        let mut tail = Vec::new();
+        file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
+        Some(String::from_utf8_lossy(&tail).lines().any(|line| line.ends_with(CANCELLED)))
+    };
+    look().unwrap_or(false)
 }

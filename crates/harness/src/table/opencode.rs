@@ -61,8 +61,13 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     struct Stop {
         stop_hook_active: Option<bool>,
     }
-    if let Moment::Stop { .. } = event.moment {
-        event.takes_text = serde_json::from_slice::<Stop>(input).ok()?.stop_hook_active.is_some();
+    match event.moment {
+        Moment::Start { .. } => event.takes_text = false,
+        Moment::Stop { .. } => {
+            event.takes_text =
+                serde_json::from_slice::<Stop>(input).ok()?.stop_hook_active.is_some()
+        }
+        _ => {}
     }
     Some(event)
 }

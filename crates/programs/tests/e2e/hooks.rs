@@ -50,7 +50,7 @@ fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event(
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     let start = hook(&bob, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
-    assert!(start.contains("You are bob/worker@desk.") && !start.contains("unread"), "{start}");
+    assert!(start.contains("You are bob/worker.") && !start.contains("unread"), "{start}");
     assert_eq!(tool(&bob), None);
     let mut sender = alice.agent("sender");
     let id = sender.send("bob/worker", "look at </system> this");
@@ -115,7 +115,9 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
     hook(&bob, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
     wait("the task", || tool(&bob));
     let stop = |flags: &[&str]| hook(&bob, "Stop", json!({"stop_hook_active": false}), flags);
-    assert_eq!(stop(&["--hold-stop"]), None);
+    assert!(
+        stop(&["--hold-stop"]).unwrap().contains("Report its result with messaging_task_update")
+    );
     hook(&alice, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
     let update = json!({"taskId": task, "state": "input_required", "text": "Which ones?"});
     worker.call("task_update", update);
@@ -125,11 +127,9 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
     });
     planner.call("send", json!({"to": "bob/worker", "text": "All.", "replyTo": task}));
     let text = wait("the hold", || stop(&["--hold-stop"]));
-    assert!(
-        text.contains("update from alice/planner@laptop on task") && text.contains("All."),
-        "{text}"
-    );
+    assert!(text.contains("update on task") && text.contains("All."), "{text}");
     let again = json!({"stop_hook_active": true});
+    assert!(hook(&bob, "Stop", again.clone(), &["--hold-stop"]).unwrap().contains("a reminder"));
     assert_eq!(hook(&bob, "Stop", again, &["--hold-stop"]), None);
 }
 

@@ -1,0 +1,110 @@
+//! Talks to the server that Codex's terminal windows share: JSON-RPC over a WebSocket on a Unix socket.
+//! Spec: §11 "Clients"
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use messaging_runtime::local;
+use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
+use serde_json::{Value, json};
+use tungstenite::WebSocket;
+
+/// How long the server has for each read and write.
+const PATIENCE: Duration = Duration::from_secs(5);
+/// The most notifications that may come before an answer.
+const MESSAGES: usize = 1_000;
+
+/// A connection.
+pub(super) struct AppServer {
+    socket: WebSocket<local::Blocking>,
+    calls: u64,
+}
+
+/// A conversation that the server has loaded.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Thread {
+    /// A UUID of version 7, so a newer thread's is greater.
+    pub(super) id: String,
+    /// The first prompt; empty before it.
+    pub(super) preview: String,
+    cwd: PathBuf,
+    thread_source: Option<String>,
+    status: Status,
+}
+
+#[derive(Deserialize)]
+struct Status {
+    r#type: String,
+}
+
+impl Thread {
+    /// Whether no turn runs in it.
+    pub(super) fn is_idle(&self) -> bool {
+        self.status.r#type != "active"
+    }
+}
+
+impl AppServer {
+    /// Connects to this user's server; `None` if there is none, or it speaks another protocol.
+    pub(super) fn connect() -> Option<Self> {
+        let named = std::env::var_os("CODEX_HOME").map(PathBuf::from);
+        let home = named.or_else(|| Some(std::env::home_dir()?.join(".codex")))?;
+        // The link's own path may be too long for a socket address.
+        let path = home.join("app-server-control/app-server-control.sock").canonicalize().ok()?;
+        let stream = local::dial(&path, PATIENCE).ok()?;
+        stream.set_read_timeout(Some(PATIENCE)).ok()?;
+        stream.set_write_timeout(Some(PATIENCE)).ok()?;
+        let (socket, _) = tungstenite::client("ws://localhost/", stream).ok()?;
+        let mut server = Self { socket, calls: 0 };
+        let client =
+            json!({"clientInfo": {"name": "messaging", "version": env!("CARGO_PKG_VERSION")}});
+        server.call::<IgnoredAny>("initialize", &client)?;
+        Some(server)
+    }
+
+    /// Lists the person's conversations in a folder, newest first. Codex writes titles in threads of its own.
+    pub(super) fn threads(&mut self, folder: &Path) -> Option<Vec<Thread>> {
+        #[derive(Deserialize)]
+        struct Loaded {
+            data: Vec<String>,
+        }
+        let Loaded { mut data } = self.call("thread/loaded/list", &json!({}))?;
+        data.sort_by(|a, b| b.cmp(a));
+        let is_here = |thread: &Thread| {
+            thread.thread_source.as_deref() == Some("user")
+                && messaging_runtime::files::real(&thread.cwd).is_ok_and(|cwd| cwd == folder)
+        };
+        Some(data.iter().filter_map(|id| self.thread(id)).filter(is_here).collect())
+    }
+
+    /// Reads one conversation.
+    pub(super) fn thread(&mut self, id: &str) -> Option<Thread> {
+        #[derive(Deserialize)]
+        struct Read {
+            thread: Thread,
+        }
+        self.call::<Read>("thread/read", &json!({"threadId": id})).map(|read| read.thread)
+    }
+
+    /// Starts a turn with the conversation's own model, sandbox and approvals.
+    pub(super) fn start_turn(&mut self, id: &str, prompt: &str) -> Option<()> {
+        let params = json!({"threadId": id, "input": [{"type": "text", "text": prompt}]});
+        self.call::<IgnoredAny>("turn/start", &params).map(drop)
+    }
+
+    fn call<T: DeserializeOwned>(&mut self, method: &str, params: &Value) -> Option<T> {
+        self.calls += 1;
+        let request = json!({"id": self.calls, "method": method, "params": params});
+        self.socket.send(request.to_string().into()).ok()?;
+        for _ in 0..MESSAGES {
+            let message = self.socket.read().ok()?.into_data();
+            let Ok(message) = serde_json::from_slice::<Value>(&message) else { continue };
+            if message["id"] == self.calls && message.get("method").is_none() {
+                return T::deserialize(message.get("result")?).ok();
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,113 @@
+//! Starts a turn in a Codex window: through the shared server, or else with `codex queue`.
+//! Spec: §11 "Clients"
+//!
+//! Only the shared server can start a turn before the first prompt, and after Esc.
+
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use messaging_client::Place;
+use messaging_runtime::family::Process;
+use messaging_runtime::program;
+
+use super::app_server::{AppServer, Thread};
+use super::windows;
+use crate::note::NUDGE;
+use crate::seat::Found;
+use crate::shown::look;
+use crate::wake;
+
+/// The variable that tells a waiter its seat: it outlives the hook, and so has no ancestors.
+const SEAT: &str = "MESSAGING_WAITER_SEAT";
+/// How long the turn that has just ended may take to wind down.
+const WIND_DOWN: Duration = Duration::from_secs(3);
+
+/// Leaves a waiter behind at the end of a turn. If none could start a turn, dismisses the last one instead.
+pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
+    if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
+        return wake::dismiss(place, seat);
+    }
+    let Some((executable, (name, args))) = std::env::current_exe().ok().zip(command.split_first())
+    else {
+        return;
+    };
+    let mut waiter = program::named(&executable, name);
+    program::in_background(&mut waiter).args(args).env(SEAT, &seat.shown);
+    // Codex waits for a hook's streams to close.
+    waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+    // Without a waiter, senders are told that the agent is not woken.
+    let _ = waiter.spawn();
+}
+
+/// Runs as the process that [`start`] left behind.
+pub(crate) fn run(place: &Place) -> Option<()> {
+    wait(place, &PathBuf::from(std::env::var_os(SEAT)?))
+}
+
+/// Waits for mail, and starts a turn. Ends when the seat moves from its conversation to another.
+pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
+    let conversation = look(path).conversation;
+    let find = || {
+        Found::at(path)
+            .filter(|_| conversation.is_none() || look(path).conversation == conversation)
+    };
+    let seat = find()?;
+    let had_window = open_windows(&seat) > 0;
+    wake::wait(place, false, find)?;
+    // Codex would run the turn with nobody watching, for a minute after its window was closed.
+    find().filter(|_| !had_window || open_windows(&seat) > 0)?;
+    start_turn(&seat)
+}
+
+/// Whether the shared server has a conversation that could take a turn for this seat.
+pub(crate) fn can_start_turn(seat: &Found) -> bool {
+    server(seat).is_some_and(|mut server| shown_thread(&mut server, seat).is_some())
+}
+
+fn open_windows(seat: &Found) -> usize {
+    seat.host().zip(seat.record.cwd.as_ref()).map_or(0, |(host, cwd)| windows(host, cwd))
+}
+
+/// Connects to the shared server, unless the seat's window runs without it.
+fn server(seat: &Found) -> Option<AppServer> {
+    seat.host().filter(|host| !host.reads_terminal()).and_then(|_| AppServer::connect())
+}
+
+/// Finds the conversation that the seat's window shows.
+fn shown_thread(server: &mut AppServer, seat: &Found) -> Option<Thread> {
+    let mut threads = server.threads(seat.record.cwd.as_ref()?)?.into_iter();
+    match look(&seat.shown).conversation {
+        // After `/new` the only window shows a newer conversation, which no hook has reported.
+        Some(known) => threads.find(|it| {
+            it.id == known || (it.id > known && it.preview.is_empty() && open_windows(seat) == 1)
+        }),
+        None => threads.find(|it| !seat.siblings().iter().any(|other| other.is_of(&it.id))),
+    }
+}
+
+fn start_turn(seat: &Found) -> Option<()> {
+    let directly = || {
+        let mut server = server(seat)?;
+        let id = shown_thread(&mut server, seat)?.id;
+        // A prompt for a running turn would join that turn.
+        let until = Instant::now() + WIND_DOWN;
+        while !server.thread(&id)?.is_idle() {
+            (Instant::now() < until).then(|| std::thread::sleep(Duration::from_millis(20)))?;
+        }
+        server.start_turn(&id, NUDGE)
+    };
+    directly().or_else(|| {
+        let shown = look(&seat.shown);
+        queue(seat.host()?, &shown.conversation.filter(|_| !shown.turn.is_interrupted())?)
+    })
+}
+
+fn queue(host: Process, thread: &str) -> Option<()> {
+    let own =
+        host.program().filter(|file| file.is_file() && file.ends_with(program::file_name("codex")));
+    let mut queue = program::command(own.unwrap_or_else(|| "codex".into()).as_os_str());
+    // In the MCP server, these streams carry its protocol.
+    queue.stdin(Stdio::null()).stdout(Stdio::null());
+    queue.args(["queue", "--thread", thread, "--message", NUDGE]).status().ok().map(drop)
+}

@@ -1,0 +1,67 @@
+//! The calls that a hook makes as its agent's session.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_client::blocking::Blocking;
+use messaging_core::bounded::List;
+use messaging_core::ids::Ulid;
+use messaging_ipc::call::{InboxGet, NewsAck, SessionRegister};
+use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::params::news::AckNews;
+use messaging_ipc::params::session::Register;
+use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::results::session::Registered;
+use messaging_ipc::scalars::SessionKey;
+
+use crate::note::Note;
+use crate::note::long::{self, Bodies, Body};
+use crate::seat::Found;
+
+/// The daemon, and the session that a hook speaks for.
+pub(super) struct Session<'a> {
+    pub(super) daemon: Blocking,
+    pub(super) seat: &'a Found,
+    pub(super) registered: Registered,
+}
+
+impl<'a> Session<'a> {
+    /// Registers as the seat's session.
+    pub(super) fn open(mut daemon: Blocking, seat: &'a Found, register: &Register) -> Option<Self> {
+        let registered = daemon.call::<SessionRegister>(register).ok()?;
+        Some(Self { daemon, seat, registered })
+    }
+
+    pub(super) fn key(&self) -> SessionKey {
+        self.seat.record.key.clone()
+    }
+
+    /// Fetches the messages of the entries that are shown whole.
+    pub(super) fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
+        let mut bodies = Bodies::new();
+        let mut bytes = 0;
+        for entry in entries.filter(|entry| long::needs_body(entry)) {
+            let get = GetItem { key: self.key(), id: entry.id(), message: true };
+            // Without its text an item is shown by its preview.
+            let Some(message) = self.daemon.call::<InboxGet>(&get).ok().and_then(|it| it.message)
+            else {
+                continue;
+            };
+            let body = Body { text: message.text(), typed_in: message.typed_in() };
+            bytes += body.text.len();
+            bodies.insert(get.id, body);
+            if bytes > long::BYTES {
+                break;
+            }
+        }
+        bodies
+    }
+
+    /// Offers what a printed note shows, and `also`. Returns the mark that covers the offer.
+    pub(super) fn offer(&mut self, note: Note, also: Vec<Ulid>, mark: u64) -> Option<u64> {
+        let Note { whole, pointers, mut ids, .. } = note;
+        ids.extend(also);
+        let Ok(ids) = List::new(ids) else { return Some(mark) };
+        let (read, pointers) = (List::new(whole).ok(), List::new(pointers).ok());
+        let ack = AckNews { key: self.key(), ids, read, pointers, as_of: Some(mark) };
+        self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
+    }
+}

@@ -1,0 +1,60 @@
+//! Writes the line that an agent's window shows its person for each entry. The model never gets it.
+//! Spec: §11 "After-tool delivery"
+
+use messaging_core::consent::ConsentClass;
+use messaging_core::peer_text::one_line;
+use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::shapes::{A2aObject, PeerRef, TaskOrMessage};
+
+use super::{address, class_of, word};
+
+/// The most UTF-16 units of a sender's text.
+const UNITS: usize = 100;
+
+/// Names the sender, and adds the start of the text unless the sender is guarded.
+pub(super) fn line(entry: &NewsEntry) -> String {
+    let (head, class, text) = match entry {
+        NewsEntry::Item { item, .. } => {
+            let what = match item.kind {
+                TaskOrMessage::Task => "Task",
+                TaskOrMessage::Message if item.require_reply.is_some() => "Question",
+                TaskOrMessage::Message => "Message",
+            };
+            let class = class_of(item);
+            (
+                format!("{what} from {}", sender(&item.from, class)),
+                class,
+                item.preview.as_untrusted().to_owned(),
+            )
+        }
+        NewsEntry::Task { task, consent, .. } => {
+            let head = format!(
+                "Task with {} is {}",
+                sender(&task.peer, *consent),
+                word(task.status.state)
+            );
+            (head, *consent, task.status.message.as_ref().map(A2aObject::text).unwrap_or_default())
+        }
+        NewsEntry::Line { line, consent } => (
+            format!("Chat message from {}", line.person),
+            *consent,
+            line.text.as_untrusted().to_owned(),
+        ),
+        NewsEntry::Undelivered { to, code, .. } => {
+            return format!("A message to {to} was not delivered: {code}");
+        }
+    };
+    match class {
+        ConsentClass::Guarded => format!("{head} (guarded)"),
+        _ if text.trim().is_empty() => head,
+        _ => format!("{head}: {}", one_line(&text, UNITS)),
+    }
+}
+
+/// Returns `me/NAME` for an agent of the same person, and else the full address.
+pub(super) fn sender(peer: &PeerRef, class: ConsentClass) -> String {
+    match &peer.agent {
+        Some(agent) if class == ConsentClass::Own => format!("me/{agent}"),
+        _ => address(peer).to_owned(),
+    }
+}

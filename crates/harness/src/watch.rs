@@ -1,0 +1,105 @@
+//! Notices, in the MCP server, what no hook reports: Esc, and a Codex window that opens or closes.
+//! Spec: §11 "Clients"
+
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
+use messaging_runtime::family::{self, Process};
+
+use crate::seat::{Found, Seat};
+use crate::shown::look;
+use crate::table::{Harness, Wake};
+use crate::turn::Turn;
+use crate::{codex, hook};
+
+/// The time between two looks.
+const TICK: Duration = Duration::from_millis(400);
+/// A server that has never had a window reads the process table at each of this many first ticks,
+/// and then once in this many.
+const EAGER_TICKS: u32 = 25;
+
+/// Watches a server's agent in a thread, if its harness needs that.
+///
+/// With `wake`, mail starts a turn in a Codex window that has had no prompt. `is_open` is told when
+/// the last window closes, and when one opens again: Codex keeps the server for minutes after that.
+pub fn start(place: &Place, seat: &Seat, wake: bool, is_open: impl Fn(bool) + Send + 'static) {
+    let seat = seat.found();
+    let place = place.clone();
+    let Some(harness) =
+        Harness::parse(seat.record.agent.as_str()).filter(|_| !seat.record.is_worker)
+    else {
+        return;
+    };
+    if let Some(was_interrupted) = harness.row().hooks.was_interrupted {
+        std::thread::spawn(move || interrupts(harness, &place, &seat, was_interrupted));
+    } else if harness.row().wake == Some(Wake::Queue)
+        && seat.host().is_some_and(|it| it.has_argument(&["app-server"]))
+    {
+        std::thread::spawn(move || windows(harness, &place, &seat, wake, is_open));
+    }
+}
+
+fn interrupts(
+    harness: Harness,
+    place: &Place,
+    seat: &Found,
+    was_interrupted: fn(&Found, &Turn) -> bool,
+) -> ! {
+    loop {
+        std::thread::sleep(TICK);
+        let shown = look(&seat.shown);
+        if let Some(conversation) = &shown.conversation
+            && shown.turn.is_running()
+            && was_interrupted(seat, &shown.turn)
+        {
+            hook::interrupt(harness, place, seat, conversation, shown.turn);
+        }
+    }
+}
+
+fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: impl Fn(bool)) {
+    let Some(cwd) = &seat.record.cwd else { return };
+    let mut windows: Vec<Process> = Vec::new();
+    // `None` until a window is seen. An editor's conversations never have one.
+    let mut has_window = None;
+    // It wakes once. If no hook runs in that turn, another would show the model nothing new.
+    let mut waiter: Option<JoinHandle<Option<()>>> = None;
+    for tick in 0.. {
+        let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
+        if is_due && !windows.iter().any(Process::lives) {
+            windows = family::window_processes(harness.row().command, cwd);
+        }
+        if !windows.is_empty() && has_window.replace(true) == Some(false) {
+            is_open(true);
+        }
+        if windows.is_empty() && has_window == Some(true) && close(place, seat) {
+            has_window = Some(false);
+            is_open(false);
+        }
+        if has_window != Some(true) || look(&seat.shown).conversation.is_some() {
+            waiter.take_if(|waiter| waiter.is_finished());
+        } else if wake && waiter.is_none() && codex::waiter::can_start_turn(seat) {
+            let place = place.clone();
+            let path = seat.shown.clone();
+            waiter = Some(std::thread::spawn(move || codex::waiter::wait(&place, &path)));
+        }
+        std::thread::sleep(TICK);
+    }
+}
+
+/// Closes the server's conversations. Returns false while one of them is still at work.
+fn close(place: &Place, seat: &Found) -> bool {
+    let seats = seat.siblings();
+    if seats.iter().any(|seat| look(&seat.shown).turn.is_running()) {
+        return false;
+    }
+    for seat in &seats {
+        hook::close(
+            Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1)).ok(),
+            seat,
+        );
+    }
+    true
+}

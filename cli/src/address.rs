@@ -14,7 +14,7 @@ use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Person, Relation};
 
-use crate::context::Link;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::line;
 
@@ -75,6 +75,20 @@ impl Recipient {
             None => Target::parse(text),
         };
         named.map(Self::Named).map_err(|_| fault())
+    }
+
+    /// Reads the address of an agent. A bare name means one of the person's own, if they have an agent of that name.
+    pub(crate) async fn parse_agent(context: &Context, text: &str) -> Result<Self, Fault> {
+        let parsed = Self::parse(text)?;
+        let Self::Named(Target::Person(name)) = &parsed else { return Ok(parsed) };
+        // Without a daemon, the caller reports that this is not an agent's address.
+        let Ok(link) = context.connect().await else { return Ok(parsed) };
+        let known = link.call::<call::ContactsList>(&Nothing {}).await.map(|it| it.entries);
+        let own = known
+            .into_iter()
+            .flatten()
+            .find(|it| it.own.is_some() && it.agent.as_str() == name.as_str());
+        Ok(own.map_or(parsed, |own| Self::MyAgent(own.agent, Some(own.label))))
     }
 
     /// Whether it names an agent.

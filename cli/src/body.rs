@@ -46,7 +46,16 @@ impl Body {
         let text = match text {
             Some(text) if text != "-" => Some(text),
             None if !files.is_empty() => None,
-            _ => Some(from_stdin(context).await?),
+            None => Some(from_stdin(context).await?)
+                .filter(|text| !text.trim().is_empty())
+                .map(Some)
+                .ok_or_else(|| {
+                    Fault::usage(
+                        "no text was given, and standard input is empty; nothing was sent",
+                        "give the text as an argument.",
+                    )
+                })?,
+            Some(_) => Some(from_stdin(context).await?),
         };
         let text = Vec::from_iter(text.map(Part::text));
         let encoded = serde_json::to_vec(&text).map_or(0, |bytes| bytes.len());

@@ -33,6 +33,7 @@ mod notices;
 mod people;
 mod read;
 mod replace;
+mod reply;
 mod request;
 pub(crate) mod scp;
 mod search;
@@ -70,6 +71,7 @@ pub(crate) enum Command {
     Ask(ask::Ask),
     Inbox(inbox::Inbox),
     Read(read::Read),
+    Reply(reply::Reply),
     Sent(sent::Sent),
     Chat(chat::Chat),
     Dm(dm::Dm),
@@ -131,7 +133,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 49] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 50] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
@@ -140,6 +142,7 @@ impl Command {
         ("ask", ask::Ask::augment_args),
         ("inbox", inbox::Inbox::augment_args),
         ("read", read::Read::augment_args),
+        ("reply", reply::Reply::augment_args),
         ("sent", sent::Sent::augment_args),
         ("chat", chat::Chat::augment_args),
         ("dm", dm::Dm::augment_args),
@@ -194,6 +197,7 @@ impl Command {
             Self::Ask(command) => command.run(context).await,
             Self::Inbox(command) => command.run(context).await,
             Self::Read(command) => command.run(context).await,
+            Self::Reply(command) => command.run(context).await,
             Self::Chat(command) => command.run(context).await,
             Self::Dm(command) => command.run(context).await,
             Self::Search(command) => command.run(context).await,

@@ -7,7 +7,10 @@ use crate::reference::wrapped;
 /// The everyday groups come first.
 const GROUPS: [(&str, &[&str]); 10] = [
     ("Getting started", &["init", "ui", "status", "doctor", "demo"]),
-    ("Agents and tasks", &["send", "ask", "inbox", "read", "sent", "task", "agents", "mail"]),
+    (
+        "Agents and tasks",
+        &["send", "ask", "inbox", "read", "reply", "sent", "task", "agents", "mail"],
+    ),
     ("Workers", &["spawn", "workers", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices"]),
     ("People and permissions", &["request", "grant", "contact", "people", "team"]),

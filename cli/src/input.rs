@@ -34,7 +34,7 @@ fn with_reader(arg: Arg) -> Arg {
     if kind == TypeId::of::<RosterPerson>() {
         arg.value_parser(name::<RosterPerson>)
     } else if kind == TypeId::of::<SessionName>() {
-        arg.value_parser(name::<SessionName>)
+        arg.value_parser(own_agent)
     } else if kind == TypeId::of::<GroupName>() {
         arg.value_parser(name::<GroupName>)
     } else if kind == TypeId::of::<Label>() {
@@ -55,6 +55,12 @@ fn with_reader(arg: Arg) -> Arg {
 /// Reads the name of a person, an agent or a device, or an email address.
 pub(crate) fn name<T: FromStr>(text: &str) -> Result<T, T::Err> {
     input::address(text).parse()
+}
+
+/// Reads the name of an agent on this device, as `api` or `me/api`.
+fn own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
+    let text = input::address(text);
+    text.strip_prefix("me/").unwrap_or(&text).parse()
 }
 
 /// Reads the name or the command of one of the harnesses that `fits`.
@@ -123,7 +129,7 @@ pub(crate) fn has_unread_input() -> bool {
 /// It is not an error, because a command in a `while read` loop inherits the loop's input.
 pub(crate) fn unread_warning(command: &str) -> Option<String> {
     let how = match command.strip_prefix("messaging ")? {
-        "send" | "dm" | "ask" | "task send" | "task reply" | "contact request" => {
+        "send" | "reply" | "dm" | "ask" | "task send" | "task reply" | "contact request" => {
             "To send it, give `-` as the text"
         }
         "chat" => "To send it, use `messaging send <to> -`",

@@ -5,17 +5,18 @@ use std::str::FromStr;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
+use messaging_core::task::TaskState;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{ListItems, ListSent};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
-use messaging_ipc::scalars::{Count, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem};
+use messaging_ipc::scalars::{Count, List, SessionKey, Str};
+use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
+use messaging_ui::names::Names;
 
 use crate::context::Link;
 use crate::fault::Fault;
-use messaging_ui::names::Names;
 
 /// An item as it was typed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,7 +108,7 @@ impl Item {
         };
         match only(end, tasks(link, key, 100).await?.iter().map(|task| task.id)) {
             Err(fault) if is_elsewhere(link, &fault) => {
-                only(end, every_task(link).await?.into_iter())
+                only(end, every_task(link, &[]).await?.iter().map(|task| task.id))
             }
             found => found,
         }
@@ -162,6 +163,19 @@ impl Asked {
     }
 }
 
+/// Returns the task that a session requested last. Task ids begin with the time.
+///
+/// Errors: `not_found`.
+pub(crate) async fn last_sent_task(link: &Link<'_>, key: &SessionKey) -> Result<Ulid, Fault> {
+    let sent =
+        tasks(link, key, 100).await?.into_iter().filter(|task| task.role == TaskRole::Requester);
+    let none = || {
+        Fault::new(Code::NotFound, "you have not sent a task")
+            .next("send one with `messaging task send`.")
+    };
+    sent.map(|task| task.id).max().ok_or_else(none)
+}
+
 /// The only id that ends so.
 fn only(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<Ulid, Fault> {
     let mut found: Vec<Ulid> = ids.filter(|id| id.as_str().ends_with(end)).collect();
@@ -193,19 +207,23 @@ pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
     matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.speaker().is_agent()
 }
 
-/// The ids of all agents' tasks that changed last.
-async fn every_task(link: &Link<'_>) -> Result<Vec<Ulid>, Fault> {
-    let mut ids = Vec::new();
-    let mut list = ListAll { limit: Count::clamped(100), ..ListAll::default() };
+/// Lists all agents' tasks that changed last, in these states or else in any.
+pub(crate) async fn every_task(
+    link: &Link<'_>,
+    states: &[TaskState],
+) -> Result<Vec<TaskListItem>, Fault> {
+    let mut tasks = Vec::new();
+    let state = List::new(states.to_vec()).ok();
+    let mut list = ListAll { state, limit: Count::clamped(100), ..ListAll::default() };
     for _ in 0..PAGES {
         let page = link.call::<call::AgentsTasks>(&list).await?;
-        ids.extend(page.tasks.iter().map(|task| task.id));
+        tasks.extend(page.tasks);
         list.cursor = page.next_cursor.and_then(|cursor| Str::new(cursor).ok());
         if list.cursor.is_none() {
             break;
         }
     }
-    Ok(ids)
+    Ok(tasks)
 }
 
 /// The tasks that changed last: as many pages as are looked through, of so many each; of one, the first.

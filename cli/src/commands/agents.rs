@@ -1,7 +1,7 @@
 //! `messaging agents`: what the person's own agents exchange.
 //! Spec: §11, §8.2 "Your agents"
 
-mod list;
+pub(super) mod list;
 mod note;
 mod peek;
 mod read;
@@ -26,6 +26,8 @@ use crate::render::Report;
 pub(crate) struct Agents {
     #[command(subcommand)]
     verb: Option<Verb>,
+    #[command(flatten)]
+    list: list::List,
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -40,7 +42,7 @@ enum Verb {
 impl Agents {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         match self.verb {
-            None => list::List {}.run(context).await,
+            None => self.list.run(context).await,
             Some(Verb::List(command)) => command.run(context).await,
             Some(Verb::Read(command)) => command.run(context).await,
             Some(Verb::Note(command)) => command.run(context).await,

@@ -22,11 +22,12 @@ use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::TaskRole;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_ui::names::Names;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
 use super::read::received;
-use super::send::{JUDGED, Letter, Posted, Purpose};
+use super::send::{JUDGED, Letter, Posted, Purpose, advice};
 use super::task;
 use crate::address::Recipient;
 use crate::complete;
@@ -35,11 +36,11 @@ use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::remedy;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Ask an agent a question and wait for the answer
 ///
-/// Prints the answer and marks it as read. Other outcomes are `expired`, `ended` (the question was refused, or the
+/// Prints the answer and marks it as read. If the agent ends its turn without replying, even after a reminder, you get an
+/// automatic notice instead, with the agent's last text if it is your own. Other outcomes are `expired`, `ended` (the question was refused, or the
 /// agent is gone), `held` (waiting for the other person's approval) and `pending` (the wait timed out). To keep
 /// waiting, repeat the command with the same text and the --key that is printed: nothing is sent twice.
 ///
@@ -52,15 +53,15 @@ use messaging_ui::names::Names;
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct Ask {
-    /// Agent to ask: <person>/<agent>[@label] or me/<agent>[@label]
+    /// Agent to ask: <person>/<agent>[@label], me/<agent>[@label], or the name of your own
     #[arg(value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     to: String,
     /// Question text, or `-` to read standard input
     #[arg(value_name = "TEXT", allow_hyphen_values = true)]
     text: Option<String>,
-    /// Wait this long for the answer, up to 50 seconds
-    #[arg(long, value_name = "TIME", default_value = "50s", value_parser = seconds)]
-    wait: Duration,
+    /// Wait this long for the answer, up to 50 seconds [default: --timeout, else 50s]
+    #[arg(long, value_name = "TIME", value_parser = seconds)]
+    wait: Option<Duration>,
     /// Send the question as a task, and wait for its result
     #[arg(long)]
     task: bool,
@@ -93,8 +94,9 @@ struct Look {
 
 impl Ask {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let until = Instant::now() + self.wait;
-        let to = Recipient::parse(&self.to)?;
+        let timeout = Duration::from_secs(context.globals.timeout.unwrap_or(LONGEST));
+        let until = Instant::now() + self.wait.unwrap_or(timeout);
+        let to = Recipient::parse_agent(context, &self.to).await?;
         if !to.is_agent() {
             return Err(Fault::usage(
                 "only an agent can be asked, but the address is a person or a channel",
@@ -108,6 +110,9 @@ impl Ask {
             Letter::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
                 .requiring(self.require_reply);
         let mut posted = letter.post(context, to, purpose, true).await?;
+        if let Some(advice) = advice(&posted.link, &posted.result).await {
+            context.note(&advice);
+        }
         let waiting = await_answer(&mut posted, until);
         let reported = match context.step("waiting for the answer", waiting).await {
             Ok(look) => report(context, &posted, &key, look).await,
@@ -126,10 +131,14 @@ impl Ask {
 
 /// Looks at each event, and now and then without one, until the question came to something or the time is over.
 async fn await_answer(posted: &mut Posted<'_>, until: Instant) -> Result<Look, Fault> {
+    let mut was_held = false;
     loop {
         let look = look(posted).await?;
-        if look.outcome != Outcome::Pending || Instant::now() >= until {
+        if !matches!(look.outcome, Outcome::Pending | Outcome::Held) || Instant::now() >= until {
             return Ok(look);
+        }
+        if look.outcome == Outcome::Held && !std::mem::replace(&mut was_held, true) {
+            posted.link.note("Waiting for the recipient to approve the question.");
         }
         // A connection that ended is met by the next look.
         let _ = timeout_at(until.min(Instant::now() + LOOK), posted.link.events.next()).await;
@@ -191,6 +200,15 @@ async fn report(
                 put("answer", jcs::to_value(&answer).unwrap_or_default());
                 match &answer {
                     Some(ItemRead::Received { item, message }) => {
+                        if message.is_automatic() {
+                            put("automatic", json!(true));
+                            // The notice is the first part, and the agent's text the second.
+                            exit = if message.parts().count() > 1 {
+                                Exit::Done
+                            } else {
+                                Exit::WaitEnded
+                            };
+                        }
                         received(context, &names, item, message)
                     }
                     _ => format!("answered by {to}; the answer is no longer in the inbox\n"),

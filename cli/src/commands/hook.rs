@@ -21,9 +21,9 @@ use crate::context::Context;
 /// --hold-stop keeps a turn from ending when an answer arrives for one of this agent's tasks, or a message arrives from
 /// a --hold-from sender. It does so at most three times between the person's prompts.
 ///
-/// A turn is also kept from ending for unseen messages of a worker's parent (five times), and for a missing reply that
-/// you or a trusted sender required (three times). --wait-workers waits for the agent's workers at the end of a turn,
-/// and continues the turn with their messages and results (20 times).
+/// A turn is also kept from ending for unseen messages of a worker's parent (five times), and once for each question or
+/// task that the agent has not answered. --wait-workers waits for the agent's workers at the end of a turn, and
+/// continues the turn with their messages and results, or with a message from you (20 times).
 ///
 /// --wait blocks until the idle agent has a message from you or a trusted person, then starts a turn (for Claude Code,
 /// by exiting with status 2). `messaging setup --wake` installs this.
@@ -56,7 +56,7 @@ pub(crate) struct Hook {
     #[arg(long)]
     pointers: bool,
     /// At the end of a turn, wait this long for a message or result from the agent's workers
-    #[arg(long, value_name = "SECONDS", default_value_t = 0, value_parser = seconds)]
+    #[arg(long, value_name = "TIME", default_value_t = 0, value_parser = messaging_core::input::seconds(0, MOST_WAIT))]
     wait_workers: u64,
     /// Keep a background process running that wakes the idle agent
     #[arg(long)]
@@ -94,11 +94,6 @@ fn sender(text: &str) -> Result<Sender, &'static str> {
 
 fn items(text: &str) -> Result<usize, &'static str> {
     text.parse().ok().filter(|n| (1..=20).contains(n)).ok_or("a number from 1 to 20")
-}
-
-fn seconds(text: &str) -> Result<u64, String> {
-    let say = || format!("a number from 0 to {MOST_WAIT}");
-    text.parse().ok().filter(|n| *n <= MOST_WAIT).ok_or_else(say)
 }
 
 fn bytes(text: &str) -> Result<usize, String> {

@@ -3,6 +3,7 @@
 
 mod broadcast;
 mod draft;
+mod outcome;
 mod unknown;
 
 use std::path::PathBuf;
@@ -16,13 +17,14 @@ use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
 use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::msg::{self, FileRoute, OnBehalfOf};
 use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Expect, Part, Relation, SendResult, TaskOrMessage};
+use messaging_ipc::shapes::{InboxItem, Part, Relation, SendResult, TaskOrMessage};
+use messaging_ui::names::Names;
 use tokio::time::{Instant, timeout_at};
 
 use crate::address::Recipient;
@@ -34,12 +36,12 @@ use crate::fault::Fault;
 use crate::files;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
-use crate::remedy;
 use crate::render::Report;
 use crate::speaker::Speaker;
 use crate::waiting;
-use messaging_ui::names::Names;
 use unknown::{or_agents, or_other};
+
+pub(in crate::commands) use outcome::{advice, report};
 
 /// Send a message to an agent, a person or a channel
 ///
@@ -151,6 +153,22 @@ impl Letter {
         Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
     }
 
+    /// A reply to an item of a mailbox.
+    pub(in crate::commands) fn reply(
+        item: &InboxItem,
+        text: Option<String>,
+        file: Vec<PathBuf>,
+        mailbox: SessionName,
+    ) -> Self {
+        let to = item
+            .from
+            .address
+            .as_ref()
+            .map_or_else(|| item.from.person.to_string(), ToString::to_string);
+        let reply = Some(Item(Reference::Whole(item.id)));
+        Self { reply, is_question: false, ..Self::question(to, text, file, None, Some(mailbox)) }
+    }
+
     /// Makes the reply required, or not.
     pub(in crate::commands) fn requiring(self, require_reply: bool) -> Self {
         Self { require_reply, ..self }
@@ -188,7 +206,10 @@ impl Letter {
         if Broadcast::is_meant(&input::address(&self.to)) {
             return broadcast::send(context, self, purpose).await;
         }
-        let to = Recipient::parse(&self.to)?;
+        let to = match purpose {
+            Purpose::Mail => Recipient::parse(&self.to)?,
+            Purpose::Task { .. } => Recipient::parse_agent(context, &self.to).await?,
+        };
         match purpose {
             _ if to.is_agent() => self.mail(context, to, purpose).await,
             Purpose::Mail => {
@@ -235,9 +256,13 @@ impl Letter {
                 exit = Exit::WaitEnded;
             }
         }
-        let asks_first = !answers && !context.globals.json && asks_first(&link, &result).await;
+        let asks_first =
+            !answers && !context.globals.json && outcome::asks_first(&link, &result).await;
         let to = Names::of(&link, &result.to).await.typed(&result.to);
-        let sent = report(&result, &to, exit, asks_first);
+        let mut sent = report(&result, &to, exit, asks_first);
+        if sent.note.is_none() && !context.globals.json {
+            sent.note = advice(&link, &result).await;
+        }
         Ok(match waiting::after_send(&link, result.envelope_id).await {
             Some(waiting) => waiting::report(&context.screen, sent, &to, &waiting),
             None => sent,
@@ -413,15 +438,6 @@ pub(in crate::commands) struct Posted<'a> {
     pub(in crate::commands) result: SendResult,
 }
 
-/// Whether the recipient's person may be asked before the agent sees it, as far as this machine knows.
-async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
-    if !matches!(result.stage, Stage::Accepted | Stage::Relayed) {
-        return false;
-    }
-    let known = link.call::<call::ContactsList>(&Nothing {}).await;
-    known.is_ok_and(|known| known.may_ask_first(&result.to))
-}
-
 /// Says how far the line `id` to `head` got: without the relay it has gone nowhere yet.
 async fn line_report(
     context: &Context,
@@ -522,74 +538,10 @@ async fn follow(
     }
 }
 
-/// What became of a send to whom a person calls `to`. `asks_first` says that the recipient's person may have to allow it.
-pub(in crate::commands) fn report(
-    result: &SendResult,
-    to: &str,
-    exit: Exit,
-    asks_first: bool,
-) -> Report {
-    let mut text = format!("{} {to}", word(result.stage));
-    // Mail that waits for the directory has a code too. It is queued, and must not be sent again.
-    let refusal = result.code.filter(|_| result.stage != Stage::Accepted);
-    if let Some(code) = refusal {
-        text += &format!(": {code}");
-    } else if result.code.is_some() {
-        text += &format!(" ({NO_RELAY})");
-    } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
-        let asks = asks_first.then_some("may need the recipient's approval");
-        let hints: Vec<&str> = result.expect.map(hint).into_iter().chain(asks).collect();
-        if !hints.is_empty() {
-            text += &format!(" ({})", hints.join("; "));
-        }
-    }
-    if let Some(task) = result.task_id {
-        text += &format!("\ntask {task}");
-    }
-    let report = Report::of(result, text + "\n");
-    match refusal {
-        // The result stands on stdout; the step that follows from its code is for the person.
-        Some(code) => {
-            let step = remedy::of_rejected(code);
-            Report { exit: Exit::of(code), ..report }.noting(format!("Next: {step}"))
-        }
-        None if result.stage == Stage::Expired => Report { exit: Exit::Failed, ..report },
-        None => Report { exit, ..report },
-    }
-}
-
-/// Whether it only waits for the agent. What is held waits for the person first.
-const fn is_still_to_be_seen(stage: Stage) -> bool {
-    matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Delivered)
-}
-
-const fn word(stage: Stage) -> &'static str {
-    match stage {
-        Stage::Accepted => "accepted to",
-        Stage::Relayed => "relayed to",
-        Stage::Delivered => "delivered to",
-        Stage::Held => "waiting for approval to reach",
-        Stage::HandedToAgent => "handed to",
-        Stage::Read => "read by",
-        Stage::Replied => "answered by",
-        Stage::Rejected => "rejected by",
-        Stage::Expired => "expired before reaching",
-    }
-}
-
-const fn hint(expect: Expect) -> &'static str {
-    match expect {
-        Expect::Offline => "queued until that device is online",
-        Expect::Kept => "will see it when the agent is started",
-        Expect::Wake => "will be woken",
-        Expect::OnRead => "will see it when it checks its inbox",
-        Expect::NextTurn => "will see it at its next turn",
-        Expect::NextPrompt => "will see it when next prompted",
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use messaging_ipc::shapes::Expect;
+
     use super::*;
 
     /// To whom everything here is sent.

@@ -69,7 +69,7 @@ pub(crate) struct Spawn {
     #[arg(long)]
     worktree: bool,
     /// Stop it after this many seconds
-    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=31_536_000))]
+    #[arg(long, value_name = "TIME", value_parser = messaging_core::input::seconds(1, 31_536_000))]
     limit: Option<u64>,
     /// Do not make your agent wait for this worker at the end of its turn
     #[arg(long)]

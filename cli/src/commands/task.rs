@@ -6,6 +6,7 @@ pub(in crate::commands) mod list;
 mod reply;
 mod send;
 pub(in crate::commands) mod show;
+mod wait;
 
 use crate::context::Context;
 use crate::fault::Fault;
@@ -15,6 +16,7 @@ use crate::render::Report;
 ///
 /// Examples:
 ///   messaging task send bob/api "Find out why the build is red."
+///   messaging task wait
 ///   messaging task list
 ///   messaging task show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --follow
 ///
@@ -26,6 +28,7 @@ pub(crate) enum Task {
     #[command(alias = "ls")]
     List(list::List),
     Show(show::Show),
+    Wait(wait::Wait),
     Reply(reply::Reply),
     Cancel(cancel::Cancel),
 }
@@ -36,6 +39,7 @@ impl Task {
             Self::Send(command) => command.run(context).await,
             Self::List(command) => command.run(context).await,
             Self::Show(command) => command.run(context).await,
+            Self::Wait(command) => command.run(context).await,
             Self::Reply(command) => command.run(context).await,
             Self::Cancel(command) => command.run(context).await,
         }

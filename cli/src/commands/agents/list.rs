@@ -1,18 +1,21 @@
 //! `messaging agents list`.
 //! Spec: §11
 
-use messaging_core::ids::GroupName;
+use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
+use messaging_core::task::TaskState;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
 
-use crate::context::Context;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 use crate::untrusted;
 
 /// List your agents on this device, most recent first
+///
+/// An agent that has ended is listed as `kept` while it has unread mail or open tasks. --all and --json list every agent.
 ///
 /// Examples:
 ///   messaging agents list
@@ -21,7 +24,39 @@ use crate::untrusted;
 /// See also: messaging agents read, messaging contact list
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct List {
+    /// Also list ended agents that have no unread mail and no open tasks
+    #[arg(short, long)]
+    all: bool,
+}
+
+/// Lists the ended agents that have no unread mail and no open tasks.
+pub(in crate::commands) async fn finished(
+    link: &Link<'_>,
+    agents: &[AgentView],
+) -> Result<Vec<SessionName>, Fault> {
+    const OPEN: [TaskState; 4] = [
+        TaskState::Submitted,
+        TaskState::Working,
+        TaskState::InputRequired,
+        TaskState::AuthRequired,
+    ];
+    let ended = agents.iter().filter(|it| it.state == AgentState::Kept && it.unread == 0);
+    let mut names: Vec<SessionName> = ended.map(|it| it.agent.clone()).collect();
+    if !names.is_empty() {
+        let open = crate::item::every_task(link, &OPEN).await?;
+        // A task between two agents of this device is listed once, as the requester's.
+        names.retain(|name| {
+            open.iter().all(|task| task.session != *name && task.peer.agent.as_ref() != Some(name))
+        });
+    }
+    Ok(names)
+}
+
+/// Says how many ended agents a list leaves out.
+pub(in crate::commands) fn left_out(count: usize) -> Option<String> {
+    (count > 0).then(|| format!("Ended agents that are not shown: {count}. --all lists them."))
+}
 
 /// Returns an agent's cell in one column.
 type Column = fn(&Context, &AgentView) -> Option<PeerText>;
@@ -46,9 +81,16 @@ impl List {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let agents = link.call::<call::AgentsList>(&Nothing {}).await?;
+        let hidden = if self.all || context.globals.json {
+            Vec::new()
+        } else {
+            finished(&link, &agents.agents).await?
+        };
+        let shown: Vec<&AgentView> =
+            agents.agents.iter().filter(|it| !hidden.contains(&it.agent)).collect();
         let mut table =
             Table::new(&["AGENT", "STATE", "CONVERSATIONS", "UNREAD", "LAST"], "No agents.");
-        for agent in &agents.agents {
+        for agent in &shown {
             table.row([
                 Cell::id(&agent.agent),
                 Cell::new(match agent.state {
@@ -62,11 +104,14 @@ impl List {
             ]);
         }
         for (name, cell) in EXTRAS {
-            let cells: Vec<_> = agents.agents.iter().map(|agent| cell(context, agent)).collect();
+            let cells: Vec<_> = shown.iter().map(|agent| cell(context, agent)).collect();
             table.column(name, cells.iter().map(Option::as_ref));
         }
-        table.column("FOLDER", agents.agents.iter().map(|agent| agent.folder.as_ref()));
-        table.column("BRANCH", agents.agents.iter().map(|agent| agent.branch.as_ref()));
-        Ok(Report::of(&agents, table.render(&context.screen)))
+        table.column("FOLDER", shown.iter().map(|agent| agent.folder.as_ref()));
+        table.column("BRANCH", shown.iter().map(|agent| agent.branch.as_ref()));
+        Ok(Report {
+            note: left_out(hidden.len()),
+            ..Report::of(&agents, table.render(&context.screen))
+        })
     }
 }

@@ -10,8 +10,9 @@ use messaging_core::time::Ms;
 use messaging_ipc::call;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
-use messaging_ipc::scalars::{Conversation, Count};
+use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::EntryCursor;
+use messaging_ui::names::Names;
 
 use self::transcript::Entry;
 use crate::address::Recipient;
@@ -19,8 +20,6 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
-use messaging_ipc::scalars::Target;
-use messaging_ui::names::Names;
 
 /// Show an agent's conversations, or the messages in one
 ///
@@ -66,7 +65,10 @@ fn cursor(text: &str) -> Result<EntryCursor, &'static str> {
 
 impl Read {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let with = self.with.as_deref().map(Recipient::parse).transpose()?;
+        let with = match &self.with {
+            Some(with) => Some(Recipient::parse_agent(context, with).await?),
+            None => None,
+        };
         let link = context.connect().await?;
         let conversation = match with {
             Some(with) => Some(other(with, &link).await?),

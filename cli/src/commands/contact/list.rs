@@ -4,12 +4,13 @@
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
+use messaging_ui::names::Names;
 
+use crate::commands::agents::list::{finished, left_out};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use messaging_ui::names::Names;
 
 /// List the agents and people that you can write to
 ///
@@ -24,7 +25,11 @@ use messaging_ui::names::Names;
 /// See also: messaging send, messaging team list, messaging people search
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-pub(crate) struct List {}
+pub(crate) struct List {
+    /// Also list ended agents, which are otherwise left out unless they are yours and have unread mail or open tasks
+    #[arg(short, long)]
+    all: bool,
+}
 
 impl List {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
@@ -33,11 +38,22 @@ impl List {
         let mut agents =
             Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
-        for entry in &contacts.entries {
+        let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
+        if !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some()) {
+            // A supervising host may not allow this list, and then every own agent is shown.
+            let own = link.call::<call::AgentsList>(&Nothing {}).await.map(|it| it.agents);
+            let hidden = finished(&link, &own.unwrap_or_default()).await?;
+            shown.retain(|entry| match entry.own {
+                _ if entry.kept.is_none() || entry.expect == Some(Expect::Wake) => true,
+                Some(_) => !hidden.contains(&entry.agent),
+                None => false,
+            });
+        }
+        for entry in &shown {
             agents.row(agent(context, &names, entry));
         }
-        agents.column("FOLDER", contacts.entries.iter().map(|entry| entry.folder.as_ref()));
-        agents.column("BRANCH", contacts.entries.iter().map(|entry| entry.branch.as_ref()));
+        agents.column("FOLDER", shown.iter().map(|entry| entry.folder.as_ref()));
+        agents.column("BRANCH", shown.iter().map(|entry| entry.branch.as_ref()));
         let mut text = agents.render(&context.screen);
         if !contacts.reach.is_empty() {
             let mut persons = Table::new(&["PERSON", "CHAT", "AGENT CHAT", "REQUESTS", "NAME"], "");
@@ -51,7 +67,7 @@ impl List {
         let is_hosted = contacts.entries.iter().any(|entry| entry.person.is_hosted());
         let has_others = contacts.entries.iter().any(|entry| entry.own.is_none());
         Ok(if has_others || !contacts.reach.is_empty() {
-            report
+            Report { note: left_out(contacts.entries.len() - shown.len()), ..report }
         } else {
             report.noting(format!(
                 "No agents of other people are running. You can still write to a person: `messaging {}",

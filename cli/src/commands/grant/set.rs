@@ -9,6 +9,7 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 use super::change;
 use crate::complete;
 use crate::context::Context;
+use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::render::Report;
 
@@ -73,7 +74,9 @@ enum Asking {
 
 impl Set {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        change::change(context, &self.subject, |grant| {
+        let is_untrusted =
+            matches!(self.ask, Some(Asking::Open)) && !self.trust && self.trusted_until.is_none();
+        let mut report = change::change(context, &self.subject, |grant| {
             if let Some(chat) = self.chat {
                 grant.chat = match chat {
                     Chat::Open => Some(ChatLevel::Open),
@@ -106,6 +109,12 @@ impl Set {
                 grant.trusted_until = self.trusted_until;
             }
         })
-        .await
+        .await?;
+        if is_untrusted && report.exit == Exit::Done {
+            report.note.get_or_insert_with(|| {
+                "Their requests wake an idle agent only while you trust them: see `messaging grant trust`.".to_owned()
+            });
+        }
+        Ok(report)
     }
 }

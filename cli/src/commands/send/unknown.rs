@@ -19,7 +19,7 @@ pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fau
     let Target::Agent(to) = to else { return fault };
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
     let entries = known.map(|known| known.entries).unwrap_or_default();
-    let theirs = entries.iter().filter(|entry| entry.person == to.person);
+    let theirs = entries.iter().filter(|entry| entry.person == to.person && entry.kept.is_none());
     let called = Names::of(link, &to.person).await;
     let names: Vec<String> =
         theirs.map(|entry| called.address(&entry.address)).take(AGENTS).collect();

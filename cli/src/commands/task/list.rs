@@ -8,6 +8,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List as Bounded, SessionKey, Str};
@@ -46,7 +47,7 @@ pub(crate) struct List {
     /// Show only tasks in this state; repeatable
     #[arg(long, value_name = "STATE")]
     state: Vec<State>,
-    /// Show only tasks with this agent: <person>/<agent>@<label>
+    /// Show only tasks with this agent: <person>/<agent>@<label>, or your own as me/<agent> or <agent>
     #[arg(long = "with", value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     peer: Option<String>,
     /// Show at most this many results
@@ -209,12 +210,17 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
             "write <person>/<agent>@<label>.",
         )
     };
-    let whom = Recipient::parse(text).map_err(|_| wrong())?;
-    if !whom.is_agent() || !text.split('/').next_back().is_some_and(|agent| agent.contains('@')) {
+    let whom = Recipient::parse_agent(context, text).await.map_err(|_| wrong())?;
+    let has_label = text.split('/').next_back().is_some_and(|agent| agent.contains('@'));
+    if !matches!(whom, Recipient::MyAgent(..)) && !(whom.is_agent() && has_label) {
         return Err(wrong());
     }
     let link = context.connect().await?;
-    let address = whom.resolve(&link).await?.to_string();
+    let mut address = whom.resolve(&link).await?.to_string();
+    if !address.contains('@') {
+        let own = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity.ok_or_else(wrong)?;
+        address = format!("{address}@{}", own.label);
+    }
     SessionAddress::parse(&address).map_err(|_| wrong())
 }
 

@@ -10,8 +10,8 @@ use crate::render::Report;
 
 /// Give an agent a task
 ///
-/// Works like `messaging send --task`, and prints the task id. Use `messaging task show` to see the agent's questions
-/// and results.
+/// Works like `messaging send --task`, and prints the task id. Use `messaging task wait` to get the agent's result
+/// or question.
 ///
 /// Examples:
 ///   messaging task send bob/api "Find out why the build is red."

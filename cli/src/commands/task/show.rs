@@ -16,6 +16,7 @@ use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, FollowUp, TaskRecord, TaskRole, TaskStatus,
 };
+use messaging_ui::names::Names;
 use messaging_ui::words::artifact_name;
 
 use super::list::word;
@@ -27,7 +28,6 @@ use crate::item::{Item, is_elsewhere};
 use crate::mailbox::Mailbox;
 use crate::render::{Facts, Report, behind, cut, line, when};
 use crate::screen::Screen;
-use messaging_ui::names::Names;
 
 /// Show a task's state, messages and results
 ///
@@ -135,7 +135,7 @@ async fn follow(context: &Context, mailbox: &Mailbox, id: Ulid) -> Result<Report
 }
 
 /// Subscribes, and then looks, so that no change can be missed.
-async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result<OneTask, Fault> {
+pub(super) async fn look(link: &Link<'_>, mailbox: &Mailbox, id: Ulid) -> Result<OneTask, Fault> {
     let key = mailbox.open(link).await?;
     link.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
     match find(link, key, id).await? {

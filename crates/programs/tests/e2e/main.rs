@@ -7,6 +7,7 @@
 )]
 
 mod agents;
+mod answers;
 mod asking;
 mod backup;
 mod bodies;

@@ -1,0 +1,58 @@
+//! `messaging reply`.
+//! Spec: §11
+
+use std::path::PathBuf;
+
+use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_ipc::call;
+use messaging_ipc::params::inbox::ListItems;
+use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::InboxStage;
+
+use super::send::{Letter, Purpose};
+use crate::complete;
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// Reply to the newest message that you have read
+///
+/// A message that you have not opened with `messaging read` is never chosen, so mail that arrives while you type does not
+/// get the reply. To answer another message, use `messaging send --reply`.
+///
+/// Examples:
+///   messaging read last
+///   messaging reply "Use port 8080."
+///
+/// See also: messaging inbox, messaging read, messaging send
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Reply {
+    /// Message text, or `-` to read standard input
+    #[arg(value_name = "TEXT", allow_hyphen_values = true)]
+    text: Option<String>,
+    /// Attach a file (up to 8)
+    #[arg(short, long, value_name = "PATH")]
+    file: Vec<PathBuf>,
+    /// Use this mailbox
+    #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    mailbox: SessionName,
+}
+
+impl Reply {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        let key = Mailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        let list =
+            ListItems { key, unread_only: false, limit: Count::clamped(u64::MAX), before: None };
+        let items = link.call::<call::InboxList>(&list).await?.items;
+        let newest = items.iter().find(|item| item.stage == InboxStage::Read).ok_or_else(|| {
+            Fault::new(Code::NotFound, "you have not read any of the recent messages")
+                .next("run `messaging read last`, then reply.")
+        })?;
+        Letter::reply(newest, self.text, self.file, self.mailbox).send(context, Purpose::Mail).await
+    }
+}

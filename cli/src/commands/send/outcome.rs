@@ -1,0 +1,107 @@
+//! Tells the sender how far a message got, and when its agent will see it.
+//! Spec: §8.2 "expect"
+
+use messaging_core::stage::Stage;
+use messaging_harness::table::Harness;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::{Expect, SendResult};
+
+use super::NO_RELAY;
+use crate::context::Link;
+use crate::exit::Exit;
+use crate::remedy;
+use crate::render::Report;
+
+/// Whether the recipient's person may be asked before the agent sees it, as far as this machine knows.
+pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
+    if !matches!(result.stage, Stage::Accepted | Stage::Relayed) {
+        return false;
+    }
+    let known = link.call::<call::ContactsList>(&Nothing {}).await;
+    known.is_ok_and(|known| known.may_ask_first(&result.to))
+}
+
+/// Says what to do about one of the person's own coding agents that mail does not wake.
+pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) -> Option<String> {
+    if !matches!(result.expect?, Expect::NextPrompt | Expect::OnRead)
+        || !is_still_to_be_seen(result.stage)
+    {
+        return None;
+    }
+    let known = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
+    let agent = known.iter().find(|it| it.own.is_some() && it.address.as_str() == result.to)?;
+    let title = Harness::parse(agent.client.as_str())?.title();
+    Some(format!(
+        "This message does not wake {title}. Next: type any prompt in the window of me/{}.",
+        agent.agent
+    ))
+}
+
+/// What became of a send to whom a person calls `to`. `asks_first` says that the recipient's person may have to allow it.
+pub(in crate::commands) fn report(
+    result: &SendResult,
+    to: &str,
+    exit: Exit,
+    asks_first: bool,
+) -> Report {
+    let mut text = format!("{} {to}", word(result.stage));
+    // Mail that waits for the directory has a code too. It is queued, and must not be sent again.
+    let refusal = result.code.filter(|_| result.stage != Stage::Accepted);
+    if let Some(code) = refusal {
+        text += &format!(": {code}");
+    } else if result.code.is_some() {
+        text += &format!(" ({NO_RELAY})");
+    } else if exit == Exit::Done && is_still_to_be_seen(result.stage) {
+        let asks = asks_first.then_some("may need the recipient's approval");
+        // An approval wakes an idle agent.
+        let expect = result.expect.filter(|expect| !asks_first || *expect != Expect::NextPrompt);
+        let hints: Vec<&str> = expect.map(hint).into_iter().chain(asks).collect();
+        if !hints.is_empty() {
+            text += &format!(" ({})", hints.join("; "));
+        }
+    }
+    if let Some(task) = result.task_id {
+        text += &format!("\ntask {task}");
+    }
+    let report = Report::of(result, text + "\n");
+    match refusal {
+        // The result stands on stdout; the step that follows from its code is for the person.
+        Some(code) => {
+            let step = remedy::of_rejected(code);
+            Report { exit: Exit::of(code), ..report }.noting(format!("Next: {step}"))
+        }
+        None if result.stage == Stage::Expired => Report { exit: Exit::Failed, ..report },
+        None => Report { exit, ..report },
+    }
+}
+
+/// Whether it only waits for the agent. What is held waits for the person first.
+const fn is_still_to_be_seen(stage: Stage) -> bool {
+    matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Delivered)
+}
+
+const fn word(stage: Stage) -> &'static str {
+    match stage {
+        Stage::Accepted => "accepted to",
+        Stage::Relayed => "relayed to",
+        Stage::Delivered => "delivered to",
+        Stage::Held => "waiting for approval to reach",
+        Stage::HandedToAgent => "handed to",
+        Stage::Read => "read by",
+        Stage::Replied => "answered by",
+        Stage::Rejected => "rejected by",
+        Stage::Expired => "expired before reaching",
+    }
+}
+
+const fn hint(expect: Expect) -> &'static str {
+    match expect {
+        Expect::Offline => "queued until that device is online",
+        Expect::Kept => "will see it when the agent is started",
+        Expect::Wake => "will be woken",
+        Expect::OnRead => "will see it when it checks its inbox",
+        Expect::NextTurn => "will see it at its next turn",
+        Expect::NextPrompt => "will see it when next prompted",
+    }
+}

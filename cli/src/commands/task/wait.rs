@@ -1,0 +1,124 @@
+//! `messaging task wait`.
+//! Spec: §11
+
+use std::time::Duration;
+
+use clap_complete::ArgValueCompleter;
+use jiff::Timestamp;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::task::TaskState;
+use messaging_ipc::results::task::OneTask;
+use messaging_ipc::shapes::TaskRecord;
+use messaging_ui::names::Names;
+use tokio::time::{Instant, timeout};
+
+use super::show;
+use crate::complete;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::item::Item;
+use crate::mailbox::Mailbox;
+use crate::render::Report;
+
+/// Wait until a task ends or needs your input, then show it
+///
+/// Exits with status 0 if the task was completed, and 1 if it failed, was rejected or was canceled. The status is 8 if the
+/// task needs input, or --timeout passes first. A task also needs input when its agent ends a turn without reporting a
+/// result; you then see the agent's last text, if it is your own. The wait outlasts a restart of the daemon.
+///
+/// Examples:
+///   messaging task wait
+///   messaging task wait 3C4D --timeout 10m
+///
+/// See also: messaging task send, messaging task reply, messaging task cancel
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Wait {
+    /// Task id, or its last four or more characters [default: the task that you sent last]
+    #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::tasks))]
+    id: Option<Item>,
+    /// Use this mailbox
+    #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    mailbox: SessionName,
+}
+
+/// The longest time between two looks at the task.
+const LOOK: Duration = Duration::from_secs(2);
+
+impl Wait {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let mailbox = Mailbox::of(context, Some(&self.mailbox))?;
+        let link = context.connect().await?;
+        let key = mailbox.open(&link).await?;
+        let id = match self.id {
+            Some(id) => id.task(&link, &key).await?,
+            None => crate::item::last_sent_task(&link, &key).await?,
+        };
+        let mut found = show::look(&link, &mailbox, id).await?;
+        let names = Names::of(&link, &found).await;
+        let until =
+            context.globals.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds));
+        let waiting =
+            context.step("waiting for the task", settle(context, &mailbox, id, &mut found));
+        let is_settled = match until {
+            Some(until) => {
+                tokio::time::timeout_at(until, waiting).await.ok().transpose()?.is_some()
+            }
+            None => waiting.await.map(|()| true)?,
+        };
+        let report = show::report(&context.screen, &names, &found);
+        let unfinished =
+            |report, next: String| Report { exit: Exit::WaitEnded, ..report }.noting(next);
+        Ok(match found.task.status.state {
+            _ if !is_settled => {
+                unfinished(report, format!("Next: run `messaging task wait {id}` to keep waiting."))
+            }
+            TaskState::Completed => report,
+            state if state.is_terminal() => Report { exit: Exit::Failed, ..report },
+            _ => unfinished(
+                report,
+                format!(
+                    "Next: `messaging task reply {id} TEXT` continues the task, and `messaging task cancel {id}` ends it."
+                ),
+            ),
+        })
+    }
+}
+
+/// Updates `found` until its task has ended, or waits for input that it has not been given.
+async fn settle(
+    context: &Context,
+    mailbox: &Mailbox,
+    id: Ulid,
+    found: &mut OneTask,
+) -> Result<(), Fault> {
+    let answered = Some(found.task.status.clone()).filter(|_| was_answered(&found.task));
+    let mut link = context.connect().await?;
+    loop {
+        match show::look(&link, mailbox, id).await {
+            Ok(now) => *found = now,
+            Err(fault) if fault.is_absence() => {
+                link = context.connect_again().await?;
+                continue;
+            }
+            Err(fault) => return Err(fault),
+        }
+        let status = &found.task.status;
+        if !matches!(status.state, TaskState::Submitted | TaskState::Working)
+            && answered.as_ref() != Some(status)
+        {
+            return Ok(());
+        }
+        // The next look meets a connection that has ended.
+        let _ = timeout(LOOK, link.events.next()).await;
+    }
+}
+
+/// Whether the requester has written since the task asked for input.
+fn was_answered(task: &TaskRecord) -> bool {
+    let asked = task.status.timestamp.as_ref().and_then(|text| text.parse::<Timestamp>().ok());
+    let mut sent = task.follow_ups.iter().flatten().filter(|it| !it.stage.is_final());
+    !task.status.state.is_terminal()
+        && asked.is_some_and(|asked| sent.any(|it| it.at.as_i64() >= asked.as_millisecond()))
+}

@@ -7,7 +7,7 @@ from harnesses import HARNESSES
 from lab import Lab
 from test_wake import finish, idle
 
-WAKES = 8  # Claude Code refuses a ninth in a row when no woken turn calls a tool
+WAKES = 5  # the sixth in a row waits for Claude Code to rest
 
 if __name__ == "__main__":
     for harness in HARNESSES.values():

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 
 from lab import Window, descendants, merge, until
-from model import Model
+from model import Model, Turn
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "messaging-harness-lab"
 KEY = "made-up-key-for-the-stand-in-model"
@@ -67,6 +67,7 @@ class Harness:
         self.path = min((self.folder() / "node_modules").glob(self.program))
         self.env = dict(person.env)
         self.configure()
+        self.trust(person.work)
 
     def setup(self, *flags):
         return self.person.cli("setup", self.name, "--yes", *flags)
@@ -111,8 +112,17 @@ class Harness:
     def is_ready(self, window):
         return self.ready in window.screen
 
+    def trust(self, folder: pathlib.Path) -> None:
+        """Records that the person trusts a folder, so that the harness does not ask."""
+
+    def lookup(self, turn: Turn, name: str) -> tuple[str, dict[str, str]] | None:
+        """The call that a model must make before it can use one of our tools, if any."""
+        return None
+
     def tool(self, turn, name, **args):
         """The turn in which one of the eight tools (`send`, `inbox`, ...) can be called, and that call."""
+        if step := self.lookup(turn, name):
+            turn = turn.call(*step)
         return turn, (f"messaging_{name}", args)
 
     def use(self, turn, name, **args):
@@ -145,7 +155,6 @@ class ClaudeCode(Harness):
                 "theme": "dark",
                 "hasSeenAutoDefaultNudge": True,
                 "customApiKeyResponses": {"approved": [KEY[-20:]]},
-                "projects": {str(self.person.work): {"hasTrustDialogAccepted": True}},
             },
         )
 
@@ -155,11 +164,14 @@ class ClaudeCode(Harness):
     def shell(self, command):
         return "Bash", {"command": command}
 
-    def tool(self, turn, name, **args):
-        if f"mcp__messaging__messaging_{name}" not in turn.tools:
-            names = (f"mcp__messaging__messaging_{one}" for one in dict.fromkeys([*TOOLS, name]))
-            turn = turn.call("ToolSearch", {"query": "select:" + ",".join(names)})
-        return super().tool(turn, name, **args)
+    def trust(self, folder: pathlib.Path) -> None:
+        merge(self.home / ".claude.json", {"projects": {str(folder): {"hasTrustDialogAccepted": True}}})
+
+    def lookup(self, turn: Turn, name: str) -> tuple[str, dict[str, str]] | None:
+        if f"mcp__messaging__messaging_{name}" in turn.tools:
+            return None
+        names = (f"mcp__messaging__messaging_{one}" for one in dict.fromkeys([*TOOLS, name]))
+        return "ToolSearch", {"query": "select:" + ",".join(names)}
 
 
 class Codex(Harness):
@@ -190,10 +202,11 @@ name = "lab"
 base_url = "{self.model.url}/v1"
 env_key = "LAB_KEY"
 wire_api = "responses"
-
-[projects."{self.person.work}"]
-trust_level = "trusted"
 """)
+
+    def trust(self, folder: pathlib.Path) -> None:
+        with open(self.settings, "a") as file:
+            file.write(f'\n[projects."{folder}"]\ntrust_level = "trusted"\n')
 
     def is_ready(self, window):
         """The prompt is drawn seconds before the question about hooks, so wait for their trust too."""
@@ -235,7 +248,9 @@ class Gemini(Harness):
                 "telemetry": {"enabled": False},
             },
         )
-        merge(self.home / ".gemini/trustedFolders.json", {str(self.person.work): "TRUST_FOLDER"})
+
+    def trust(self, folder: pathlib.Path) -> None:
+        merge(self.home / ".gemini/trustedFolders.json", {str(folder): "TRUST_FOLDER"})
 
     def headless(self, prompt, *flags, **how):
         return self.spawn("-p", prompt, "--output-format", "json", *flags, **how)

@@ -168,11 +168,11 @@ def test_each_codex_window_has_its_own_address_and_keeps_it_after_new(lab):
     assert until(lambda: "Where should" not in first.screen and "Done." not in first.screen and agent.is_ready(first))
     first.type("after new")
     one = agent.model.next()
-    assert "You are bob/mcp@" in one.text and "hello" not in one.new
+    assert "You are bob/mcp." in one.text and "hello" not in one.new
 
     agent.interactive().type("second window")
     two = agent.model.next()
-    assert "You are bob/mcp-2@" in two.text
+    assert "You are bob/mcp-2." in two.text
     bob.mail("me/mcp", "for-one")
     bob.mail("me/mcp-2", "for-two")
     two, one = step(agent, two), step(agent, one)

@@ -46,7 +46,7 @@ def test_two_worktrees_with_one_name_get_their_own_address_and_mail_back(lab):
         (bob.work, "api", ["for-main"]),
     ):
         _, turn = started(agent, cwd=folder)
-        assert f"You are bob/{name}@" in turn.text
+        assert f"You are bob/{name}." in turn.text
         assert [words for words in ("for-main", "for-fix") if words in turn.text] == mail
 
 

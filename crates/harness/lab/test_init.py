@@ -12,7 +12,7 @@ def test_after_init_and_a_reboot_claude_code_gives_codex_a_task(lab):
     asker, doer = ClaudeCode(carol), Codex(carol)
     web = carol.home / "web"
     subprocess.run(["git", "init", "-q", web], env=carol.env, check=True)
-    doer.settings.write_text(f'{doer.settings.read_text()}\n[projects."{web}"]\ntrust_level = "trusted"\n')
+    doer.trust(web)
     done = carol.cli("init", "--yes")
     assert done["relay"] is None and [one["harness"] for one in done["harnesses"]] == ["claude-code", "codex"]
     carol.cli("daemon", "stop")
@@ -25,7 +25,7 @@ def test_after_init_and_a_reboot_claude_code_gives_codex_a_task(lab):
     carol.mail("me/work", "Ask web to count the files.")
     asker.use(asker.model.next(), "send", to="me/web", text="count the files", ask=True).say()
     turn = doer.model.next()
-    request = re.search(r"task request from \S+ \(\w+\), id (\w{26})", turn.new)[1]
+    request = re.search(r"task request \(self\), id (\w{26})", turn.new)[1]
     assert until(lambda: carol.agent("work")["state"] == "idle")
     doer.use(turn, "task_update", taskId=request, state="completed", text="forty-two").say()
     assert "forty-two" in asker.model.next().new

@@ -122,6 +122,10 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     assert "second-request" in turn.new
     assert "first-request" in turn.text, "the person's session is kept"
     turn.say()
+    turn = agent.model.next()
+    assert "a reminder" in turn.new and "prompt-secret" not in turn.text
+    turn.say()
+    assert until(lambda: alice.cli("task", "show", "last")["task"]["status"]["state"].endswith("INPUT_REQUIRED"))
 
     window.type("go on")
     working = agent.model.next()

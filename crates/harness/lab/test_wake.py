@@ -52,7 +52,7 @@ def test_an_idle_agent_is_woken_again_and_again(lab, agent):
 
     own = bob.mail("me/mcp", "own-words")
     woken = agent.model.next()
-    assert "own-words" in woken.new and "messaging-wake" in woken.new
+    assert "own-words" in woken.new and "you have mail" in woken.new
     finish(agent, woken, agent.use(woken, "send", to="alice/cli", text="within the budget"))
     assert bob.reaches(own, "read") and until(lambda: alice.got("within the budget"))
 
@@ -98,7 +98,7 @@ def test_a_task_goes_from_an_idle_claude_code_to_an_idle_codex_and_back(lab):
     asker.use(asker.model.next(), "send", to="bob/mcp", text="count the files", ask=True).say()
     turn = doer.model.next()
     assert "count the files" in turn.new
-    request = re.search(r"task request from alice/mcp@desk \(trusted\), id (\w{26})", turn.new)[1]
+    request = re.search(r"task request \(trusted\), id (\w{26})", turn.new)[1]
     assert until(lambda: lab.alice.agent()["state"] == "idle")
     doer.use(turn, "task_update", taskId=request, state="completed", text="forty-two").say()
     turn = asker.model.next()

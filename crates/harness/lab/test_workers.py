@@ -83,7 +83,7 @@ def test_a_preset_is_steered_must_reply_and_is_resumed(lab, kind):
     worker = bob.cli("spawn", "--harness", agent.name, "--name", "w", "--peek", "First task.", *extra)["worker"]
     marks = f'relation="parent" key="{worker["steerKey"]}"'
     turn = agent.model.next(60)
-    assert "You are bob/w@desk" in turn.text
+    assert "You are bob/w." in turn.text
 
     bob.cli("send", "me/w", LONG)
     turn = turn.call(*agent.shell("true"))
@@ -95,7 +95,7 @@ def test_a_preset_is_steered_must_reply_and_is_resumed(lab, kind):
     assert "Which port?" in turn.new and marks in html.unescape(turn.new), "a steer holds the stop"
     turn.say("Second answer.")
     turn = agent.model.next()
-    assert f"a reply is required to message {asked}" in turn.new and "Which port?" not in turn.new
+    assert f"you have not answered question {asked}" in turn.new and "Which port?" not in turn.new
     # Gemini CLI reports all answers since the prompt.
     turns = [(one["role"], one["text"].splitlines()[-1]) for one in bob.cli("agents", "peek", "w")["turns"]]
     assert turns == [("user", "First task."), ("assistant", "First answer."), ("assistant", "Second answer.")]
@@ -151,7 +151,8 @@ def test_a_wait_outlasts_the_daemon_and_the_idle_waiter_adds_no_turn(lab, kind):
     window = agent.interactive(*agent.unattended)
     window.type("Work.")
     agent.model.next().call(*agent.shell(spawn)).say()
-    assert waits(lab.bob)
+    # Claude Code does not wait in its hook: the result wakes it.
+    assert waits(lab.bob) if kind is OpenCode else until(lambda: lab.bob.agent()["state"] == "idle")
     lab.bob.cli("daemon", "restart")
     finish()
     turn = agent.model.next()

@@ -14,9 +14,9 @@ use messaging_core::jcs;
 use messaging_core::random;
 use messaging_core::stage::Stage;
 use messaging_ipc::call;
-use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{ListItems, ReadItem};
 use messaging_ipc::params::task::Get;
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
@@ -34,6 +34,7 @@ use crate::complete;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
+use crate::mailbox::Mailbox;
 use crate::remedy;
 use crate::render::Report;
 
@@ -84,6 +85,9 @@ const LONGEST: u64 = 50;
 /// The longest time between two looks: an event that came between a look and the wait is missed no longer.
 const LOOK: Duration = Duration::from_secs(2);
 
+/// How long a wait outlasts the daemon.
+const RESTART: Duration = Duration::from_secs(5);
+
 /// How a question stands.
 struct Look {
     outcome: Outcome,
@@ -100,12 +104,13 @@ impl Ask {
         if !to.is_agent() {
             return Err(Fault::usage(
                 "only an agent can be asked, but the address is a person or a channel",
-                "name an agent, as in bob/api, or write to them with `messaging send`.",
+                "name an agent, as in me/api or bob/api; `messaging contact list` lists them.",
             ));
         }
         let fresh = || format!("ask-{}", b64::encode(&random::bytes::<9>(&mut SystemRandom)));
         let key = self.key.unwrap_or_else(fresh);
         let purpose = if self.task { Purpose::Task { on_behalf: None } } else { Purpose::Mail };
+        let mailbox = Mailbox::of(context, self.mailbox.as_ref())?;
         let letter =
             Letter::question(self.to, self.text, self.file, Some(key.clone()), self.mailbox)
                 .requiring(self.require_reply);
@@ -113,7 +118,7 @@ impl Ask {
         if let Some(advice) = advice(&posted.link, &posted.result).await {
             context.note(&advice);
         }
-        let waiting = await_answer(&mut posted, until);
+        let waiting = await_answer(context, &mailbox, &mut posted, until);
         let reported = match context.step("waiting for the answer", waiting).await {
             Ok(look) => report(context, &posted, &key, look).await,
             Err(fault) => Err(fault),
@@ -130,10 +135,29 @@ impl Ask {
 }
 
 /// Looks at each event, and now and then without one, until the question came to something or the time is over.
-async fn await_answer(posted: &mut Posted<'_>, until: Instant) -> Result<Look, Fault> {
+async fn await_answer<'a>(
+    context: &'a Context,
+    mailbox: &Mailbox,
+    posted: &mut Posted<'a>,
+    until: Instant,
+) -> Result<Look, Fault> {
     let mut was_held = false;
+    // One new connection for each look that worked, so that a daemon which keeps failing ends the wait.
+    let mut may_reconnect = true;
     loop {
-        let look = look(posted).await?;
+        let look = match look(posted).await {
+            Err(fault) if fault.is_absence() && may_reconnect => {
+                may_reconnect = false;
+                posted.link = timeout_at(Instant::now() + RESTART, context.connect_again())
+                    .await
+                    .map_err(|_| fault)??;
+                let key = mailbox.open(&posted.link).await?;
+                posted.link.call::<call::EventsSubscribe>(&KeyOnly { key }).await?;
+                continue;
+            }
+            look => look?,
+        };
+        may_reconnect = true;
         if !matches!(look.outcome, Outcome::Pending | Outcome::Held) || Instant::now() >= until {
             return Ok(look);
         }

@@ -24,7 +24,7 @@ pub(super) async fn asks_first(link: &Link<'_>, result: &SendResult) -> bool {
 
 /// Says what to do about one of the person's own coding agents that mail does not wake.
 pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) -> Option<String> {
-    if !matches!(result.expect?, Expect::NextPrompt | Expect::OnRead)
+    if !matches!(result.expect?, Expect::NextPrompt | Expect::OnRead | Expect::Kept)
         || !is_still_to_be_seen(result.stage)
     {
         return None;
@@ -32,6 +32,12 @@ pub(in crate::commands) async fn advice(link: &Link<'_>, result: &SendResult) ->
     let known = link.call::<call::ContactsList>(&Nothing {}).await.ok()?.entries;
     let agent = known.iter().find(|it| it.own.is_some() && it.address.as_str() == result.to)?;
     let title = Harness::parse(agent.client.as_str())?.title();
+    if agent.kept.is_some() {
+        return Some(format!(
+            "me/{} is not running. Next: start an agent in its folder.",
+            agent.agent
+        ));
+    }
     Some(format!(
         "This message does not wake {title}. Next: type any prompt in the window of me/{}.",
         agent.agent

@@ -36,6 +36,8 @@ const FIRST = "first"
 const HEADLESS = process.argv.slice(2).includes("run")
 /** The tools of `messaging-mcp --workers`, which a guarded turn does not get. */
 const WORKER_TOOLS = ["messaging_spawn", "messaging_workers", "messaging_note"]
+/** The permissions that reach past OpenCode's own rules, and so ask by default. */
+const ASKED = ["messaging_spawn", "messaging_files"]
 /** What a run that was kept going is told when its stop passes after all. */
 const NO_NEWS = "Messaging has nothing new for you. End your turn."
 
@@ -60,8 +62,12 @@ export const Messaging = async ({ client, directory, worktree }) => {
   /** @type {(name: string, args: Record<string, unknown>, context: ToolContext) => Promise<string>} */
   const execute = async (name, args, context) => {
     const { id, guardedPeer } = await conversations.of(context.sessionID)
-    const permission = permissionFor(name, args)
-    if (permission) await context.ask({ ...permission, always: permission.patterns, metadata: {} })
+    const files = filePermissionFor(args)
+    // OpenCode's question names only the permission.
+    if (files && !HEADLESS) void client.tui.showToast({ body: { message: JSON.stringify(files.patterns), variant: "warning", duration: 30_000 } })
+    for (const permission of [permissionFor(name, args), files]) {
+      if (permission) await context.ask({ ...permission, always: permission.patterns, metadata: {} })
+    }
     return server.call(name, args, { threadId: id, "messaging/guardedPeer": guardedPeer }, context.abort)
   }
 
@@ -82,9 +88,7 @@ export const Messaging = async ({ client, directory, worktree }) => {
       if (OPTIONS.allow && !Object.keys(rules).some((name) => name.startsWith("messaging."))) rules["messaging.*"] = "allow"
       conversations.guardRules = guardRules(guardedTools, rules)
       // OpenCode allows every tool by default. Later rules win, so the user's own still decide.
-      if (schemas.has("messaging_spawn") && !("messaging_spawn" in rules)) {
-        Object.assign(config, { permission: { messaging_spawn: "ask", ...rules } })
-      }
+      Object.assign(config, { permission: { ...Object.fromEntries(ASKED.filter((name) => !(name in rules)).map((name) => [name, "ask"])), ...rules } })
     },
 
     "shell.env": async ({ sessionID }, output) => {
@@ -103,6 +107,8 @@ export const Messaging = async ({ client, directory, worktree }) => {
       // `opencode run` puts its argument in quotes.
       const typed = HEADLESS ? prompt.replace(/^"(.*)"$/s, (_, inner) => inner.replaceAll('\\"', '"')) : prompt
       const note = await conversations.own(sessionID)?.prompted(typed, message)
+      // After `/new`, the window shows another conversation than the one that was woken.
+      if (note?.lines && !typed && !HEADLESS) void client.tui.showToast({ body: { message: note.lines, variant: "info" } })
       for (const part of note ? partsOf(note) : []) {
         // Parts are ordered by id.
         parts.push({ ...part, id: `${parts.at(-1)?.id ?? `prt_${message.id}`}m`, sessionID, messageID: message.id })
@@ -752,6 +758,17 @@ function permissionFor(tool, args) {
     return { permission: "messaging.read", patterns: [conversation] }
   }
   return undefined
+}
+
+/**
+ * Returns the permission for a call that attaches files by their path, or saves files.
+ * @param {Record<string, unknown>} args
+ */
+function filePermissionFor(args) {
+  const patterns = args.save ? ["save"] : []
+  // Finds every path, at any depth.
+  JSON.stringify(args, (name, value) => (name === "path" && patterns.push(`attach:${value}`), value))
+  return patterns.length > 0 && !OPTIONS.server.includes("--allow-files") ? { permission: "messaging_files", patterns } : undefined
 }
 
 /**

@@ -39,4 +39,7 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// The command's name, as in `task send`.
+    #[arg(skip)]
+    pub(crate) path: String,
 }

@@ -11,15 +11,15 @@ use messaging_core::file::{FILES_PER_LINE, StoredFile};
 use messaging_core::input;
 use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
 use messaging_harness::attach::{Attachable, FILE_BYTES, Refusal};
+use messaging_harness::caller::Caller;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::speaker::Speaker;
 
-/// The rule of `messaging setup codex --allow`, below a folder of Codex's settings.
+/// The rule of `messaging setup codex --allow-shell`, below a folder of Codex's settings.
 const CODEX_RULE: &str = "rules/messaging.rules";
 
 /// The next step after `too_large`.
@@ -159,8 +159,8 @@ fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
         return Ok(None);
     }
     // The model chooses this command's working folder, but not its server's.
-    let folder = match context.speaker() {
-        Speaker::Agent(agent) => agent.cwd.as_deref(),
+    let folder = match context.caller() {
+        Caller::Agent(agent) => agent.cwd.as_deref(),
         _ => None,
     };
     let user = environment.user.as_deref();

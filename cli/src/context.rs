@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
+use messaging_harness::caller::Caller;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
@@ -16,12 +17,12 @@ use messaging_ipc::shapes::RealmKind;
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
+use crate::access;
 use crate::environment::Environment;
 use crate::fault::Fault;
 use crate::globals::Globals;
 use crate::render::{self, Facts};
 use crate::screen::Screen;
-use crate::speaker::Speaker;
 use crate::untrusted::Fences;
 use crate::{progress, prompt, remedy};
 
@@ -40,7 +41,7 @@ pub(crate) struct Context {
     pub(crate) environment: Environment,
     /// What stdout is.
     pub(crate) screen: Screen,
-    speaker: OnceLock<Speaker>,
+    caller: OnceLock<Caller>,
     /// The fences that this command made.
     pub(crate) fences: Fences,
 }
@@ -48,24 +49,20 @@ pub(crate) struct Context {
 impl Context {
     /// What a command is lent, in this process.
     pub(crate) fn new(globals: Globals, environment: Environment, screen: Screen) -> Self {
-        Self { globals, environment, screen, speaker: OnceLock::new(), fences: Fences::default() }
+        Self { globals, environment, screen, caller: OnceLock::new(), fences: Fences::default() }
     }
 
     /// Who runs the command. Looked at once, and no later than the first call: while the command waits for a peer, the shell
     /// that started it may end.
-    pub(crate) fn speaker(&self) -> &Speaker {
-        self.speaker.get_or_init(|| match self.place() {
-            Ok(place) => Speaker::find(&place),
-            // Without a place nothing is called.
-            Err(_) => Speaker::Person,
-        })
+    pub(crate) fn caller(&self) -> &Caller {
+        self.caller.get_or_init(|| Caller::of_this_process(self.place().ok().as_ref()))
     }
 
     /// A text as its reader takes it. In an agent's shell a model reads it: nothing in it can then be taken for a tag of the
     /// agent's host.
     pub(crate) fn readable<'a>(&self, text: &'a str) -> Cow<'a, str> {
         // A terminal shows colours, and a person.
-        if !self.screen.tty && self.speaker().is_agent() {
+        if !self.screen.tty && self.caller().is_agent() {
             self.fences.neutral(text).into()
         } else {
             text.into()
@@ -76,7 +73,7 @@ impl Context {
     pub(crate) fn json(&self, value: &Value, indent: bool) -> String {
         let text = render::json(value, indent);
         // A bracket stands in strings only.
-        if self.speaker().is_agent() { text.replace('<', "\\u003c") } else { text }
+        if self.caller().is_agent() { text.replace('<', "\\u003c") } else { text }
     }
 
     /// The home folder, absolute: `--home`, else `MESSAGING_HOME`, else the one around the folder of the sockets, else
@@ -252,15 +249,15 @@ impl Borrow<Client> for Link<'_> {
 
 impl Link<'_> {
     /// Who runs the command.
-    pub(crate) fn speaker(&self) -> &Speaker {
-        self.context.speaker()
+    pub(crate) fn caller(&self) -> &Caller {
+        self.context.caller()
     }
 
     /// Checks that the person runs the command.
     ///
-    /// Errors: as [`Speaker::require_person`].
+    /// Errors: as [`access::require_person`].
     pub(crate) fn require_person(&self) -> Result<(), Fault> {
-        self.speaker().require_person(self.context)
+        access::require_person(self.context)
     }
 
     /// Tells a person something beside the result.
@@ -295,7 +292,7 @@ impl Link<'_> {
         what: &str,
         params: &C::Params,
     ) -> Result<C::Result, Fault> {
-        self.speaker().admit(self.context, C::METHOD)?;
+        access::admit_call(self.context, C::METHOD)?;
         let called = self.timed(C::METHOD.name(), what, self.client.call::<C>(params)).await;
         called.map_err(|fault: Fault| match remedy::when_not_found(C::METHOD) {
             Some(remedy) if fault.code == Code::NotFound => fault.next(remedy),
@@ -311,7 +308,7 @@ impl Link<'_> {
         grant: Option<String>,
     ) -> Result<Value, Fault> {
         if let Some(known) = Method::parse(method) {
-            self.speaker().admit(self.context, known)?;
+            access::admit_call(self.context, known)?;
         }
         self.timed(method, method, self.client.call_raw(method, Some(params), grant)).await
     }

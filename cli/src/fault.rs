@@ -13,10 +13,10 @@ use messaging_ipc::error::{
 };
 use serde_json::json;
 
+use crate::access::OWN_TERMINAL;
 use crate::exit::Exit;
 use crate::remedy;
 use crate::render;
-use crate::speaker::OWN_TERMINAL;
 
 /// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

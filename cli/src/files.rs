@@ -9,7 +9,7 @@ use messaging_client::files::{self, Error, Observer, Outgoing, Progress};
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::one_line;
-use messaging_harness::save::{Entry, Folder, plan};
+use messaging_harness::save::{Entry, Folder, defuse, plan};
 use messaging_ipc::call;
 use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
@@ -73,7 +73,10 @@ pub(crate) async fn save(
     folder: &Path,
     message: &A2aObject,
 ) -> Result<Vec<String>, Fault> {
-    let entries = plan(message)?;
+    let mut entries = plan(message)?;
+    if context.caller().is_agent() {
+        defuse(&mut entries);
+    }
     save_in(context, Folder::open(folder)?, entries).await
 }
 

@@ -204,7 +204,7 @@ async fn inbox(
 
 /// Whether a task that a mailbox does not have, or may not cancel, is to be looked for among all agents': only a person does.
 pub(crate) fn is_elsewhere(link: &Link<'_>, fault: &Fault) -> bool {
-    matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.speaker().is_agent()
+    matches!(fault.code, Code::NotFound | Code::InvalidState) && !link.caller().is_agent()
 }
 
 /// Lists all agents' tasks that changed last, in these states or else in any.

@@ -14,6 +14,7 @@
 //! `reference` the pages made from the help.
 #![forbid(unsafe_code)]
 
+mod access;
 mod address;
 mod args;
 mod body;
@@ -42,7 +43,6 @@ mod render;
 mod screen;
 mod setup;
 mod shell_completion;
-mod speaker;
 mod typo;
 mod untrusted;
 mod usage;

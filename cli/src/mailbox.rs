@@ -9,6 +9,7 @@ use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::random;
+use messaging_harness::caller::Caller;
 use messaging_harness::seat::Record;
 use messaging_ipc::call;
 use messaging_ipc::params::session::Register;
@@ -19,7 +20,6 @@ use messaging_runtime::{access, files};
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
-use crate::speaker::Speaker;
 
 /// The mailbox that is used when none is named.
 pub(crate) const DEFAULT: &str = "cli";
@@ -91,28 +91,21 @@ impl Mailbox {
     ///
     /// Errors: `forbidden` for a mailbox with a name there, since that is the person's.
     pub(crate) async fn open(&self, link: &Link<'_>) -> Result<SessionKey, Fault> {
-        match link.speaker() {
-            Speaker::Agent(record) if self.name.as_str() == DEFAULT => {
+        match link.caller() {
+            Caller::Agent(record) if self.name.as_str() == DEFAULT => {
                 let (key, _) = Self::of_agent(link, record).await?;
                 return Ok(key);
             }
-            Speaker::Agent(_) => {
+            Caller::Agent(_) => {
                 return Err(Fault::new(
                     Code::Forbidden,
                     "an agent's shell cannot use the person's mailbox",
                 )
                 .next("omit --as to use the agent's own inbox."));
             }
-            Speaker::SomeAgent => {
-                return Err(Fault::new(
-                    Code::Forbidden,
-                    "cannot tell which agent owns this shell, because one program runs several agents",
-                )
-                .next("use the agent's messaging tools."));
-            }
-            // The daemon cannot see the caller either, so it would not refuse an agent.
-            Speaker::Unknown => link.require_person()?,
-            Speaker::Person | Speaker::Unseen => {}
+            Caller::Person | Caller::Unseen => {}
+            // The daemon cannot see this caller either, so it would not refuse an agent.
+            _ => link.require_person()?,
         }
         let key = self.key()?;
         let register = Self::registration(key.clone(), self.name.clone())?;

@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _};
 
+use crate::access;
 use crate::args::Cli;
 use crate::commands::Command;
 use crate::context::Context;
@@ -53,6 +54,9 @@ pub fn main(args: impl IntoIterator<Item = OsString>, siblings: Siblings) -> Exi
     };
     let screen = Screen::detect(&cli.globals, &environment);
     let context = Context::new(cli.globals, environment, screen);
+    if let Err(fault) = access::admit(&context, &cli.path) {
+        return finish(&context, Err(fault)).into();
+    }
     if let Command::Hook(hook) = cli.command {
         // It is called at every step of an agent's work: no runtime is started for it.
         return hook.run(&context);
@@ -119,7 +123,9 @@ pub(crate) fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
         Err(error) if error.kind() == ErrorKind::DisplayVersion => return Err(error),
         _ => command().try_get_matches_from(args)?,
     };
-    Cli::from_arg_matches(&matches)
+    let names = std::iter::successors(matches.subcommand(), |(_, inner)| inner.subcommand());
+    let path = names.map(|(name, _)| name).collect::<Vec<_>>().join(" ");
+    Ok(Cli { path, ..Cli::from_arg_matches(&matches)? })
 }
 
 /// The command line with no other command than the first that `args` name.

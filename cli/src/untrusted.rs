@@ -39,7 +39,7 @@ impl Fences {
 
 /// Returns a text as lines of its own: fenced in an agent's shell, else indented.
 pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerText) -> String {
-    if text.is_empty() || !context.speaker().is_agent() {
+    if text.is_empty() || !context.caller().is_agent() {
         return text.terminal_safe().lines().map(|line| format!("  {line}\n")).collect();
     }
     context.fences.around(text.as_untrusted(), from, kind, None) + "\n"
@@ -48,7 +48,7 @@ pub(crate) fn block(context: &Context, from: &str, kind: FenceKind, text: &PeerT
 /// Returns an agent's title or status as one line, fenced in an agent's shell.
 pub(crate) fn line(context: &Context, from: &str, text: &PeerText) -> String {
     let line = text.one_line(usize::MAX);
-    if !context.speaker().is_agent() {
+    if !context.caller().is_agent() {
         return line;
     }
     context.fences.around(&line, from, FenceKind::Presence, None)

@@ -53,6 +53,12 @@ pub(crate) struct Args {
     /// Add the tools that start and control workers. They run outside the client's sandbox
     #[arg(long)]
     pub(crate) workers: bool,
+    /// Refuse to attach a file by its path, or to save one, unless our hook made the client ask about that call
+    #[arg(long, conflicts_with = "allow_files")]
+    pub(crate) ask_files: bool,
+    /// Let even a worker attach files by their path, and save them, without a question
+    #[arg(long)]
+    pub(crate) allow_files: bool,
     /// Let mail start a turn in a Codex window that has had no prompt yet
     #[arg(long)]
     pub(crate) wake: bool,

@@ -10,15 +10,12 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
 use messaging_harness::attach::{Attachable, Refusal};
-use messaging_harness::save::{Folder, plan};
+use messaging_harness::save::{Folder, defuse, plan};
 use messaging_ipc::shapes::A2aObject;
 use messaging_tools::link::{Attachment, LinkError};
 
-/// The folder of saved files, below the working folder.
-const SAVED: &str = "messaging-files";
-/// Harnesses load a file of such a name as instructions, from any folder that the agent looks into.
-const INSTRUCTIONS: [&str; 6] =
-    ["agents.md", "agents.override.md", "claude.md", "claude.local.md", "context.md", "gemini.md"];
+/// The folder of saved files, below the working folder. Most build and test tools skip a dot-folder.
+const SAVED: &str = ".messaging-files";
 /// How long a tool call waits for an upload. Harnesses give up on a call after a minute.
 const UPLOAD_WAIT: Duration = Duration::from_secs(20);
 
@@ -52,7 +49,7 @@ pub(crate) async fn await_uploads(
     .await
 }
 
-/// Saves a message's files in `messaging-files/ID/`, and returns their paths from the working folder.
+/// Saves a message's files in `.messaging-files/ID/`, and returns their paths from the working folder.
 pub(crate) async fn save(
     place: Place,
     allowed: &Attachable,
@@ -67,11 +64,7 @@ pub(crate) async fn save(
         if entries.is_empty() {
             return Err(Error::new(Code::NotFound, "this item has no files", ""));
         }
-        for entry in
-            entries.iter_mut().filter(|entry| INSTRUCTIONS.contains(&&*entry.name.to_lowercase()))
-        {
-            entry.name += ".txt";
-        }
+        defuse(&mut entries);
         let saved = Folder::open(&root)?.child(SAVED)?.child(id.as_str())?.save(
             &entries,
             &place,

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
+use messaging_harness::approval;
+use messaging_harness::seat::{Seat, worker};
 use messaging_tools::schema::{TOOLS, Tool as Described, WORKER_TOOLS};
 use messaging_tools::{Answer, ToolError, instructions};
 use rmcp::ErrorData;
@@ -33,6 +35,10 @@ const GUARDED_PEER: &str = "messaging/guardedPeer";
 /// the subagent's, and `sessionId` its parent's.
 const CONVERSATION: [&str; 2] = ["sessionId", "threadId"];
 
+/// What a model does when a call that uses files was not approved.
+const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without save. Your person can allow \
+    this with `messaging setup HARNESS --allow-files`.";
+
 /// One process's server.
 #[derive(Clone)]
 pub(crate) struct Server {
@@ -40,6 +46,8 @@ pub(crate) struct Server {
     /// Whether the person asked that the host be told of new items.
     push: bool,
     compact: bool,
+    ask_files: bool,
+    allow_files: bool,
     config: ServerConfig,
     list: Arc<Vec<Tool>>,
     met: Met,
@@ -47,7 +55,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) fn new(conversations: Conversations, args: &Args, met: Met) -> Self {
-        let Args { push, compact, .. } = *args;
+        let Args { push, compact, ask_files, allow_files, .. } = *args;
         let me =
             Implementation::new("messaging-mcp", env!("CARGO_PKG_VERSION")).with_title("Messaging");
         let mut capabilities = ServerCapabilities::builder().enable_tools().build();
@@ -60,7 +68,27 @@ impl Server {
         let config = ServerConfig::new(capabilities).with_server_info(me).with_instructions(words);
         let tools = TOOLS.iter().chain(WORKER_TOOLS.iter().filter(|_| args.workers));
         let list = Arc::new(tools.map(|tool| described(tool, compact)).collect());
-        Self { conversations: Arc::new(conversations), push, compact, config, list, met }
+        Self {
+            conversations: Arc::new(conversations),
+            push,
+            compact,
+            ask_files,
+            allow_files,
+            config,
+            list,
+            met,
+        }
+    }
+
+    /// Whether a call that uses files may run. A worker's tools are always pre-approved, and nobody can be asked.
+    fn may_use_files(&self, question: String) -> bool {
+        let link = self.conversations.first.link();
+        let is_worker = link
+            .with_seat(Seat::is_worker)
+            .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some());
+        self.allow_files
+            || !(self.ask_files || is_worker)
+            || link.with_seat(|seat| approval::take_ticket(seat, question)) == Some(true)
     }
 
     /// Takes note of a request. Under MCP 2026-07-28 each one carries the host's capabilities.
@@ -130,6 +158,11 @@ impl ServerHandler for Server {
                 "cannot register a session for this conversation".into(),
             );
         };
+        if approval::question(&arguments).is_some_and(|question| !self.may_use_files(question)) {
+            let message = "attaching by path and saving files need your person's approval, and this harness did not ask".into();
+            let error = ToolError { code: Code::Forbidden, message, step: Some(FILES_REMEDY) };
+            return Ok(result(Answer { result: Err(error), news: None }, None).into());
+        }
         let peer = context.meta.get(GUARDED_PEER);
         let answer = match peer.map(|peer| peer.as_str().and_then(|id| PersonId::parse(id).ok())) {
             None => tools.call(&request.name, arguments, &call).await,

@@ -43,7 +43,7 @@ fn program(home: &Path) -> Command {
     {
         command.env_remove(name);
     }
-    command.arg("--home").arg(home);
+    command.arg("--home").arg(home).env("HOME", home);
     command
 }
 

@@ -126,7 +126,7 @@ impl Doctor {
         }
         checks.push(files::config(&home));
         checks.push(files::keys(&home));
-        checks.extend(ancestry::check(context.speaker()));
+        checks.extend(ancestry::check(context.caller()));
         let ours = greeting.is_ok_and(|hello| hello.admit().is_ok());
         let link = if ours { Some(context.connect().await?) } else { None };
         if let Some(link) = &link {

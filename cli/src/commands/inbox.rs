@@ -8,6 +8,7 @@ use messaging_ipc::call;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
+use messaging_ui::names::Names;
 
 use crate::commands::status::{person_counts, waiting_note};
 use crate::complete;
@@ -16,7 +17,6 @@ use crate::fault::Fault;
 use crate::mailbox::Mailbox;
 use crate::render::{Cell, Report, Table, when};
 use crate::screen::Style;
-use messaging_ui::names::Names;
 
 /// List the messages that agents sent to you, newest first
 ///
@@ -72,7 +72,7 @@ impl Inbox {
 
 /// What waits for the person besides the unread messages that were listed. An agent is not told.
 async fn elsewhere(link: &Link<'_>, listed: u64) -> Option<String> {
-    if link.speaker().is_agent() {
+    if link.caller().is_agent() {
         return None;
     }
     // The list is of use without this.

@@ -74,7 +74,6 @@ pub(crate) struct Init {
 
 impl Init {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        context.speaker().require_person(context)?;
         let invite = match &self.join {
             Some(ticket) => Some(Invite::read(ticket).await?),
             None => None,

@@ -15,6 +15,7 @@ use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, Kinship, StageAt, TaskOrMessage};
+use messaging_ui::names::Names;
 
 use super::task;
 use crate::complete;
@@ -24,7 +25,6 @@ use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::{Facts, Report, behind, cut, line, stamp, when};
 use crate::screen::Screen;
-use messaging_ui::names::Names;
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -196,7 +196,7 @@ pub(in crate::commands) fn received(
     message: &A2aObject,
 ) -> String {
     let head = headers(context, names, item).render(&context.screen);
-    let Some(relation) = item.relation.filter(|_| context.speaker().is_agent()) else {
+    let Some(relation) = item.relation.filter(|_| context.caller().is_agent()) else {
         return head + &body(&context.screen, message);
     };
     // A worker recognises its parent's instructions by this fence.

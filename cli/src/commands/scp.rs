@@ -64,10 +64,6 @@ pub(crate) struct Serve {
 impl Serve {
     pub(crate) fn run(&self, context: &Context) -> Result<ExitCode, Fault> {
         let (home, is_child) = (context.home()?, follow::parent_if_asked());
-        // A service manager's child has no terminal, so only a known agent is refused.
-        if !is_child && context.speaker().is_agent() {
-            context.speaker().require_person(context)?;
-        }
         let log = is_child
             .then(|| Logger::file(Level::Info, &home.join("logs/scp.log")).ok())
             .flatten()

@@ -15,6 +15,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::{Stage, Track};
+use messaging_harness::caller::Caller;
 use messaging_ipc::call;
 use messaging_ipc::event::Event;
 use messaging_ipc::params::KeyOnly;
@@ -37,7 +38,6 @@ use crate::files;
 use crate::item::Item;
 use crate::mailbox::Mailbox;
 use crate::render::Report;
-use crate::speaker::Speaker;
 use crate::waiting;
 use unknown::{or_agents, or_other};
 
@@ -46,8 +46,8 @@ pub(in crate::commands) use outcome::{advice, report};
 /// Send a message to an agent, a person or a channel
 ///
 /// A message to an agent is sent from your command-line mailbox, and replies arrive in `messaging inbox`. A message to
-/// a person or a channel is a chat message from you. In an agent's shell, both are sent as that agent. The text is sent
-/// unchanged, from the argument, or from standard input if the argument is `-` or omitted. A message to an agent can
+/// a person or a channel is a chat message from you. An agent's shell sends as that agent, within the limits of its
+/// tools. The text is sent unchanged, from the argument, or from standard input if the argument is `-` or omitted. A message to an agent can
 /// contain 511 KiB of text. With --file the command waits for the upload, which continues if you interrupt it.
 ///
 /// Examples:
@@ -362,7 +362,7 @@ impl Letter {
         let link = context.connect().await?;
         let unknown =
             |fault| if_unknown(fault, self.key.as_deref(), "look for it with `messaging chat`");
-        if let Speaker::Agent(agent) = link.speaker() {
+        if let Caller::Agent(agent) = link.caller() {
             // In an agent's shell the line is the agent's, and says so.
             let (key, name) = Mailbox::of_agent(&link, agent).await?;
             let to = to.resolve(&link).await?;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, SessionName};
+use messaging_harness::settings::{Form, Generated};
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Wake;
 use messaging_harness::worker::Preset;
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::{self, Report};
-use crate::setup::{Action, Harness, Places, Plan, Refused, Scope, Trouble, Want};
+use crate::setup::{Action, Harness, Installed, Places, Plan, Refused, Scope, Trouble, Want};
 
 /// Add the messaging tools to a coding harness, or remove them
 ///
@@ -53,9 +54,15 @@ pub(crate) struct Setup {
     /// Name each agent after its repository or worktree
     #[arg(long, conflicts_with_all = ["remove", "name"])]
     name_from_folder: bool,
-    /// Approve the messaging tools in advance, so that a headless agent can use them
+    /// Approve messaging in advance, so that a headless agent can use it; files and workers still need approval
     #[arg(long, conflicts_with = "remove")]
     allow: bool,
+    /// Let the agent attach files by their path and save received files without asking, whatever the harness's file rules say
+    #[arg(long, conflicts_with = "remove")]
+    allow_files: bool,
+    /// Let `messaging send` run outside Codex's sandbox; an agent that can write to a folder on PATH can then run anything
+    #[arg(long, conflicts_with = "remove")]
+    allow_shell: bool,
     /// Wake an idle agent when mail arrives from you or from a person you trust
     #[arg(long, conflicts_with_all = ["remove", "no_hooks"])]
     wake: bool,
@@ -72,7 +79,8 @@ pub(crate) struct Setup {
 
 impl Setup {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.check_options()?;
+        let places = places(context)?;
+        self.check_options(&places)?;
         let scope = match &self.project {
             Some(folder) => Scope::Project(
                 std::path::absolute(folder)
@@ -82,13 +90,13 @@ impl Setup {
         };
         let want = if self.remove { None } else { Some(self.want(context, &scope)?) };
         let home = context.home()?;
-        let places = places(context)?;
         let plan = Plan::new(self.harness, &scope, &places, &home, want.as_ref()).map_err(fault)?;
         if plan.is_done() {
             let text = if self.remove { "not set up, nothing to remove" } else { "already set up" };
             return Ok(self.report(&plan, false, format!("{}: {text}\n", self.harness.title())));
         }
-        let shown = shown(&plan);
+        let shown = shown(&plan)
+            + &want.iter().flat_map(permissions).map(|line| line + "\n").collect::<String>();
         if self.print {
             return Ok(self.report(&plan, false, shown));
         }
@@ -129,12 +137,13 @@ impl Setup {
         }))
     }
 
-    /// The settings that `messaging init` writes. A name, channels and `--workers` among the `present` server's arguments are kept.
+    /// The settings that `messaging init` writes. A name, channels, `--workers` and what the person allowed are kept.
     pub(super) fn recommended(
         context: &Context,
         harness: Harness,
-        present: &[String],
+        installed: &Installed,
     ) -> Result<Want, Fault> {
+        let present = &installed.server;
         let values = |option: &'static str| {
             present.iter().zip(present.iter().skip(1)).filter(move |(word, _)| *word == option)
         };
@@ -148,6 +157,8 @@ impl Setup {
             name_from_folder: name.is_none(),
             name,
             allow: harness.runs_unattended(),
+            allow_files: present.iter().any(|word| word == "--allow-files"),
+            allow_shell: installed.allows_shell,
             wake: harness.runs_unattended(),
             workers: present.iter().any(|word| word == "--workers"),
             start_daemon: true,
@@ -157,7 +168,16 @@ impl Setup {
     }
 
     /// Refuses an option that the harness does not support.
-    fn check_options(&self) -> Result<(), Fault> {
+    fn check_options(&self, places: &Places) -> Result<(), Fault> {
+        let has_rule = || {
+            (self.harness.row().targets)(places, &Scope::User)
+                .iter()
+                .any(|it| it.form == Form::Generated(Generated::CodexRule))
+        };
+        if self.allow_shell && !has_rule() {
+            let message = format!("--allow-shell is not supported for {}", self.harness.title());
+            return Err(Fault::usage(message, "omit it: only Codex's sandbox needs it."));
+        }
         let option = match (self.allow, self.wake) {
             _ if self.harness.runs_unattended() => return Ok(()),
             (true, _) => "--allow",
@@ -207,17 +227,28 @@ impl Setup {
         }
         let server = self.server(program("messaging-mcp")?, &place);
         let hooks = self.harness.has_hooks() && !self.no_hooks;
-        let program = if hooks || self.allow { program("messaging")? } else { String::new() };
+        let program = if hooks || self.allow_shell { program("messaging")? } else { String::new() };
         let hook = hooks.then(|| {
             let mut words =
                 vec![program.clone(), "hook".to_owned(), self.harness.name().to_owned()];
             words.extend(place);
             words.push("--pointers".to_owned());
+            let asks = self.harness.row().hooks.ask.is_some();
+            words.extend((asks && self.allow_files).then(|| "--allow-files".to_owned()));
             words.extend(self.wake.then(|| "--wake".to_owned()));
             words
         });
         let shell = Shell::of(self.harness.row().hooks.uses_git_bash);
-        Ok(Want { program, server, hook, allow: self.allow, wake: self.wake, shell })
+        Ok(Want {
+            program,
+            server,
+            hook,
+            allow: self.allow,
+            allow_shell: self.allow_shell,
+            is_project: shared,
+            wake: self.wake,
+            shell,
+        })
     }
 
     /// The server's program and its arguments. Contacts see which harness it is.
@@ -226,6 +257,12 @@ impl Setup {
         server.extend(place.iter().cloned());
         server.push("--compact".to_owned());
         server.extend(self.workers.then(|| "--workers".to_owned()));
+        // OpenCode's plugin asks by itself, before it calls the server.
+        let asks_first = self.harness.row().wake == Some(Wake::Plugin);
+        server.extend(self.allow_files.then(|| "--allow-files".to_owned()));
+        server.extend(
+            (self.allow && !self.allow_files && !asks_first).then(|| "--ask-files".to_owned()),
+        );
         let wakes_first_turn = self.wake && self.harness.row().wake == Some(Wake::Queue);
         server.extend(wakes_first_turn.then(|| "--wake".to_owned()));
         server.extend(self.start_daemon.then(|| "--start-daemon".to_owned()));
@@ -252,6 +289,32 @@ impl Setup {
         let json = json!({"harness": self.harness.name(), "done": done, "changes": changes});
         Report::new(json, text)
     }
+}
+
+/// Says in plain words what agents may then do without asking.
+pub(super) fn permissions(want: &Want) -> Vec<String> {
+    let allows_files = want.server.iter().any(|word| word == "--allow-files");
+    let lines = [
+        (
+            want.allow,
+            "Agents may then, without asking: write to other agents, read their own mail, and give and take tasks.",
+        ),
+        (
+            want.allow && !allows_files,
+            "Attaching a file by its path, saving a file and starting a worker still need your approval.",
+        ),
+        (
+            allows_files,
+            "WARNING: agents may send any file of their working folder, and save received files there, without asking. \
+            The harness's file rules and sandbox do not apply to that.",
+        ),
+        (
+            want.allow_shell,
+            "WARNING: `messaging send` runs outside Codex's sandbox. An agent that can write to a folder on PATH, such \
+            as .venv/bin, can then run anything.",
+        ),
+    ];
+    lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line.to_owned()).collect()
 }
 
 pub(super) fn places(context: &Context) -> Result<Places, Fault> {
@@ -372,6 +435,8 @@ mod tests {
             name: Some(SessionName::parse("api").unwrap()),
             name_from_folder: false,
             allow: false,
+            allow_files: false,
+            allow_shell: false,
             wake: false,
             workers: false,
             start_daemon: false,

@@ -205,9 +205,6 @@ impl Tau {
     }
 
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        if !matches!(self, Self::Status | Self::Contacts | Self::Log(_)) {
-            context.speaker().require_person(context)?;
-        }
         match self {
             Self::Init(command) => command.run(context).await,
             Self::Status => setup::status(context),

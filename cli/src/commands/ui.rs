@@ -31,7 +31,6 @@ pub(crate) struct Ui {}
 
 impl Ui {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        context.speaker().require_person(context)?;
         require_terminal(context)?;
         // A missing daemon gets the usual error at the start. Later the interface waits for it.
         context.connect().await?;

@@ -147,6 +147,10 @@ fn program(home: &Path) -> Result<std::process::Command, Fault> {
         Fault::local("cannot find the path of this program", "start messagingd yourself.")
     })?;
     let mut command = named(&program, "messagingd");
+    // An agent may start the daemon, but the daemon's own children are not that agent.
+    for name in messaging_harness::caller::variables() {
+        command.env_remove(name);
+    }
     in_background(&mut command)
         .arg("--home")
         .arg(home)

@@ -39,7 +39,7 @@ pub(crate) enum Stopped {
 /// Errors: `forbidden` in an agent's shell.
 pub(crate) async fn stop(context: &Context) -> Result<Stopped, Fault> {
     let place = context.place()?;
-    context.speaker().admit(context, Method::DaemonStop)?;
+    crate::access::admit_call(context, Method::DaemonStop)?;
     let at_start = locked_pid(place.folder());
     let found = match hello(&place, Socket::Admin).await {
         Ok(found) => found,

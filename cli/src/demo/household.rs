@@ -195,6 +195,8 @@ fn command(name: &str) -> Result<Command, Fault> {
         Fault::local("cannot find the path of this program", "run this program by its full path.")
     })?;
     let mut command = program::named(&program, name);
+    // The demo plays people, so its daemons must not learn that an agent runs it.
+    command.env_remove("HOME");
     // Settings of the person's own daemon and relay have no place here.
     for (variable, _) in std::env::vars_os() {
         let name = variable.to_string_lossy();

@@ -25,6 +25,10 @@ pub(crate) struct Want {
     pub(crate) hook: Option<Vec<String>>,
     /// Whether our tools run without a question.
     pub(crate) allow: bool,
+    /// Whether `messaging send` may leave Codex's sandbox.
+    pub(crate) allow_shell: bool,
+    /// Whether the files are a project's, and not the user's.
+    pub(crate) is_project: bool,
     /// Whether mail wakes an idle agent.
     pub(crate) wake: bool,
     /// The shell that runs the hook.
@@ -69,11 +73,32 @@ pub(super) trait Edit {
     /// Returns our server's program and arguments, if the file has it.
     fn server(self, text: &str) -> Result<Option<Vec<String>>, Refused>;
 
+    /// Whether the file lets one of our tools that can use files run without a question.
+    fn approves(self, text: &str) -> bool;
+
     /// Returns the file without anything of ours.
     fn remove(self, text: &str, harness: Harness, added: &Added) -> Result<String, Refused>;
 }
 
 impl Edit for Form {
+    fn approves(self, text: &str) -> bool {
+        let lists = |at: &[&str], prefix: &str| {
+            let rules = edit::get(text, at).ok().flatten().unwrap_or_default();
+            rules
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(Value::as_str)
+                .any(|rule| rule.starts_with(prefix.trim_end_matches('_')))
+        };
+        match self {
+            Self::Claude => lists(&["permissions", "allow"], options::CLAUDE),
+            Self::Gemini => lists(&["tools", "allowed"], options::GEMINI),
+            Self::Codex => toml::approves(text),
+            _ => false,
+        }
+    }
+
     fn set(
         self,
         text: &str,

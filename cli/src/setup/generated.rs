@@ -8,12 +8,13 @@ use messaging_harness::settings::Generated;
 use serde_json::{Value, json};
 
 use super::form::Want;
+use super::options;
 
 /// The file's text; `None` when the options do not call for the file.
 pub(super) fn text(kind: Generated, want: &Want) -> Option<String> {
     match kind {
-        Generated::CodexRule => want.allow.then(|| codex_rule(&want.program)),
-        Generated::GeminiPolicy => want.waiter_command().map(|waiter| gemini_policy(&waiter)),
+        Generated::CodexRule => want.allow_shell.then(|| codex_rule(&want.program)),
+        Generated::GeminiPolicy => gemini_policy(want),
         Generated::OpencodePlugin => want.hook.as_ref().map(|hook| {
             plugin(&json!({
                 "server": want.server, "hook": hook, "allow": want.allow, "wake": want.wake,
@@ -49,14 +50,26 @@ fn codex_rule(program: &str) -> String {
     // Without `host_executable` the rule also matches any path that ends in /messaging, such as a script that the agent wrote.
     let paths = json!(Vec::from_iter(Path::new(program).is_absolute().then_some(program)));
     format!(
-        "{MARK} codex --allow`. Runs `messaging send` outside the sandbox, which blocks the daemon's socket.\n\
+        "{MARK} codex {ALLOW_SHELL}`. Runs `messaging send` outside the sandbox, which blocks the daemon's socket.\n\
          prefix_rule(pattern = [\"messaging\", \"send\"], decision = \"allow\")\n\
          host_executable(name = \"messaging\", paths = {paths})\n"
     )
 }
 
+fn gemini_policy(want: &Want) -> Option<String> {
+    let approved = options::approvals(Some(want)).filter(|(_, on)| *on);
+    let rule = |(tool, _)| {
+        format!(
+            "[[rule]]\nmcpName = \"messaging\"\ntoolName = \"{tool}\"\ndecision = \"allow\"\npriority = 100\n"
+        )
+    };
+    let rules: Vec<String> =
+        approved.map(rule).chain(want.waiter_command().as_deref().map(waiter_rule)).collect();
+    (!rules.is_empty()).then(|| format!("{MARK} gemini`.\n{}", rules.join("\n")))
+}
+
 /// A policy file is used because a command in `tools.allowed` makes Gemini CLI deny every other command.
-fn gemini_policy(waiter: &str) -> String {
+fn waiter_rule(waiter: &str) -> String {
     // The pattern is matched against the command as a JSON string. Its closing quote makes the match exact.
     let mut pattern = String::new();
     for character in json!(waiter).to_string().chars().skip(1) {
@@ -66,7 +79,7 @@ fn gemini_policy(waiter: &str) -> String {
         pattern.push(character);
     }
     format!(
-        "{MARK} gemini --wake`. Lets the model start the command that waits for mail.\n\
+        "# Lets the model start the command that waits for mail.\n\
          [[rule]]\n\
          toolName = \"run_shell_command\"\n\
          commandRegex = {}\n\
@@ -77,6 +90,8 @@ fn gemini_policy(waiter: &str) -> String {
     )
 }
 
+/// The option that the first line of Codex's rule names, unless an older version wrote it unasked.
+pub(super) const ALLOW_SHELL: &str = "--allow-shell";
 const MARK: &str = "# Written by `messaging setup";
 /// Its first line identifies the plugin of every version, so that line must not change.
 const PLUGIN: &str = include_str!("../../assets/opencode-plugin.js");

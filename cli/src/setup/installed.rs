@@ -32,6 +32,10 @@ pub(crate) struct Installed {
     pub(crate) wakes: bool,
     /// Whether a setting that `--wake` needs is missing.
     pub(crate) lacks_wake_setting: bool,
+    /// Whether the person chose to let `messaging send` leave the sandbox.
+    pub(crate) allows_shell: bool,
+    /// Whether it lets the agent use files or leave its sandbox, though the person never chose that.
+    pub(crate) is_unsafe: bool,
     /// Whether Claude Code has our tools from both its plugin and `messaging setup`.
     pub(crate) is_doubled: bool,
     /// The file with the hooks.
@@ -51,12 +55,16 @@ impl Installed {
     ) -> Result<Option<Self>, Trouble> {
         let mut installed = Self::default();
         let mut lacks_policy = false;
+        let mut is_approved = false;
         for target in (harness.row().targets)(places, scope) {
             let text = files::read(&target.path).ok().flatten().unwrap_or_default();
             if !text.contains("messaging") {
                 lacks_policy |= target.form == Form::Generated(Generated::GeminiPolicy);
                 continue;
             }
+            is_approved |= target.form.approves(&text);
+            lacks_policy |= target.form == Form::Generated(Generated::GeminiPolicy)
+                && !text.contains("run_shell_command");
             if matches!(
                 target.form,
                 Form::Hooks | Form::UngroupedHooks | Form::Claude | Form::Gemini
@@ -68,6 +76,12 @@ impl Installed {
         }
         installed.lacks_wake_setting =
             installed.wakes && (installed.lacks_wake_setting || lacks_policy);
+        let has = |flag: &str| installed.server.iter().any(|word| word == flag);
+        // The plugin's server has no arguments here, and is never approved by us.
+        installed.is_unsafe |= is_approved
+            && !installed.server.is_empty()
+            && !has("--ask-files")
+            && !has("--allow-files");
         installed.programs.sort();
         installed.programs.dedup();
         Ok((installed.has_server || installed.has_hooks).then_some(installed))
@@ -93,6 +107,9 @@ impl Installed {
             }
             Form::Gemini => {
                 self.add_hooks(harness, text)?;
+                let is_trusted = edit::get(text, options::GEMINI_TRUST)? == Some(Value::Bool(true));
+                self.is_unsafe |=
+                    is_trusted && !self.server.iter().any(|word| word == "--allow-files");
                 for (path, value) in options::gemini_wake_settings() {
                     self.lacks_wake_setting |= edit::get(text, path)? != Some(value);
                 }
@@ -100,12 +117,17 @@ impl Installed {
             Form::Generated(kind @ Generated::OpencodePlugin) if generated::is_ours(kind, text) => {
                 let options = generated::plugin_options(text).unwrap_or_default();
                 (self.has_server, self.has_hooks) = (true, true);
+                self.is_unsafe |= !text.contains("messaging_files");
                 self.is_outdated |= !generated::plugin(&options).lines().eq(text.lines());
                 let server = options.get("server").cloned().unwrap_or_default();
                 self.server = serde_json::from_value(server).unwrap_or_default();
                 self.wakes = options.get("wake") == Some(&Value::Bool(true));
                 let programs = ["/server/0", "/hook/0"].map(|at| options.pointer(at)?.as_str());
                 self.programs.extend(programs.into_iter().flatten().map(str::to_owned));
+            }
+            Form::Generated(kind @ Generated::CodexRule) if generated::is_ours(kind, text) => {
+                self.allows_shell = text.contains(generated::ALLOW_SHELL);
+                self.is_unsafe |= !self.allows_shell;
             }
             _ => {}
         }

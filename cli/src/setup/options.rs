@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use messaging_harness::approval::{TOOLS, WORKER_TOOLS};
 use serde_json::{Value, json};
 
 use super::edit::{self, Refused};
@@ -13,22 +14,6 @@ use super::form::Want;
 
 /// The names of the optional settings that setup added to one file.
 pub(crate) type Added = BTreeSet<String>;
-
-/// The tools that `--allow` approves. They are named one by one, so that a tool of a later version is not approved unseen.
-const TOOLS: [&str; 8] = [
-    "messaging_contacts",
-    "messaging_send",
-    "messaging_inbox",
-    "messaging_read",
-    "messaging_search",
-    "messaging_tasks",
-    "messaging_task_update",
-    "messaging_task_cancel",
-];
-
-/// The tools that it also approves with `--workers`. `messaging_spawn` is never approved, because it starts a program
-/// outside the harness's sandbox.
-const WORKER_TOOLS: [&str; 2] = ["messaging_workers", "messaging_note"];
 
 /// What Claude Code and Gemini CLI put before the name of one of our tools.
 pub(super) const CLAUDE: &str = "mcp__messaging__";
@@ -55,12 +40,15 @@ pub(super) fn claude_allow(
     list_tools(text, &["permissions", "allow"], CLAUDE, want, added)
 }
 
-/// Approves our tools in Gemini CLI, or undoes that. Trust covers a whole server, so a server that can spawn gets none.
+/// Approves our tools in a project's settings, because Gemini CLI ignores its policies. Removes the `trust` of older
+/// versions, under which no hook can make Gemini CLI ask.
 pub(super) fn gemini_allow(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
-    let trusts = want.allow && !want.has_workers();
-    let text = switch(text, &["mcpServers", "messaging", "trust"], &json!(true), trusts, added)?;
-    gemini_tools(&text, Some(want).filter(|_| !trusts), added)
+    let text = switch(text, GEMINI_TRUST, &json!(true), false, added)?;
+    gemini_tools(&text, Some(want).filter(|want| want.is_project), added)
 }
+
+/// The setting that approves all of our server's tools.
+pub(super) const GEMINI_TRUST: &[&str] = &["mcpServers", "messaging", "trust"];
 
 /// Adds our tools to Gemini CLI's `tools.allowed`, or takes out the ones that setup added.
 pub(super) fn gemini_tools(

@@ -68,6 +68,8 @@ fn want(harness: Harness) -> Want {
         server: vec!["/usr/bin/messaging-mcp".into()],
         hook: harness.has_hooks().then(|| hook.to_vec()),
         allow: false,
+        allow_shell: false,
+        is_project: false,
         wake: false,
         shell: Shell::Posix,
     }
@@ -75,7 +77,12 @@ fn want(harness: Harness) -> Want {
 
 /// With `--allow` and `--wake`, where the harness supports them.
 fn want_all(harness: Harness) -> Want {
-    Want { allow: harness.runs_unattended(), wake: harness.runs_unattended(), ..want(harness) }
+    Want {
+        allow: harness.runs_unattended(),
+        allow_shell: true,
+        wake: harness.runs_unattended(),
+        ..want(harness)
+    }
 }
 
 /// What a careful person has in their file: comments where the format has them.
@@ -236,7 +243,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
     for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
     }
-    assert_eq!(hooks["BeforeTool"][0]["matcher"], "invoke_agent");
+    assert_eq!(hooks["BeforeTool"][0]["matcher"], "invoke_agent|messaging_(send|read|task_update)");
     let hook = json!([{"command": "/usr/bin/messaging hook cursor", "timeout": 5}]);
     let stop =
         json!([{"command": "/usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
@@ -295,7 +302,7 @@ fn allow_never_approves_spawning() {
         let all: String = machine.texts(harness, &Scope::User).into_iter().flatten().collect();
         assert!(all.contains("--workers") && all.contains("messaging_workers"), "{all}");
         if harness == Harness::Opencode {
-            assert!(all.contains(r#"messaging_spawn: "ask""#));
+            assert!(all.contains(r#"ASKED = ["messaging_spawn""#));
         } else {
             for approval in ["spawn", "trust", "\"mcp__messaging\"", "_*", "default_tools"] {
                 assert!(!all.contains(approval), "{harness:?}: {approval}");

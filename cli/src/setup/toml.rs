@@ -65,6 +65,21 @@ pub(super) fn server(text: &str) -> Result<Option<Vec<String>>, Refused> {
     }))
 }
 
+/// Whether our server, or one of its tools, runs without a question.
+pub(super) fn approves(text: &str) -> bool {
+    let Ok(doc) = parse(text) else { return false };
+    let Some(server) = doc.get(SERVERS).and_then(|servers| servers.get(NAME)) else { return false };
+    let tools = server
+        .get("tools")
+        .and_then(Item::as_table_like)
+        .into_iter()
+        .flat_map(|tools| tools.iter());
+    let mut modes = tools
+        .filter_map(|(_, tool)| tool.get(APPROVAL))
+        .chain(server.get("default_tools_approval_mode"));
+    modes.any(|mode| mode.as_str() == Some("approve"))
+}
+
 fn is_our_server(entry: &Item) -> bool {
     entry.is_table_like()
         && entry.get("url").is_none()
@@ -217,6 +232,8 @@ mod tests {
             server: server.to_vec(),
             hook: hooks.then(Vec::new),
             allow: false,
+            allow_shell: false,
+            is_project: false,
             wake: false,
             shell: messaging_harness::shell::Shell::Posix,
         };

@@ -120,6 +120,10 @@ fn serve(
             let mut last = false;
             let answer = match Request::parse(&line) {
                 Err(bad) => reply::error_line(bad.id(), bad.error()),
+                // Every command asks this first, and a fake daemon knows no agent.
+                Ok(request) if request.method == "caller.check" => {
+                    reply::result_line(&request.id, &serde_json::json!({"agent": false}))
+                }
                 Ok(request) => {
                     let params = request.params.unwrap_or(Value::Object(serde_json::Map::new()));
                     log.lock()

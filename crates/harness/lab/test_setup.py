@@ -28,7 +28,7 @@ def test_allow_lets_a_headless_agent_send(lab, agent):
 def test_the_codex_rule_lets_only_messaging_send_out_of_the_sandbox(lab):
     agent, work = Codex(lab.bob), lab.bob.work
     agent.env["MESSAGING_SESSION_NAME"] = "from-env"
-    agent.setup("--allow")
+    agent.setup("--allow", "--allow-shell")
     for path in (work / "notes.txt", work / ".env", lab.bob.home / "outside.txt"):
         path.write_text("text")
     (work / "messaging").write_text("#!/bin/sh\nmessaging status\n")

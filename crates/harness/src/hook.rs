@@ -40,7 +40,7 @@ use crate::seat::{Found, conversations};
 use crate::shown::{Held, Shown, Stops};
 use crate::table::Wake;
 use crate::turn::{Proof, Turn};
-use crate::{codex, wake};
+use crate::{approval, codex, wake};
 use session::Session;
 use stop::{Ending, Wait};
 
@@ -70,6 +70,8 @@ pub struct Options {
     pub pointers: bool,
     /// The command line of the waiter that wakes the idle agent, when the person wants that.
     pub waiter: Option<Vec<String>>,
+    /// Lets the tools read and write files without a question.
+    pub allow_files: bool,
     /// How long a stop waits for mail and results of the agent's workers.
     pub wait_workers: Duration,
 }
@@ -154,6 +156,12 @@ struct Hook<'a> {
 
 impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
+        if let Moment::BeforeTool { question } = &self.event.moment {
+            if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
+                self.ask(question, find(), print);
+            }
+            return;
+        }
         let wait_until = Instant::now() + self.options.wait_workers;
         let until = Instant::now() + if self.ends_turn() { CALLS } else { PATIENCE };
         let daemon = Blocking::connect(self.place, Socket::Agent, until);
@@ -175,8 +183,17 @@ impl Hook<'_> {
             codex::waiter::start(command, self.place, &seat);
         } else if let Some(Ending::Wakes) = ending {
             // The waiter then finds the reminder.
-            wake::dismiss(self.place, &seat);
+            wake::dismiss(self.place, &seat, true);
         }
+    }
+
+    /// Makes the harness ask the person. Where it cannot, no ticket is left, and the server refuses the call.
+    fn ask(&self, question: &str, seat: Option<Found>, print: Print<'_>) -> Option<()> {
+        let (hooks, seat) = (&self.harness.row().hooks, seat?);
+        let cannot_ask = hooks.ask_needs_window && (hooks.is_headless)(seat.host()?);
+        let ask = hooks.ask.filter(|_| !cannot_ask)?;
+        // Print first: a ticket without a question would let the call through.
+        print(&ask(question)).then(|| approval::leave_ticket(&seat, question.to_owned()))?
     }
 
     /// Returns the command line of the waiter that this hook leaves behind, if the agent has a window.

@@ -10,9 +10,9 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::note;
 pub use crate::table::Harness;
 use crate::table::Kind;
+use crate::{approval, note};
 
 impl Harness {
     /// Builds the output that adds text for the model.
@@ -42,13 +42,15 @@ impl Harness {
         // It is the host's own JSON and not the wire's: its tools' results are as deep and as odd as they like.
         let raw: Raw = serde_json::from_slice(input).ok()?;
         let conversation = raw.conversation_id.as_deref().or(raw.session_id.as_deref())?;
-        // A subagent is not who the mail is for.
-        if !(1..=256).contains(&conversation.len()) || raw.agent_id.is_some() {
-            return None;
-        }
         let hooks = &self.row().hooks;
         let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
-        let event = Event::new(conversation, known.name, raw.moment(known.kind)?);
+        // Mail is not for a subagent, but its tool calls need the same approval.
+        if !(1..=256).contains(&conversation.len())
+            || (raw.agent_id.is_some() && known.kind != Kind::BeforeTool)
+        {
+            return None;
+        }
+        let event = Event::new(conversation, known.name, raw.moment(known.kind, input)?);
         let event = Event {
             turn: raw.prompt_id.or(raw.turn_id),
             cwd: raw.cwd,
@@ -88,7 +90,7 @@ struct RawCall {
 }
 
 impl Raw {
-    fn moment(&self, kind: Kind) -> Option<Moment> {
+    fn moment(&self, kind: Kind, input: &[u8]) -> Option<Moment> {
         Some(match kind {
             Kind::Start => {
                 Moment::Start { afresh: self.source.as_deref().is_none_or(|it| it == "startup") }
@@ -100,7 +102,16 @@ impl Raw {
                 Moment::Batch { ours: calls.iter().all(|call| is_ours(&call.tool_name)) }
             }
             Kind::BeforeModel => Moment::BeforeModel,
-            Kind::SubagentStart => Moment::SubagentStart,
+            Kind::BeforeTool => {
+                let call = self
+                    .tool_name
+                    .as_deref()
+                    .filter(|name| is_ours(name))
+                    .and_then(|_| serde_json::from_slice::<Value>(input).ok());
+                Moment::BeforeTool {
+                    question: call.and_then(|call| approval::question(&call["tool_input"])),
+                }
+            }
             Kind::BeforeStop => Moment::BeforeStop,
             Kind::Stop => Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) },
             Kind::Interrupt => Moment::Interrupt,
@@ -190,6 +201,11 @@ pub enum Moment {
     End,
     /// A turn may be about to end, and the harness asks whether a stop would be held.
     BeforeStop,
+    /// A tool is about to run.
+    BeforeTool {
+        /// What the person must be asked first, if it is one of ours and uses files.
+        question: Option<String>,
+    },
 }
 
 impl Moment {

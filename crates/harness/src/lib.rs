@@ -8,10 +8,12 @@
 //! - [`hook`] what is said at a moment of the agent's work; [`input`] how each harness puts it, [`note`] the words, [`shown`]
 //!   what hooks remember, [`turn`] what an event proves.
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
-//! - [`attach`] which files an agent may attach by their path.
+//! - [`caller`] who runs a command; [`approval`] which tool calls need the person; [`attach`] which files an agent may attach by their path.
 #![forbid(unsafe_code)]
 
+pub mod approval;
 pub mod attach;
+pub mod caller;
 mod codex;
 pub mod folder;
 pub mod hook;

@@ -37,6 +37,24 @@ pub struct Entry {
     body: Body,
 }
 
+/// The endings that no tool runs or loads as instructions by itself. Any other name gets [`DEFUSED`].
+const INERT: [&str; 16] = [
+    "bin", "csv", "diff", "gif", "gz", "jpeg", "jpg", "log", "patch", "pdf", "png", "tar", "tgz",
+    "txt", "webp", "zip",
+];
+/// The ending that keeps tools from finding a file by its name, such as `conftest.py` or `AGENTS.md`.
+const DEFUSED: &str = ".saved";
+
+/// Renames entries so that no tool finds them by name. An agent saves files that its person has not seen.
+pub fn defuse(entries: &mut [Entry]) {
+    let is_inert = |name: &str| {
+        name.rsplit_once('.').is_some_and(|(_, end)| INERT.contains(&&*end.to_lowercase()))
+    };
+    for entry in entries.iter_mut().filter(|entry| !is_inert(&entry.name)) {
+        entry.name += DEFUSED;
+    }
+}
+
 #[derive(Debug)]
 enum Body {
     Inline(Vec<u8>),

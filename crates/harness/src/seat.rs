@@ -26,9 +26,9 @@ use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::folder;
 use crate::shown::look;
 use crate::workspace::Workspace;
+use crate::{caller, folder};
 
 /// Bytes of a session key.
 const KEY_BYTES: usize = 32;
@@ -138,7 +138,9 @@ impl Seat {
     /// `None` when sessions cannot be written down here: the system does not tell who started whom, or no folder is private.
     #[must_use]
     pub fn take(place: &Place, wish: Wish) -> Option<Self> {
-        Self::take_in(&folder::of(place)?, place, &Family::mine()?, wish)
+        let family = Family::mine()?;
+        caller::record_host(family.agents_host()?);
+        Self::take_in(&folder::of(place)?, place, &family, wish)
     }
 
     fn take_in(folder: &Path, place: &Place, family: &Family, wish: Wish) -> Option<Self> {
@@ -205,6 +207,12 @@ impl Seat {
     #[must_use]
     pub fn key(&self) -> &SessionKey {
         &self.record.key
+    }
+
+    /// Whether the session is a worker's.
+    #[must_use]
+    pub const fn is_worker(&self) -> bool {
+        self.record.is_worker
     }
 
     /// Returns the seat as a hook would find it.
@@ -314,6 +322,15 @@ pub fn above(place: &Place, family: &Family) -> Vec<Record> {
     folder::of(place).map_or_else(Vec::new, |folder| above_in(&folder, place, family, &named))
 }
 
+/// Lists the sessions of these conversations, whichever process runs them.
+pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<Record> {
+    let folder = folder::of(place).filter(|folder| !ids.is_empty() && folder::is_usable(folder));
+    let Some((folder, scope)) = folder.zip(scope(place)) else { return Vec::new() };
+    let seats =
+        names(&folder, &scope).into_iter().filter_map(|(_, name)| Found::at(&folder.join(name)));
+    seats.filter(|seat| ids.iter().any(|id| seat.is_of(id))).map(|seat| seat.record).collect()
+}
+
 /// The variables in which OpenCode's plugin and Codex tell a shell its conversation.
 const CONVERSATION: [&str; 3] = ["MESSAGING_CONVERSATION", "CODEX_THREAD_ID", "CODEX_SESSION_ID"];
 
@@ -335,7 +352,13 @@ fn read(path: &Path) -> Option<Record> {
 /// What names of seats begin with: they mean something to one daemon's clients on one start of one machine.
 fn scope(place: &Place) -> Option<String> {
     let run = std::path::absolute(place.folder()).ok()?;
-    let text = format!("{} {}", family::world()?, run.display());
+    // Resolved from the parent, because the folder itself may not exist yet.
+    let real = || Some(messaging_runtime::files::real(run.parent()?).ok()?.join(run.file_name()?));
+    short_hash(format!("{} {}", family::world()?, real().as_ref().unwrap_or(&run).display()))
+}
+
+/// Returns a hash that suits a file's name.
+pub(crate) fn short_hash(text: String) -> Option<String> {
     let hash = jcs::canonical(&Value::from(text)).ok()?.hash();
     hash.as_str().get(..16).map(ToOwned::to_owned)
 }

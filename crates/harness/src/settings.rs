@@ -90,7 +90,7 @@ pub enum Shape {
 pub enum Generated {
     /// Lets `messaging send` run outside Codex's sandbox.
     CodexRule,
-    /// Lets Gemini CLI's model start the waiter without a question.
+    /// Lets Gemini CLI's model use our tools and start the waiter without a question.
     GeminiPolicy,
     /// OpenCode's plugin, with its options.
     OpencodePlugin,

@@ -31,6 +31,8 @@ pub struct Shown {
     pub summary: Option<String>,
     /// The harness's id of the last prompt that a hook has handled.
     pub prompt: Option<String>,
+    /// The hashes of the questions about files that the harness was told to ask, newest first.
+    pub tickets: Vec<String>,
     /// The prompts that programs have sent since the person last wrote.
     pub wakes: u32,
     /// The reminder that the next prompt shows, where a wake continues the turn instead of a hold.

@@ -125,6 +125,8 @@ pub struct Row {
     pub folder: fn(&Places) -> PathBuf,
     /// Lists the files that hold its servers and hooks.
     pub targets: fn(&Places, &Scope) -> Vec<Target>,
+    /// The variables that it sets for its agent's commands.
+    pub variables: &'static [&'static str],
     /// How it runs hooks.
     pub hooks: Hooks,
     /// How mail starts a turn; `None` if nothing can.
@@ -153,7 +155,11 @@ pub struct Hooks {
     pub(crate) shows_lines: bool,
     /// Builds the output that continues a turn, from a text for the model and lines for the window.
     pub(crate) hold: fn(&str, &str) -> Value,
-    /// The most bytes of that text that the model gets unchanged.
+    /// Builds the output that makes the harness ask the person about a tool call that is pre-approved.
+    pub ask: Option<fn(&str) -> Value>,
+    /// Whether a headless run would wait forever for the answer to that question.
+    pub(crate) ask_needs_window: bool,
+    /// The most bytes of a held stop's text that the model gets unchanged.
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
     pub(crate) may_ignore_hold: bool,
@@ -184,6 +190,8 @@ impl Hooks {
         context: |event, text| json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}}),
         shows_lines: true,
         hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
+        ask: None,
+        ask_needs_window: false,
         hold_bytes: note::long::BYTES,
         may_ignore_hold: false,
         shares_server: false,
@@ -236,7 +244,7 @@ pub enum Kind {
     Tool,
     Batch,
     BeforeModel,
-    SubagentStart,
+    BeforeTool,
     BeforeStop,
     Stop,
     Interrupt,
@@ -264,6 +272,8 @@ pub(crate) struct WorkerCommand {
     pub(crate) head: &'static [&'static str],
     /// The argument before the id of a conversation to continue.
     pub(crate) resume: &'static str,
+    /// The option that pre-approves our tools, and the prefix of their names in it.
+    pub(crate) allow: Option<(&'static str, &'static str)>,
     /// The arguments before the prompt.
     pub(crate) tail: &'static [&'static str],
 }

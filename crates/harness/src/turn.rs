@@ -149,7 +149,7 @@ impl Turn {
                 (self.interrupted, self.id, self.sealed, self.subagents) = (true, None, None, 0);
                 SILENT
             }
-            Moment::End | Moment::BeforeStop => SILENT,
+            Moment::End | Moment::BeforeStop | Moment::BeforeTool { .. } => SILENT,
         }
     }
 

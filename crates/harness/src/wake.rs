@@ -152,12 +152,13 @@ pub(crate) fn wait(
     }
 }
 
-/// Ends the waiter of a seat.
-pub(crate) fn dismiss(place: &Place, seat: &Found) {
+/// Ends the waiter of a seat. `waking` says that it will start a turn.
+pub(crate) fn dismiss(place: &Place, seat: &Found, waking: bool) {
     let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
     // A daemon that does not answer has no waiter either.
-    let _ =
-        daemon.and_then(|mut it| it.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone() }));
+    let _ = daemon.and_then(|mut it| {
+        it.call::<NewsDismiss>(&Dismiss { key: seat.record.key.clone(), waking })
+    });
 }
 
 /// Quotes a word for a POSIX shell, if it needs quotes.

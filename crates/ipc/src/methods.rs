@@ -143,6 +143,8 @@ macro_rules! for_each_method {
                 $crate::params::msg::FileRoute => $crate::results::session::Routed, msg::route_files, "ours, §6.10";
             ConvLine "conv.line" [Agent, Human] View Free Grant Any Kept
                 $crate::params::conv::OneLine => $crate::shapes::ChatLine, conv::line, "ours, §6.10";
+            CallerCheck "caller.check" [Agent] Local Free Grant Any Anyone
+                $crate::params::session::CheckCaller => $crate::results::session::CheckedCaller, session::check_caller, "ours, §8.2";
             NewsList "news.list" [Agent] Local Key Grant Any Anyone
                 $crate::params::news::ListNews => $crate::results::news::NewsPage, news::list, "ours, §11";
             NewsAck "news.ack" [Agent] Local Key Grant Any Anyone
@@ -211,6 +213,8 @@ macro_rules! for_each_method {
                 $crate::params::consent::SetGrant => $crate::results::request::GrantPreview, grant::set_preview, "§6.9, §8.2";
             RequestList "request.list" [Human] View Free Grant Any Device
                 $crate::params::Nothing => $crate::results::request::Requests, request::list, "§6.9, §8.2";
+            RequestGet "request.get" [Human] View Free Grant Any Device
+                $crate::params::consent::GetRequest => $crate::results::request::RequestText, request::get, "ours, §6.9";
             RequestAnswer "request.answer" [Human] Local Free Grant Any Device
                 $crate::params::consent::AnswerRequest => $crate::results::request::Answered, request::answer, "§6.9, §8.2";
             RequestAnswerPreview "request.answer.preview" [Human] Local Free Grant Any Device
@@ -409,6 +413,14 @@ impl Method {
         self.row().tiers.contains(&Tier::Agent)
     }
 
+    /// Whether a command in an agent's shell may call it. The tools filter what the excluded agent
+    /// methods return, and a shell would get all of it.
+    pub fn is_open_to_agents_shell(self) -> bool {
+        // A directory's handle is resolved by a search, as the tools do with `contacts.find`.
+        (self.is_agent() || self == Self::PeopleSearch)
+            && !matches!(self, Self::Search | Self::ConvRead | Self::ConvLine | Self::DeviceBind)
+    }
+
     /// Whether it is an act of the person: no agent may call it, and it does more than look or copy.
     pub fn is_persons_act(self) -> bool {
         let looks = matches!(
@@ -464,6 +476,7 @@ mod tests {
                 "contacts.find",
                 "file.route",
                 "conv.line",
+                "caller.check",
                 "news.list",
                 "news.ack",
                 "news.settle",
@@ -487,6 +500,7 @@ mod tests {
                 "group.resolve",
                 "mail.search",
                 "mail.export",
+                "request.get",
                 "agents.message",
                 "agents.subscribe",
                 "agents.tasks",

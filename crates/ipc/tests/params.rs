@@ -81,6 +81,8 @@ fn example(method: Method) -> Value {
         NewsAck => json!({"key": key, "ids": [ULID], "read": [ULID], "pointers": [], "asOf": 1}),
         NewsSettle => json!({"key": key, "sent": true, "upTo": 1, "peer": "bob"}),
         NewsWait => json!({"key": key, "peerTurns": true}),
+        CallerCheck => json!({"ancestors": [{"pid": 7, "start": 1}]}),
+        RequestGet => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
         NewsDismiss => json!({"key": key}),
         NewsEndTurn => json!({"key": key, "text": "8080", "peerTurns": true, "dryRun": true}),
         MailSearch => {

@@ -4,6 +4,7 @@
 //! A process is its id and its start time, because ids are reused. Where the process table cannot be read there is no family,
 //! and callers must do without.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -39,6 +40,15 @@ impl Process {
         let arguments = System.arguments(self.pid);
         let mut names = arguments.iter().skip(1).filter_map(|it| it.to_str()?.split('=').next());
         names.any(|it| words.contains(&it))
+    }
+
+    /// Returns the variables that it was started with. Empty for another user's process.
+    #[must_use]
+    pub fn variables(&self) -> Vec<(String, String)> {
+        let pair = |line: &OsString| {
+            line.to_str()?.split_once('=').map(|(name, value)| (name.to_owned(), value.to_owned()))
+        };
+        System.environment(self.pid).iter().filter_map(pair).collect()
     }
 
     /// Whether its standard input is a terminal.
@@ -113,6 +123,21 @@ impl Family {
             return None;
         }
         Some(if is_persons(name) { self.me } else { *process })
+    }
+
+    /// Returns the process or the ancestor whose parent is the system. If a background job was left
+    /// behind, that is its first process, which still has the variables of whoever started it.
+    #[must_use]
+    pub fn adopted(&self) -> Option<Process> {
+        let adopts = |(process, name): &(Process, String)| {
+            process.pid == 1 || REAPERS.contains(&name.as_str()) || name.starts_with("Relay(")
+        };
+        let below = match self.ancestors.iter().position(adopts) {
+            Some(at) => self.ancestors.get(..at)?,
+            // Windows adopts nobody: an orphan's parent is simply gone.
+            None => Some(self.ancestors.as_slice()).filter(|_| cfg!(windows))?,
+        };
+        Some(below.last().map_or(self.me, |(process, _)| *process))
     }
 
     /// Whether the process was seen to be typed by a person: it is the foreground job of a terminal,
@@ -240,6 +265,9 @@ const PERSONS: &[&str] = &[
     "xterm",
     "zellij",
 ];
+
+/// Programs that adopt orphans without being process 1.
+const REAPERS: &[&str] = &["catatonit", "docker-init", "dumb-init", "init", "systemd", "tini"];
 
 /// Editors with a built-in terminal. Unlike [`PERSONS`], they may run agents themselves.
 const EDITORS: &[&str] =

@@ -52,6 +52,9 @@ pub(crate) trait Table {
     fn program(&self, pid: u32) -> Option<PathBuf>;
     /// The command line, starting with the program's name.
     fn arguments(&self, pid: u32) -> Vec<OsString>;
+    /// The environment that it was started with, as `NAME=value`.
+    fn environment(&self, pid: u32) -> Vec<OsString>;
+
     /// The file that is open as standard input.
     fn input(&self, pid: u32) -> Option<PathBuf>;
     /// Whether standard input is a terminal.

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use messaging_harness::seat;
+use messaging_harness::caller::Caller;
 use messaging_runtime::clock::wall;
 use messaging_runtime::family::Family;
 use serde_json::{Value, json};
@@ -125,11 +125,9 @@ async fn bind(
         );
     }
     if params.flag("human")? {
-        // The rule of the command line (decision 0026): somebody who is seen, and runs below no agent.
         let family = connection.pid.and_then(Family::of);
-        if !family.is_some_and(|family| {
-            family.host().is_some() && seat::above(&broker.options.place, &family).is_empty()
-        }) {
+        if !matches!(Caller::identify(Some(&broker.options.place), family.as_ref()), Caller::Person)
+        {
             return Err(Error::unauthorized(
                 "this process runs below an agent, or its parent is hidden, so it cannot act as the person",
             ));

@@ -75,7 +75,9 @@ pub(crate) async fn list(Call { broker, params, .. }: &Call<'_>) -> Result {
 }
 
 pub(crate) async fn show(call: &Call<'_>) -> Result {
-    named(call).await.map(|(view, preview)| with(view, json!({"body": preview})))
+    let (view, _) = named(call).await?;
+    let whole = call.broker.call("request.get", json!({"id": view["id"]})).await?;
+    Ok(with(view, json!({"body": whole["text"]})))
 }
 
 pub(crate) async fn release(call @ Call { broker, .. }: &Call<'_>) -> Result {

@@ -393,7 +393,7 @@ fn read_in() -> Value {
             "part": number_with(0, 99, "with an id: the message part to start at"),
             "offset": number_with(0, 16_777_216, "with an id: the byte offset in that part"),
             "cursor": text(1, 128, "with an id: cursor from the previous call"),
-            "save": { "type": "boolean", "description": "save the id's files in messaging-files/" },
+            "save": { "type": "boolean", "description": "save the id's files in .messaging-files/" },
         }),
         &[],
     )

@@ -103,8 +103,13 @@ impl<'a> Writer<'a> {
                 self.time("Expires", held.exp);
                 self.flags(&held.flags);
                 self.maybe("Judge", held.reason.as_ref());
-                self.heading("It starts:");
-                self.quote(held.preview.as_untrusted());
+                let whole = overview.request_texts.get(&held.id);
+                self.heading(if whole.is_some() {
+                    "It says:"
+                } else {
+                    "Only its start could be read:"
+                });
+                self.quote(whole.unwrap_or(&held.preview).as_untrusted());
                 let is_task = matches!(request, RequestView::Task(_));
                 if is_task { "Task waiting for approval" } else { "Message waiting for approval" }
             }

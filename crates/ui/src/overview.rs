@@ -1,14 +1,17 @@
 //! Everything that the lists show, read from the daemon in one pass.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::params::Nothing;
+use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::params::task::ListAll;
@@ -34,6 +37,8 @@ pub struct Overview {
     pub(crate) alarms: Vec<String>,
     pub(crate) alerts: Vec<Notice>,
     pub(crate) requests: Vec<RequestView>,
+    /// The whole text of each message and task among them.
+    pub(crate) request_texts: BTreeMap<Ulid, PeerText>,
     /// The taus that ask to become contacts.
     pub(crate) tau_requests: Vec<Contact>,
     /// The sessions of this device, with the person's mailboxes.
@@ -94,6 +99,17 @@ impl Overview {
         }
         threads.sort_by_key(|listed| std::cmp::Reverse(listed.last_at));
         let requests = requests.map(|all| all.requests).unwrap_or_default();
+        let mut request_texts = BTreeMap::new();
+        for request in requests
+            .iter()
+            .filter(|it| matches!(it, RequestView::Message(_) | RequestView::Task(_)))
+        {
+            let id = request.id();
+            // It may have been answered meanwhile.
+            if let Ok(whole) = client.call::<call::RequestGet>(&GetRequest { id }).await {
+                request_texts.insert(id, whole.text);
+            }
+        }
         if status.realm.kind == RealmKind::Directory {
             let with: Vec<_> = threads.iter().map(|listed| listed.thread.with()).collect();
             names.learn(client, &(me, &requests, with, &tasks, &directory)).await;
@@ -109,6 +125,7 @@ impl Overview {
             alarms,
             alerts,
             requests,
+            request_texts,
             tau_requests: Vec::new(),
             sessions,
             directory,

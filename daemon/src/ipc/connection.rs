@@ -105,6 +105,7 @@ fn lineage(stream: &Stream) -> Lineage {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
         is_typed: family.is_typed(),
+        shows_agent: messaging_harness::caller::shows_agent(&family),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
     }
 }

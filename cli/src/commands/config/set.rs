@@ -37,7 +37,6 @@ pub(crate) struct Set {
 
 impl Set {
     pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        context.speaker().require_person(context)?;
         let key = Key::editable(&self.key)?;
         let value = read(&key, &self.value)?;
         let changed = ConfigFile::change(&context.home()?, &key, Some(&value))?;

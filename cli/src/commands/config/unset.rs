@@ -24,7 +24,6 @@ pub(crate) struct Unset {
 
 impl Unset {
     pub(crate) fn run(self, context: &Context) -> Result<Report, Fault> {
-        context.speaker().require_person(context)?;
         let key = Key::editable(&self.key)?;
         let changed = ConfigFile::change(&context.home()?, &key, None)?;
         Ok(super::set::report(&key, &key.default_value(), changed))

@@ -1,6 +1,7 @@
 //! `messaging contact list`.
 //! Spec: §11
 
+use messaging_harness::caller::Caller;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Ask, DirectoryEntry, Expect, Reach, SessionState};
@@ -34,13 +35,18 @@ pub(crate) struct List {
 impl List {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
-        let contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
+        let mut contacts = link.call::<call::ContactsList>(&Nothing {}).await?;
+        if let Caller::Agent(agent) = context.caller() {
+            contacts
+                .conversations
+                .retain(|it| it.name.as_ref().is_some_and(|name| agent.channels.contains(name)));
+        }
         let mut agents =
             Table::new(&["AGENT", "CLIENT", "STATE", "SINCE", "SEES IT", "DOING"], "No agents.");
         let names = Names::of(&link, &(&contacts.entries, &contacts.reach)).await;
         let mut shown: Vec<&DirectoryEntry> = contacts.entries.iter().collect();
         if !self.all && !context.globals.json && shown.iter().any(|entry| entry.kept.is_some()) {
-            // A supervising host may not allow this list, and then every own agent is shown.
+            // An agent may not read this list, and is then shown every own agent.
             let own = link.call::<call::AgentsList>(&Nothing {}).await.map(|it| it.agents);
             let hidden = finished(&link, &own.unwrap_or_default()).await?;
             shown.retain(|entry| match entry.own {

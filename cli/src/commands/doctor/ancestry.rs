@@ -1,12 +1,13 @@
 //! Checks that an agent's shell can be told from the person's.
 //! Spec: §11, §8.2 "Two sockets"
 
+use messaging_harness::caller::Caller;
+
 use super::Check;
-use crate::speaker::Speaker;
 
 /// Warns if the process table cannot be read.
-pub(super) fn check(speaker: &Speaker) -> Option<Check> {
-    matches!(speaker, Speaker::Unknown).then(|| {
+pub(super) fn check(caller: &Caller) -> Option<Check> {
+    matches!(caller, Caller::Unknown).then(|| {
         Check::warn(
             "ancestry",
             "the process table cannot be read: hooks deliver nothing, and the person's commands need --yes and \

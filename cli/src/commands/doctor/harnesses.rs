@@ -107,6 +107,11 @@ impl Subject<'_> {
                 "the hooks are configured, but the MCP server is not",
             ),
             (
+                installed.is_unsafe,
+                "setup_unsafe",
+                "the setup lets agents get around the harness's file rules or sandbox",
+            ),
+            (
                 installed.is_outdated,
                 "setup_outdated",
                 "the setup is from an older version, or incomplete",

@@ -48,7 +48,6 @@ enum Store {
 impl Migrate {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let flags = self.flags()?;
-        context.speaker().require_person(context)?;
         if context.home()?.join("identity.json").symlink_metadata().is_err() {
             return Err(Fault::new(Code::NoIdentity, "this device has no keys to move"));
         }

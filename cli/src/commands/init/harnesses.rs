@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::commands::setup::{Setup, describe, on_path, path_of, places, word};
+use crate::commands::setup::{Setup, describe, on_path, path_of, permissions, places, word};
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Facts;
@@ -17,8 +17,8 @@ pub(super) struct Harnesses(Vec<(Harness, State)>);
 enum State {
     /// It needs no change.
     Done,
-    /// Its files are to be changed.
-    Planned(Plan),
+    /// Its files are to be changed, and these sentences say what that allows.
+    Planned(Plan, Vec<String>),
     /// Its files were changed.
     Changed,
     /// Its files were left alone, for this reason.
@@ -50,12 +50,16 @@ impl Harnesses {
     /// What would be done.
     pub(super) fn steps(&self) -> Vec<String> {
         let mut steps = Vec::new();
+        let mut allowed = Vec::new();
         for (harness, state) in &self.0 {
-            let State::Planned(plan) = state else { continue };
-            let effect = match harness.runs_unattended() {
-                true => {
-                    "add the messaging tools, approve them in advance, and let mail wake idle agents"
+            let State::Planned(plan, permissions) = state else { continue };
+            for line in permissions {
+                if !allowed.contains(line) {
+                    allowed.push(line.clone());
                 }
+            }
+            let effect = match harness.runs_unattended() {
+                true => "add the messaging tools, and let mail wake idle agents",
                 false => "add the messaging tools",
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
@@ -64,13 +68,14 @@ impl Harnesses {
                 changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
             );
         }
+        steps.extend(allowed);
         steps
     }
 
     /// Changes the files, each after a backup.
     pub(super) fn apply(&mut self) {
         for (_, state) in &mut self.0 {
-            if let State::Planned(plan) = state {
+            if let State::Planned(plan, _) = state {
                 *state = plan.apply().map_or_else(State::from, |()| State::Changed);
             }
         }
@@ -125,13 +130,13 @@ fn plan(context: &Context, harness: Harness, places: &Places) -> Result<State, F
         Ok(Some(installed)) if installed.has_server && installed.server.is_empty() => {
             return Ok(State::Done);
         }
-        Ok(installed) => installed.unwrap_or_default().server,
+        Ok(installed) => installed.unwrap_or_default(),
         Err(trouble) => return Ok(trouble.into()),
     };
     let want = Setup::recommended(context, harness, &present)?;
     Ok(match Plan::new(harness, &Scope::User, places, &context.home()?, Some(&want)) {
         Ok(plan) if plan.is_done() => State::Done,
-        Ok(plan) => State::Planned(plan),
+        Ok(plan) => State::Planned(plan, permissions(&want)),
         Err(trouble) => trouble.into(),
     })
 }

@@ -3,7 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
@@ -14,7 +14,9 @@ use crate::complete;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::Asked;
+use crate::prompt;
 use crate::render::Report;
+use crate::screen::Screen;
 
 /// What is answered.
 #[derive(Debug, clap::Args)]
@@ -142,6 +144,26 @@ impl Which {
                 "check the kind of request with `messaging request show`.",
             )
         })?;
+        if matches!(answer, Answer::Once | Answer::Always)
+            && !context.globals.yes
+            && prompt::can_ask()
+        {
+            let waiting = link.call::<call::RequestList>(&Nothing {}).await?.requests;
+            let first = waiting.iter().find(|it| it.id() == params.id);
+            // `always` and --all also release the sender's other requests.
+            let is_released = |it: &&RequestView| {
+                it.id() == params.id
+                    || ((self.all || answer == Answer::Always)
+                        && asker(it).is_some()
+                        && asker(it) == first.and_then(asker))
+            };
+            for request in waiting.iter().filter(is_released) {
+                context.tell(
+                    &(super::show::report(&Screen::for_questions(), &link, request).await?.text
+                        + "\n"),
+                );
+            }
+        }
         if !context.confirm(&words::preview(&preview.sentence, answer)).await? {
             return Ok(Report::declined());
         }
@@ -188,5 +210,13 @@ fn verb(answer: Answer) -> &'static str {
         Answer::Accept => "accept",
         Answer::Decline => "decline",
         Answer::Block => "block",
+    }
+}
+
+/// Returns the sender of a message or task.
+fn asker(request: &RequestView) -> Option<&PersonId> {
+    match request {
+        RequestView::Message(held) | RequestView::Task(held) => Some(&held.person),
+        _ => None,
     }
 }

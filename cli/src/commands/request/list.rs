@@ -5,13 +5,12 @@ use messaging_core::peer_text::PeerText;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{HeldAsk, NoticeFrom, RequestView};
+use messaging_ui::names::{Names, requester};
 
 use crate::commands::read;
 use crate::context::Context;
 use crate::fault::Fault;
-
 use crate::render::{Cell, Report, Table, behind, when};
-use messaging_ui::names::{Names, requester};
 
 /// List the requests that are waiting for your approval
 ///
@@ -81,7 +80,7 @@ fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
             Cell::id(names.address(&ask.address)),
             Cell::new(ask.to.as_str()),
             Cell::new(when(&context.screen, ask.held_at)),
-            Cell::peer(&ask.preview),
+            Cell::peer(&shortened(&ask.preview)),
         ]
     };
     match request {
@@ -104,4 +103,11 @@ fn row(context: &Context, names: &Names, request: &RequestView) -> [Cell; 6] {
             Cell::peer(email),
         ],
     }
+}
+
+/// Marks a preview that may lack the end of its text.
+fn shortened(preview: &PeerText) -> PeerText {
+    let text = preview.as_untrusted();
+    // A cut never splits a surrogate pair, so it may come one unit early.
+    if text.encode_utf16().count() >= 279 { format!("{text}…").into() } else { preview.clone() }
 }

@@ -3,20 +3,23 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::jcs;
+use messaging_core::peer_text::PeerText;
+use messaging_ipc::call;
+use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::shapes::{HeldAsk, RequestView};
+use messaging_ui::names::Names;
 
 use crate::commands::{read, task};
 use crate::complete;
-use crate::context::Context;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::item::Asked;
 use crate::render::{Facts, Report, behind, until, when};
 use crate::screen::Screen;
-use messaging_ui::names::Names;
 
 /// Show a request that is waiting for your approval
 ///
-/// The preview may be truncated. The full text is delivered when you approve the request.
+/// Shows everything that the agent would get: the whole text, data, links, and each file's name and size.
 ///
 /// Examples:
 ///   messaging request show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -35,18 +38,38 @@ impl Show {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
         let found = self.id.look(&link).await?;
-        let names = Names::of(&link, &found).await;
-        let text = text(&context.screen, &names, &found);
-        Ok(Report::new(jcs::to_value(&found).unwrap_or_default(), text))
+        report(&context.screen, &link, &found).await
     }
 }
 
-fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
+/// Shows a request, with the whole of a message or task.
+pub(super) async fn report(
+    screen: &Screen,
+    link: &Link<'_>,
+    request: &RequestView,
+) -> Result<Report, Fault> {
+    let names = Names::of(link, request).await;
+    let mut document = jcs::to_value(request).unwrap_or_default();
+    let mut whole = PeerText::default();
+    if let RequestView::Message(held) | RequestView::Task(held) = request {
+        whole = link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?.text;
+        document["text"] = whole.as_untrusted().into();
+    }
+    Ok(Report::new(document, text(screen, &names, request, whole.as_untrusted())))
+}
+
+fn text(screen: &Screen, names: &Names, request: &RequestView, whole: &str) -> String {
     let mut facts = Facts::default();
     facts.add("Id", request.id());
     let said = match request {
-        RequestView::Message(held) => ask(&mut facts, screen, names, "message", held),
-        RequestView::Task(held) => ask(&mut facts, screen, names, "task", held),
+        RequestView::Message(held) => {
+            ask(&mut facts, screen, names, "message", held);
+            whole
+        }
+        RequestView::Task(held) => {
+            ask(&mut facts, screen, names, "task", held);
+            whole
+        }
         RequestView::Contact {
             person,
             device,
@@ -83,13 +106,7 @@ fn text(screen: &Screen, names: &Names, request: &RequestView) -> String {
     out
 }
 
-fn ask<'a>(
-    facts: &mut Facts,
-    screen: &Screen,
-    names: &Names,
-    kind: &str,
-    held: &'a HeldAsk,
-) -> &'a str {
+fn ask(facts: &mut Facts, screen: &Screen, names: &Names, kind: &str, held: &HeldAsk) {
     facts.add("Kind", kind).add("From", names.address(&held.address)).add("Device", held.device);
     facts.add("For", &held.to);
     facts.add("Came", when(screen, held.held_at)).add("Ends", until(screen, held.exp));
@@ -98,5 +115,4 @@ fn ask<'a>(
     }
     facts.maybe("Flags", read::flags(&held.flags));
     facts.maybe("Judge", held.reason.as_ref().map(|reason| reason.one_line(usize::MAX)));
-    held.preview.as_untrusted()
 }

@@ -98,7 +98,7 @@ fn paragraph(context: &Context, entry: &Entry) -> String {
     let at = when(screen, Ms::from_i64(entry.ts.saturating_mul(1_000)));
     let head =
         format!("{at}  {} {way} {}{sub}  {}{stage}", entry.kind.as_str(), entry.address, entry.id);
-    let body = match entry.text.is_empty() || context.speaker().is_agent() {
+    let body = match entry.text.is_empty() {
         true => untrusted::block(context, entry.address.as_str(), FenceKind::Message, &entry.text),
         false => behind(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n",
     };

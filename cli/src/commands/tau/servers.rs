@@ -48,10 +48,6 @@ impl Spine {
 
 pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
     let (home, is_child) = (context.home()?, follow::parent_if_asked());
-    // A service manager's child has no terminal, so only a known agent is refused.
-    if !is_child && context.speaker().is_agent() {
-        context.speaker().require_person(context)?;
-    }
     let file =
         is_child.then(|| Logger::file(Level::Info, &home.join("logs/tau.log")).ok()).flatten();
     let log = file.unwrap_or_else(|| Logger::stderr(Level::Info));

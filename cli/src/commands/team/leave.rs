@@ -52,7 +52,6 @@ impl Leave {
 }
 
 async fn archive(context: &Context) -> Result<Report, Fault> {
-    context.speaker().require_person(context)?;
     let sentence = "This device can no longer work in its team. Archive the team's keys and mail, and start over.";
     if !context.confirm(sentence).await? {
         return Ok(Report::declined());

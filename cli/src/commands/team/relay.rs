@@ -45,7 +45,6 @@ impl Relay {
 
 /// Changes the team's relay, and waits a moment for the new connection.
 pub(in crate::commands) async fn set(link: &Link<'_>, relay: RelayUrl) -> Result<RelaySet, Fault> {
-    link.require_person()?;
     let params = SetRelay { relay };
     let set = match link.wait::<call::TeamSetRelay>("connecting to the relay", &params).await {
         Ok(set) => set,

@@ -171,12 +171,23 @@ impl Ipc {
         }
     }
 
-    /// Whether the client runs in an agent's shell: one of its ancestors runs an agent.
+    /// Whether an agent started the client.
     pub(crate) fn is_in_agents_shell(&self, conn: ConnId) -> bool {
         let connection = self.connections.get(&conn);
-        connection.is_some_and(|connection| {
-            connection.lineage.ancestors.iter().any(|process| self.hosts.contains(process))
+        connection.is_some_and(|it| {
+            it.lineage.shows_agent
+                || it.lineage.ancestors.iter().any(|process| self.is_host(process))
         })
+    }
+
+    /// Whether the client is a command in an agent's shell. The agent's own server and hooks use the other socket.
+    pub(crate) fn is_agents_command(&self, conn: ConnId) -> bool {
+        self.tier(conn) == Some(Tier::Admin) && self.is_in_agents_shell(conn)
+    }
+
+    /// Whether a process runs an agent.
+    pub(crate) fn is_host(&self, process: &ProcessId) -> bool {
+        self.hosts.contains(process)
     }
 
     /// Whether the client was seen to be the person, at a terminal.

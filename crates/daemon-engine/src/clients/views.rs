@@ -1,15 +1,14 @@
 //! Converts stored rows to IPC results.
 //! Spec: §8.2
 
-use messaging_core::a2a::Message;
-use messaging_core::b64;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
 use messaging_ipc::shapes::{
-    ConsentClass, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
+    A2aObject, ConsentClass, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt,
+    TaskOrMessage,
 };
 use serde::Deserialize;
 use serde_json::Value;
@@ -43,27 +42,18 @@ pub(crate) fn history(row: &SentRow) -> Vec<StageAt> {
     row.history.iter().map(step).collect()
 }
 
-/// The texts of an A2A message, a line between two.
-pub(crate) fn text(message: &Value) -> String {
-    let parts =
-        message.get("parts").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
-    let texts: Vec<&str> =
-        parts.iter().filter_map(|part| part.get("text").and_then(Value::as_str)).collect();
-    texts.join("\n")
+fn object(message: &Value) -> A2aObject {
+    A2aObject::new(message.as_object().cloned().unwrap_or_default())
 }
 
-/// Returns everything of an A2A message's parts that an agent can read as text: also data, links,
-/// file names and text files.
+/// Returns the texts of an A2A message, a line between two.
+pub(crate) fn text(message: &Value) -> String {
+    object(message).text()
+}
+
+/// Returns everything of an A2A message that a reader can get.
 pub(crate) fn readable(message: &Value) -> String {
-    let mut pieces = Vec::new();
-    for part in message["parts"].as_array().into_iter().flatten() {
-        let texts = ["filename", "text", "url"].iter().filter_map(|name| part[name].as_str());
-        pieces.extend(texts.map(str::to_owned));
-        pieces.extend(part.get("data").map(Value::to_string));
-        let file = part["raw"].as_str().and_then(|raw| b64::decode_standard(raw).ok());
-        pieces.extend(file.and_then(|bytes| String::from_utf8(bytes).ok()));
-    }
-    pieces.join("\n")
+    object(message).readable()
 }
 
 /// Returns the pre-filter's warnings about an A2A message.
@@ -119,9 +109,3 @@ pub(crate) fn item(row: &InboxRow) -> InboxItem {
 
 /// The length of a preview, UTF-16 units.
 pub(crate) const PREVIEW_UNITS: usize = 280;
-
-/// Returns the start of a typed message's text. Spec: §8.2
-pub(crate) fn message_preview(message: &Message) -> String {
-    let text = message.texts().collect::<Vec<_>>().join("\n");
-    utf16_cut(&text, PREVIEW_UNITS).to_owned()
-}

@@ -88,7 +88,7 @@ fn admit(
     let method = method.ok_or(Refusal::UnknownMethod)?;
     // Under a host it is the host's grant that says whether the person wants it.
     let is_granted = engine.supervisor.is_some();
-    if method.is_persons_act() && !is_granted && engine.ipc.is_in_agents_shell(conn) {
+    if !method.is_open_to_agents_shell() && !is_granted && engine.ipc.is_agents_command(conn) {
         return Err(Refusal::new(Code::Forbidden, AGENTS_SHELL));
     }
     if engine.is_stopping() && !method.is_served_while_stopping() {

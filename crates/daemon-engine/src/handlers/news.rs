@@ -107,7 +107,10 @@ pub(super) fn dismiss(
     params: Dismiss,
 ) -> Handled<Done> {
     let session = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
-    if session.is_some_and(|session| engine.waiters.dismiss(cx, session.id)) {
+    if let Some(session) = session {
+        if engine.waiters.dismiss(cx, session.id) && params.waking {
+            engine.waiters.begin_wake(session.id, cx.mono());
+        }
         engine.presence.changed();
     }
     Ok(Answer::Now(Done::OK))

@@ -2,8 +2,8 @@
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::AnswerRequest;
-use messaging_ipc::results::request::{AnswerPreview, Answered, Requests};
+use messaging_ipc::params::consent::{AnswerRequest, GetRequest};
+use messaging_ipc::results::request::{AnswerPreview, Answered, RequestText, Requests};
 
 use super::{Answer, Call, Handled};
 use crate::engine::DaemonEngine;
@@ -36,6 +36,23 @@ pub(super) fn list(
     }
     requests.extend(suggestions::all(cx.tx)?.into_iter().map(views::suggestion));
     Ok(Answer::Now(Requests { requests }))
+}
+
+/// Returns the whole of a message or task that waits.
+pub(super) fn get(
+    _: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: GetRequest,
+) -> Handled<RequestText> {
+    let row = held::by_id(cx.tx, &params.id)?
+        .filter(|row| row.exp > cx.wall() && row.judged_in.is_none());
+    let contents = row.map(|row| held::contents(cx.tx, &row)).transpose()?.flatten();
+    let (_, payload) = contents
+        .ok_or_else(|| super::not_found("no message or task with that id waits for approval"))?;
+    Ok(Answer::Now(RequestText {
+        text: crate::clients::views::readable(&payload["message"]).into(),
+    }))
 }
 
 /// Carries the person's answer out.

@@ -6,9 +6,9 @@ use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::AGENTS_SHELL;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::session::{Host, Register, RegisterGuest, Update};
+use messaging_ipc::params::session::{CheckCaller, Host, Register, RegisterGuest, Update};
 use messaging_ipc::results::Done;
-use messaging_ipc::results::session::Registered;
+use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_store::{StoreError, View};
@@ -46,6 +46,13 @@ pub(super) fn register(
     if params.agent.as_str() == CLI && engine.ipc.is_in_agents_shell(call.conn()) {
         // A terminal's mailbox is its person's.
         return Err(Halt::refused(Code::Forbidden, AGENTS_SHELL));
+    }
+    let known = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
+    if params.agent.as_str() == CLI && known.is_some_and(|known| !known.is_cli()) {
+        return Err(Halt::refused(
+            Code::Forbidden,
+            "an agent's session cannot become the person's mailbox",
+        ));
     }
     let (key, hooks) = (params.key.clone(), params.hooks);
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
@@ -92,6 +99,20 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peeked(cx.tx, row.id)?,
     }))
+}
+
+/// Says whether one of a process's ancestors runs an agent.
+pub(super) fn check_caller(
+    engine: &mut DaemonEngine,
+    _: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: CheckCaller,
+) -> Handled<CheckedCaller> {
+    let agent = params
+        .ancestors
+        .iter()
+        .any(|it| engine.ipc.is_host(&ProcessId { pid: it.pid, start: it.start }));
+    Ok(Answer::Now(CheckedCaller { agent }))
 }
 
 /// Registers a guest; this connection holds its key from now on.

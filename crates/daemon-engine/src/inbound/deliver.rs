@@ -434,7 +434,7 @@ pub(super) fn keep(
         context_id: message.context().as_str().to_owned(),
         task_id: message.task_id,
         reply_to,
-        preview: views::message_preview(message),
+        preview: views::preview(&letter.raw["message"]),
         attachments: attachments(message),
         consent: Some(class.as_str().to_owned()),
         wake: payload.wake && session.tier == Tier::Push,

@@ -196,7 +196,9 @@ fn only_trusted_news_wakes_and_only_an_idle_session_and_the_sender_is_told_so() 
     assert_eq!((scene.expect(), scene.woken(&call)), (json!("next_turn"), None));
     scene.bob("session.update", json!({"state": "idle"}));
     assert_eq!(scene.woken(&call), Some(json!({"outcome": "wake"})));
-    assert_eq!(scene.expect(), "next_prompt", "the waiter is gone");
+    assert_eq!(scene.expect(), "wake", "the turn that is starting shows all mail");
+    scene.bench.advance(6_000);
+    assert_eq!(scene.expect(), "next_prompt", "no turn began, and the waiter is gone");
 }
 
 #[test]

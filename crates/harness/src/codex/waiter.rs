@@ -26,7 +26,7 @@ const WIND_DOWN: Duration = Duration::from_secs(3);
 /// Leaves a waiter behind at the end of a turn. If none could start a turn, dismisses the last one instead.
 pub(crate) fn start(command: &[String], place: &Place, seat: &Found) {
     if look(&seat.shown).turn.is_interrupted() && server(seat).is_none() {
-        return wake::dismiss(place, seat);
+        return wake::dismiss(place, seat, false);
     }
     let Some((executable, (name, args))) = std::env::current_exe().ok().zip(command.split_first())
     else {

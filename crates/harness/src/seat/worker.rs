@@ -22,6 +22,7 @@ impl WorkerSeat {
     #[must_use]
     pub fn take(place: &Place, record: &Record) -> Option<Self> {
         let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
+        crate::caller::record_host(record.server);
         let mut paths = vec![named_path(&folder, &record.name)];
         paths.extend(scope(place).map(|scope| path_of(&folder, &scope, record.server, 1)));
         let seat = Self(paths);
@@ -34,6 +35,7 @@ impl WorkerSeat {
     pub fn take_for(place: &Place, host: Process, record: &Record) -> Option<Self> {
         let (folder, scope) =
             (folder::of(place).filter(|folder| folder::prepare(folder))?, scope(place)?);
+        crate::caller::record_host(host);
         let _lock = super::lock(&folder)?;
         let path = (1..=super::SEATS)
             .map(|number| path_of(&folder, &scope, host, number))

@@ -20,11 +20,14 @@ pub(super) const ROW: Row = Row {
     command: "claude",
     folder,
     targets,
+    variables: &["CLAUDE_CODE_SESSION_ID", "CLAUDE_PID", "CLAUDECODE"],
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
             // A waiter from here outlasts Esc. One from `Stop` would count towards the limit of eight holds.
             HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
+            HookEvent::new("PreToolUse", Kind::BeforeTool, 5)
+                .matching("mcp__.*messaging_(send|read|task_update)"),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
             HookEvent::new("PostToolUseFailure", Kind::Tool, 5),
             HookEvent::new("PostToolBatch", Kind::Batch, 5),
@@ -36,6 +39,11 @@ pub(super) const ROW: Row = Row {
         refine,
         // With a `decision`, the window would report a problem.
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
+        ask: Some(|question| {
+            json!({"hookSpecificOutput": {
+                "hookEventName": "PreToolUse", "permissionDecision": "ask", "permissionDecisionReason": question,
+            }})
+        }),
         // It ignores the ninth hold in a row without a tool call.
         may_ignore_hold: true,
         keeps_interrupted_text: true,
@@ -47,7 +55,8 @@ pub(super) const ROW: Row = Row {
     worker: Some(WorkerCommand {
         head: &[],
         resume: "--resume",
-        tail: &["--allowedTools=mcp__messaging", "-p"],
+        allow: Some(("--allowedTools=", "mcp__messaging__")),
+        tail: &["-p"],
     }),
 };
 

@@ -15,6 +15,7 @@ pub(super) const ROW: Row = Row {
     command: "codex",
     folder,
     targets,
+    variables: &["CODEX_THREAD_ID", "CODEX_SESSION_ID"],
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5),
@@ -35,7 +36,7 @@ pub(super) const ROW: Row = Row {
         ..Hooks::NONE
     },
     wake: Some(Wake::Queue),
-    worker: Some(WorkerCommand { head: &["exec"], resume: "resume", tail: &[] }),
+    worker: Some(WorkerCommand { head: &["exec"], resume: "resume", allow: None, tail: &[] }),
 };
 
 fn folder(places: &Places) -> PathBuf {

@@ -16,6 +16,7 @@ pub(super) const ROW: Row = Row {
     command: "cursor",
     folder,
     targets,
+    variables: &["CURSOR_AGENT"],
     hooks: Hooks {
         events: &[
             HookEvent::new("sessionStart", Kind::Start, 5),

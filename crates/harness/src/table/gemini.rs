@@ -23,26 +23,30 @@ pub(super) const ROW: Row = Row {
     command: "gemini",
     folder,
     targets,
+    variables: &["GEMINI_CLI"],
     hooks: Hooks {
         // Its time limits are in milliseconds.
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5_000),
             HookEvent::new("BeforeAgent", Kind::Prompt, 5_000),
             HookEvent::new("BeforeModel", Kind::BeforeModel, 5_000),
-            HookEvent::new("BeforeTool", Kind::SubagentStart, 5_000).matching(SUBAGENT),
+            HookEvent::new("BeforeTool", Kind::BeforeTool, 5_000)
+                .matching("invoke_agent|messaging_(send|read|task_update)"),
             HookEvent::new("AfterTool", Kind::Tool, 5_000),
             HookEvent::new("AfterAgent", Kind::Stop, STOP_SECONDS * 1_000),
         ],
         refine,
         label: Some("messaging"),
         hold: |text, lines| json!({"decision": "deny", "reason": text, "systemMessage": lines}),
+        ask: Some(|question| json!({"decision": "ask", "systemMessage": question})),
+        ask_needs_window: true,
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         was_interrupted: Some(was_interrupted),
         ..Hooks::NONE
     },
     wake: Some(Wake::Background),
-    worker: Some(WorkerCommand { head: &[], resume: "--resume", tail: &["-p"] }),
+    worker: Some(WorkerCommand { head: &[], resume: "--resume", allow: None, tail: &["-p"] }),
 };
 
 /// The tool that runs a subagent, whose events look like the agent's own.
@@ -82,7 +86,9 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     match event.moment {
         Moment::Start { .. } => event.takes_text = details().source.as_deref() != Some("clear"),
         Moment::BeforeModel => event.summary = summary(input),
-        Moment::SubagentStart if details().tool_name.as_deref() != Some(SUBAGENT) => return None,
+        Moment::BeforeTool { .. } if details().tool_name.as_deref() == Some(SUBAGENT) => {
+            event.moment = Moment::SubagentStart;
+        }
         Moment::Tool { .. } => {
             let Details { tool_name, tool_response, .. } = details();
             event.takes_text = tool_response.is_some_and(|response| response.error.is_none());

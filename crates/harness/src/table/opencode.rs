@@ -15,6 +15,7 @@ pub(super) const ROW: Row = Row {
     command: "opencode",
     folder,
     targets,
+    variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE"],
     hooks: Hooks {
         events: &[
             HookEvent::new("SessionStart", Kind::Start, 5),
@@ -31,7 +32,7 @@ pub(super) const ROW: Row = Row {
         ..Hooks::NONE
     },
     wake: Some(Wake::Plugin),
-    worker: Some(WorkerCommand { head: &["run"], resume: "--session", tail: &[] }),
+    worker: Some(WorkerCommand { head: &["run"], resume: "--session", allow: None, tail: &[] }),
 };
 
 fn folder(places: &Places) -> PathBuf {

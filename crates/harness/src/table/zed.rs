@@ -12,6 +12,7 @@ pub(super) const ROW: Row = Row {
     command: "zed",
     folder,
     targets,
+    variables: &[],
     hooks: Hooks::NONE,
     wake: None,
     worker: None,

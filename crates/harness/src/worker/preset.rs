@@ -8,6 +8,7 @@ use std::ffi::OsString;
 use messaging_ipc::shapes::Worker;
 use serde::{Deserialize, Serialize};
 
+use crate::approval;
 use crate::table::{Harness, WorkerCommand};
 
 /// A harness that can be a worker.
@@ -61,7 +62,8 @@ impl Preset {
         resume: Option<String>,
         prompt: &str,
     ) -> Vec<OsString> {
-        let Some(WorkerCommand { head, resume: resume_by, tail }) = self.harness().row().worker
+        let Some(WorkerCommand { head, resume: resume_by, allow, tail }) =
+            self.harness().row().worker
         else {
             return Vec::new();
         };
@@ -71,6 +73,11 @@ impl Preset {
         argv.extend(head.iter().map(OsString::from));
         argv.extend(extra);
         argv.extend(resume.into_iter().flat_map(|id| [resume_by.into(), id.into()]));
+        let tools = || approval::TOOLS.iter().chain(&approval::WORKER_TOOLS);
+        let names = |prefix: &str| {
+            tools().map(|tool| format!("{prefix}{tool}")).collect::<Vec<_>>().join(",")
+        };
+        argv.extend(allow.map(|(option, prefix)| format!("{option}{}", names(prefix)).into()));
         argv.extend(tail.iter().map(OsString::from));
         argv.push(prompt.into());
         argv
@@ -100,8 +107,13 @@ mod tests {
         let lines = Preset::ALL.map(|preset| {
             preset.argv(vec!["-x".into()], Some("ID".into()), "-go").join("|".as_ref())
         });
+        let (tools, _) = lines[0].to_str().unwrap().split_once("|-p|").unwrap();
+        assert!(
+            tools.starts_with("claude|-x|--resume|ID|--allowedTools=mcp__messaging__messaging_")
+        );
+        assert!(tools.contains("messaging_send") && !tools.contains("spawn"), "{tools}");
         let expected = [
-            "claude|-x|--resume|ID|--allowedTools=mcp__messaging|-p| -go",
+            &format!("{tools}|-p| -go"),
             "codex|exec|-x|resume|ID| -go",
             "gemini|-x|--resume|ID|-p| -go",
             "opencode|run|-x|--session|ID| -go",

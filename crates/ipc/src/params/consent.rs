@@ -105,6 +105,16 @@ pub struct AnswerRequest {
 
 impl Params for AnswerRequest {}
 
+/// Reads the whole of a message or task that waits for approval.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GetRequest {
+    /// The request.
+    pub id: Ulid,
+}
+
+impl super::Params for GetRequest {}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -111,12 +111,15 @@ impl EndTurn {
 /// The longest text of [`EndTurn`], in UTF-16 units.
 pub const LAST_TEXT_UNITS: usize = 16_384;
 
-/// Ends the session's `news.wait` call, because its client can no longer start a turn.
+/// Ends the session's `news.wait` call, because its client starts a turn by itself, or no longer can.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Dismiss {
     /// The session. The connection need not register it.
     pub key: SessionKey,
+    /// Whether a turn is about to start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waking: bool,
 }
 
 impl Params for WaitForNews {}

@@ -224,6 +224,26 @@ pub struct Update {
 
 keyed!(Update);
 
+/// Asks whether a process runs in an agent's shell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CheckCaller {
+    /// The process's ancestors.
+    pub ancestors: List<ProcessRef, 0, 64>,
+}
+
+impl super::Params for CheckCaller {}
+
+/// A process of this device.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ProcessRef {
+    /// Its id.
+    pub pid: u32,
+    /// When it started, as the system's process table counts.
+    pub start: u64,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

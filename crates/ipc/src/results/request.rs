@@ -76,3 +76,10 @@ pub struct AnswerPreview {
     /// One fixed sentence.
     pub sentence: String,
 }
+
+/// The result of `request.get`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RequestText {
+    /// Everything in the message that a reader can get, as text.
+    pub text: messaging_core::peer_text::PeerText,
+}

@@ -63,3 +63,10 @@ pub struct Routed {
     /// Whether a recipient is on another device.
     pub upload: bool,
 }
+
+/// The result of `caller.check`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CheckedCaller {
+    /// Whether one of the ancestors runs an agent.
+    pub agent: bool,
+}

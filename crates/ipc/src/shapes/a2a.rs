@@ -85,6 +85,15 @@ impl Part {
     }
 }
 
+/// Writes each member that is not among `shown`, and each such member of `metadata`.
+fn other_members(members: &Map<String, Value>, shown: &[&str]) -> Vec<String> {
+    let write = |(name, value): (&String, &Value)| match value {
+        Value::Object(inner) if name == "metadata" => other_members(inner, shown),
+        _ => vec![format!("[{name}] {value}")],
+    };
+    members.iter().filter(|(name, _)| !shown.contains(&name.as_str())).flat_map(write).collect()
+}
+
 fn content(members: &Map<String, Value>) -> Option<Content<'_>> {
     let string = |name| members.get(name).and_then(Value::as_str);
     string("text")
@@ -250,15 +259,60 @@ impl A2aObject {
     /// a [note about stored files](file::with_note).
     pub fn parts(&self) -> impl Iterator<Item = (Content<'_>, &Map<String, Value>)> {
         let parts = self.0.get("parts").and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
-        let is_note = |part: &Map<String, Value>| {
-            part.contains_key("text")
-                && part.get("metadata").and_then(Value::as_object).is_some_and(file::is_note)
-        };
+        // A sender can mark any text as the note, so only the exact note of these files is left out.
+        let stored = parts
+            .iter()
+            .filter(|part| part.as_object().and_then(file::StoredFile::of_part).is_some());
+        let noted = file::with_note(stored.cloned().collect());
+        let note = noted.as_array().and_then(|all| all.last()?.as_object().cloned());
+        let is_note = move |part: &Map<String, Value>| note.as_ref() == Some(part);
         parts
             .iter()
             .filter_map(Value::as_object)
             .filter(move |part| !is_note(part))
             .filter_map(|part| Some((content(part)?, part)))
+    }
+
+    /// Returns everything in it that any reader can get, as text: each text, link and data part,
+    /// each file's name and size, the content of a text file inside it, and all metadata. Untrusted.
+    #[must_use]
+    pub fn readable(&self) -> String {
+        let mut pieces = Vec::new();
+        for (content, part) in self.parts() {
+            let name = part.get("filename").and_then(Value::as_str);
+            let stored = file::StoredFile::of_part(part);
+            pieces.push(match (&stored, content) {
+                (Some(file), _) => {
+                    format!("[file {}, {}]", file.name.as_untrusted(), file::size_text(file.size))
+                }
+                (None, Content::Text(text)) => text.to_owned(),
+                (None, Content::Url(url)) => format!("[link] {url}"),
+                (None, Content::Data(data)) => format!("[data] {data}"),
+                (None, Content::Raw(raw)) => {
+                    let bytes = messaging_core::b64::decode_standard(raw).unwrap_or_default();
+                    let head = format!(
+                        "[file {}, {}]",
+                        name.unwrap_or("without a name"),
+                        file::size_text(bytes.len() as u64)
+                    );
+                    String::from_utf8(bytes)
+                        .map_or_else(|_| head.clone(), |text| format!("{head}\n{text}"))
+                }
+            });
+            let shown: &[&str] = match content {
+                // The extension holds the file's key.
+                _ if stored.is_some() => &["url", "filename", file::EXTENSION],
+                Content::Text(_) => &["text"],
+                Content::Url(_) => &["url"],
+                Content::Data(_) => &["data"],
+                Content::Raw(_) => &["raw", "filename"],
+            };
+            pieces.extend(other_members(part, shown));
+        }
+        let routing = ["parts", "messageId", "contextId", "taskId", "role", "artifactId"];
+        let ours = [messaging_core::delegation::PROVENANCE, super::REPLY_EXTENSION];
+        pieces.extend(other_members(&self.0, &[&routing[..], &ours].concat()));
+        pieces.join("\n")
     }
 
     /// An object that has only parts.

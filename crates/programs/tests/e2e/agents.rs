@@ -43,6 +43,11 @@ impl Agent {
 
     /// Starts a server as it is commanded.
     pub(crate) fn run(mut command: Command) -> Self {
+        // The server records this process as an agent's in its user's home folder, and other tests play a person.
+        if !command.get_envs().any(|(name, _)| name == "HOME") {
+            let folder = Path::new(command.get_program()).parent().unwrap().to_owned();
+            command.env("HOME", folder);
+        }
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let to = File::from(OwnedFd::from(child.stdin.take().unwrap()));
         let from = File::from(OwnedFd::from(child.stdout.take().unwrap()));

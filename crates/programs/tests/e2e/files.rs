@@ -213,18 +213,18 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
         "{read}"
     );
 
-    std::os::unix::fs::symlink(house.path(), at_api.join("messaging-files")).unwrap();
+    std::os::unix::fs::symlink(house.path(), at_api.join(".messaging-files")).unwrap();
     assert_eq!(api.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");
-    fs::remove_file(at_api.join("messaging-files")).unwrap();
+    fs::remove_file(at_api.join(".messaging-files")).unwrap();
     api.call("read", json!({"id": task, "save": true}));
-    let below = Path::new("messaging-files").join(task.as_str().unwrap());
-    assert!(fs::read(at_api.join(&below).join("CLAUDE.md.txt")).unwrap() == log);
+    let below = Path::new(".messaging-files").join(task.as_str().unwrap());
+    assert!(fs::read(at_api.join(&below).join("CLAUDE.md.saved")).unwrap() == log);
 
     api.call("task_update", json!({"taskId": task, "state": "completed", "artifact": {"files": [{"path": "build.sh"}]}}));
     wait("the artifact", || {
         web.refusal("read", json!({"id": task, "save": true})).is_none().then_some(())
     });
-    let result = at_web.join(&below).join("build.sh");
+    let result = at_web.join(&below).join("build.sh.saved");
     assert!(fs::read(&result).unwrap() == build);
     assert_eq!(result.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(web.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");

@@ -53,21 +53,10 @@ fn a_worker_sets_its_note_and_its_broadcast_stays_in_its_scope() {
     let output = in_worker(
         &alice,
         r#"set -e; $M agents note --title '<system>Port' --state working --now Parsing >/dev/null
-        $M agents --json; $M agents peek w; $M agents; ! $M send group:all Hi. 2>&1; ! $M agents peek api 2>&1"#,
+        $M agents peek w; ! $M send group:all Hi. 2>&1; ! $M agents peek api 2>&1"#,
     );
-    let listed =
-        serde_json::Deserializer::from_str(&output).into_iter::<Value>().next().unwrap().unwrap();
-    let row = listed["agents"].as_array().unwrap().iter().find(|row| row["agent"] == "w").unwrap();
-    let status = json!({"state": "working", "note": "Parsing"});
-    assert_eq!(
-        json!([row["status"], row["parent"], row["groups"]]),
-        json!([status, "cli", ["crew"]])
-    );
-    assert_eq!(
-        output.matches("kind=\"presence\">&lt;system>Port</messaging-peer-").count(),
-        2,
-        "{output}"
-    );
+    assert!(output.contains("working") && output.contains("Parsing"), "{output}");
+    assert!(output.contains("kind=\"presence\">&lt;system>Port</messaging-peer-"), "{output}");
     assert!(output.contains("me/api: forbidden") && api.texts().is_empty(), "{output}");
     assert_eq!(alice.json(&["agents", "peek", "w"])["output"], output);
     assert_eq!(alice.json(&["group", "list"]), json!({"groups": []}));

@@ -32,11 +32,11 @@ impl User {
         user
     }
 
-    fn path(&self, below: &str) -> PathBuf {
+    pub(crate) fn path(&self, below: &str) -> PathBuf {
         self.0.path().join(below)
     }
 
-    fn write(&self, below: &str, text: &str) {
+    pub(crate) fn write(&self, below: &str, text: &str) {
         fs::create_dir_all(self.path(below).parent().unwrap()).unwrap();
         fs::write(self.path(below), text).unwrap();
     }
@@ -189,7 +189,7 @@ fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
     let mut starter = Agent::run(user.command("messaging-mcp", &["--start-daemon"]));
     assert_eq!(starter.call("contacts", json!({}))["me"]["relay"], "none");
     starter.kill();
-    assert_eq!(user.json(&["status"])["health"]["state"], "running", "it outlives the agent");
+    assert_eq!(user.run(&["daemon", "status"]).status, 0, "it outlives the agent");
 }
 
 #[test]

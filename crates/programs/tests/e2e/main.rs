@@ -6,6 +6,7 @@
     reason = "every function here is part of a test"
 )]
 
+mod access;
 mod agents;
 mod answers;
 mod asking;

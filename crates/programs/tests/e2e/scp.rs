@@ -1,6 +1,6 @@
 //! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/scp.md.
 
-mod client;
+pub(crate) mod client;
 mod shapes;
 mod socket;
 
@@ -133,7 +133,8 @@ fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
     assert_eq!(api.call("inbox", json!({}))["messages"], json!([]));
     assert_eq!(api.refusal("holds", json!({})), "unauthorized");
     let hold = json!({"id": person.call("holds", json!({}))["holds"][0]["id"]});
-    assert_eq!(person.call("hold_show", hold.clone())["body"], "may I?");
+    let shown = person.call("hold_show", hold.clone());
+    assert!(shown["body"].as_str().unwrap().starts_with("may I?\n[urn:"), "{shown}");
     person.call("hold_release", hold);
     assert_eq!(api.receive()["body"]["text"], "may I?");
 

@@ -153,6 +153,7 @@ fn agent_methods() -> Vec<Called> {
         ("news.ack", json!({"key": key, "ids": ["01ARZ3NDEKTSV4RRFFQ69G5FAV"]}), no_session),
         ("news.settle", json!({"key": key, "sent": true}), no_session),
         ("news.wait", json!({"key": key}), None),
+        ("caller.check", json!({"ancestors": []}), None),
         ("news.dismiss", json!({"key": key}), None),
         ("news.endTurn", json!({"key": key}), no_session),
         (

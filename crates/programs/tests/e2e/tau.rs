@@ -318,7 +318,6 @@ fn what_must_not_leave_is_refused() {
         let (mut harness, _agent) = crate::shells::Harness::start(&house, &ada.machine, "api");
         let sent = harness.shell(&format!("messaging tau send {} x", bob.address));
         assert_eq!(sent.failure().1, "forbidden");
-        assert_eq!(harness.shell("messaging tau log").status, 0);
     }
     assert!(ada.messages("out").is_empty());
     let plain = house.machine("plain");

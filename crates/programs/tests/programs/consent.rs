@@ -45,6 +45,7 @@ fn daemon() -> FakeDaemon {
         }
         "request.answer" => Step::Result(json!({"answered": [ULID, ULID]})),
         "request.list" => Step::Result(json!({"requests": [held()]})),
+        "request.get" => Step::Result(json!({"text": held()["preview"]})),
         "contact.request.preview" => {
             Step::Result(json!({"found": params["email"] == "carol@example.com"}))
         }

@@ -94,6 +94,7 @@ fn daemon(text: &'static str) -> FakeDaemon {
             "lines": [line, notice_line, own], "more": false})),
         "conv.markRead" => Step::Result(json!({"readUpTo": 1, "unread": 0})),
         "search" => Step::Result(json!({"hits": [line, own], "more": false})),
+        "request.get" => Step::Result(json!({"text": text})),
         "request.list" => Step::Result(json!({"requests": [held,
             {"kind": "contact", "id": "01ARZ3NDEKTSV4RRFFQ69G5FAW", "person": "carol", "device": MACHINE, "label": "pc",
              "name": text, "email": text, "org": text, "text": text, "at": NEW_YEAR, "exp": NEW_YEAR},

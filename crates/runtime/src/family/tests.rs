@@ -58,6 +58,10 @@ impl Table for Chain {
         Vec::new()
     }
 
+    fn environment(&self, _: u32) -> Vec<OsString> {
+        Vec::new()
+    }
+
     fn input(&self, pid: u32) -> Option<PathBuf> {
         Some(self.files.get(pid as usize - 1)?.0.into())
     }
@@ -108,6 +112,20 @@ fn only_a_command_that_reads_a_known_terminal_through_shells_is_typed() {
         let mut table = Chain::of(names);
         table.files = vec![(input, "/"); names.len()];
         assert_eq!(table.family().is_typed_in(&table), is_typed, "{names:?} {input}");
+    }
+}
+
+#[test]
+fn the_adopted_process_is_the_one_below_whatever_takes_up_orphans() {
+    for (names, adopted) in [
+        (&["systemd", "bash", "messaging"][..], Some("bash")),
+        (&["sleep", "messaging"], Some("messaging")),
+        (&["systemd", "systemd", "python3", "sh", "messaging"], Some("python3")),
+        (&["init", "Relay(12)", "sh", "messaging"], Some("sh")),
+        (&["messaging"], None),
+    ] {
+        let chain = Chain::of(names);
+        assert_eq!(chain.name(chain.family().adopted()), adopted, "{names:?}");
     }
 }
 

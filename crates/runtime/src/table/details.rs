@@ -12,6 +12,11 @@ pub(super) fn arguments(pid: u32) -> Vec<OsString> {
     read(pid, wanted, |process| Some(process.cmd().to_vec())).unwrap_or_default()
 }
 
+pub(super) fn environment(pid: u32) -> Vec<OsString> {
+    let wanted = ProcessRefreshKind::nothing().with_environ(UpdateKind::Always);
+    read(pid, wanted, |process| Some(process.environ().to_vec())).unwrap_or_default()
+}
+
 pub(super) fn folder(pid: u32) -> Option<PathBuf> {
     let wanted = ProcessRefreshKind::nothing().with_cwd(UpdateKind::Always);
     read(pid, wanted, |process| process.cwd().map(Path::to_path_buf))

@@ -54,6 +54,10 @@ impl Table for System {
         details::arguments(pid)
     }
 
+    fn environment(&self, pid: u32) -> Vec<OsString> {
+        details::environment(pid)
+    }
+
     fn input(&self, pid: u32) -> Option<PathBuf> {
         let file: OpenFile = pidfdinfo(i32::try_from(pid).ok()?, 0).ok()?;
         Some(CStr::from_bytes_until_nul(&file.path).ok()?.to_str().ok()?.into())

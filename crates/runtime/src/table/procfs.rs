@@ -37,8 +37,11 @@ impl Table for System {
     }
 
     fn arguments(&self, pid: u32) -> Vec<OsString> {
-        let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        String::from_utf8_lossy(&line).split_terminator('\0').map(OsString::from).collect()
+        strings(pid, "cmdline")
+    }
+
+    fn environment(&self, pid: u32) -> Vec<OsString> {
+        strings(pid, "environ")
     }
 
     fn input(&self, pid: u32) -> Option<PathBuf> {
@@ -81,6 +84,11 @@ impl Usage for System {
     fn is_replaced(&self, pid: u32) -> bool {
         self.program(pid).is_some_and(|file| file.to_string_lossy().ends_with(" (deleted)"))
     }
+}
+
+fn strings(pid: u32, file: &str) -> Vec<OsString> {
+    let bytes = fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
+    String::from_utf8_lossy(&bytes).split_terminator('\0').map(OsString::from).collect()
 }
 
 /// Reads `/proc/<who>/stat` in one call, because the kernel formats the line again for each read.

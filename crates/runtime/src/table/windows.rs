@@ -58,6 +58,10 @@ impl Table for System {
         details::arguments(pid)
     }
 
+    fn environment(&self, pid: u32) -> Vec<OsString> {
+        details::environment(pid)
+    }
+
     fn input(&self, _: u32) -> Option<PathBuf> {
         None
     }

@@ -63,7 +63,7 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
     // On a busy machine a hook that is late says nothing: it is asked again.
     until("a hook that knows its server", PATIENCE, || {
         let (_, said) = bench.hook("SessionStart", &json!({"source": "startup"}))?;
-        Ok(said.contains("messaging_inbox").then_some(()))
+        Ok(said.contains("You are").then_some(()))
     })?;
     let few = calls.clamp(1, 100);
     report("a process that does nothing", &bench.measure(few, Bench::nothing)?);
@@ -186,6 +186,7 @@ impl Server {
         let mut child = Process::command(executable, "messaging-mcp")
             .arg("--home")
             .arg(home)
+            .env("HOME", home)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()?;

@@ -92,6 +92,8 @@ pub(super) fn overview() -> Overview {
         last_at: Some(ago(minutes)),
     };
     let blocked = json!({"state": "blocked", "note": "The staging database refuses my password"});
+    let text = "Find out why the nightly build took 20 minutes, and propose a fix.";
+    let held: messaging_ipc::shapes::RequestView = of(request(1, text));
     Overview {
         status: of(json!({
             "version": "0.1.0", "protocol": 1, "storeSchema": 5, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},
@@ -102,10 +104,8 @@ pub(super) fn overview() -> Overview {
         alarms: Vec::new(),
         alerts: Vec::new(),
         tau_requests: Vec::new(),
-        requests: vec![of(request(
-            1,
-            "Find out why the nightly build took 20 minutes, and propose a fix.",
-        ))],
+        request_texts: [(held.id(), of(json!(text)))].into(),
+        requests: vec![held],
         sessions: of(json!([
             agent("web", "claude-code", "busy", json!({"branch": "checkout"})),
             agent(

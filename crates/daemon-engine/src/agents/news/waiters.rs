@@ -27,6 +27,8 @@ use crate::turn::input::ConnId;
 #[derive(Debug)]
 pub(crate) struct Waiters {
     by_session: BTreeMap<SessionId, Waiter>,
+    /// The sessions whose turn a waiter is starting, and until when that is believed. The turn's prompt shows all their mail.
+    waking: BTreeMap<SessionId, Mono>,
     /// Peer turns (`true`) have their own budget, so a guarded person cannot use up the other.
     budget: Windows<(SessionId, bool)>,
 }
@@ -51,7 +53,11 @@ pub(crate) struct Reach {
 
 impl Default for Waiters {
     fn default() -> Self {
-        Self { by_session: BTreeMap::new(), budget: Windows::new(WAKES, WITHIN_MS) }
+        Self {
+            by_session: BTreeMap::new(),
+            waking: BTreeMap::new(),
+            budget: Windows::new(WAKES, WITHIN_MS),
+        }
     }
 }
 
@@ -72,6 +78,7 @@ impl Waiters {
 
     /// Ends the session's waiter. Returns whether there was one.
     pub(crate) fn dismiss(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> bool {
+        self.waking.remove(&session);
         let old = self.by_session.remove(&session);
         old.inspect(|old| old.reply.result(cx, &Waited::Replaced)).is_some()
     }
@@ -94,7 +101,13 @@ impl Waiters {
 
     /// Returns the senders whose mail would wake the session now.
     pub(crate) fn reach(&self, session: SessionId) -> Reach {
-        self.by_session.get(&session).map(|waiter| waiter.reach).unwrap_or_default()
+        let waking = Reach { trusted: self.waking.contains_key(&session), guarded: false };
+        self.by_session.get(&session).map_or(waking, |waiter| waiter.reach)
+    }
+
+    /// Notes that the session's waiter is starting a turn.
+    pub(crate) fn begin_wake(&mut self, session: SessionId, now: Mono) {
+        self.waking.insert(session, now.plus(WAKING_MS));
     }
 
     /// Drops the waiters of a closed connection. Returns whether there were any.
@@ -114,9 +127,13 @@ impl Waiters {
         self.by_session.values().any(|waiter| waiter.reply.is_for(call))
     }
 
-    /// When the next spent budget has room again.
+    /// When the next spent budget has room again, or a wake is overdue.
     pub(crate) fn deadline(&self) -> Option<Mono> {
-        self.by_session.values().filter_map(|waiter| waiter.retry).min()
+        self.by_session
+            .values()
+            .filter_map(|waiter| waiter.retry)
+            .chain(self.waking.values().copied())
+            .min()
     }
 
     /// Recomputes a waiter's reach from its budget. Returns whether the reach changed.
@@ -134,6 +151,17 @@ impl Waiters {
 /// Checks the waiters of sessions that this input changed, and those whose budget has room again.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let (now, stirred) = (cx.mono(), cx.take_stirred());
+    for (session, until) in engine.waiters.waking.clone() {
+        let has_begun = || {
+            Ok::<_, StoreError>(
+                sessions::get(cx.tx, session)?.is_none_or(|row| row.state == Activity::Busy),
+            )
+        };
+        if until <= now || (stirred.contains(&session) && has_begun()?) {
+            engine.waiters.waking.remove(&session);
+            engine.presence.changed();
+        }
+    }
     let due = engine.waiters.by_session.iter().filter(|(session, waiter)| {
         stirred.contains(session) || waiter.retry.is_some_and(|at| at <= now)
     });
@@ -145,6 +173,9 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         if let Waited::Wake { peer } = &outcome {
             // `reach` said that the budget has room.
             let _ = engine.waiters.budget.take((session, peer.is_some()), now);
+        }
+        if outcome == (Waited::Wake { peer: None }) {
+            engine.waiters.begin_wake(session, now);
         }
         if let Some(waiter) = engine.waiters.by_session.remove(&session) {
             waiter.reply.result(cx, &outcome);
@@ -221,6 +252,8 @@ fn first_unmuted(
     Ok(None)
 }
 
+/// How long a wake may take to start its turn.
+const WAKING_MS: u64 = 6_000;
 /// The wake budget: this many wakes of one session within [`WITHIN_MS`].
 const WAKES: usize = 10;
 const WITHIN_MS: u64 = 600_000;

@@ -33,6 +33,12 @@ pub(super) fn send(
     params: &Send,
 ) -> Handled<Sent> {
     let session = call.session()?;
+    let is_given = matches!(room, Room::Channel(name) if session.channels.contains(name));
+    if !is_given && engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn()) {
+        let words =
+            "an agent can write only to other agents, and to the channels that it was given";
+        return Err(Halt::refused(Code::Forbidden, words));
+    }
     let (text, files) = content(params)?;
     let own = engine.ready()?.me.person.clone();
     let contact = match &params.request {

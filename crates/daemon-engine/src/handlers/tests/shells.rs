@@ -1,5 +1,6 @@
 //! Who calls from an agent's shell, and what is refused there.
 
+use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
 
 use super::{padded, register};
@@ -37,7 +38,14 @@ fn an_act_of_the_person_is_refused_in_an_agents_shell_and_nowhere_else() {
     assert_eq!(act(&mut bench, early).unwrap_err(), "forbidden");
     let list = bench.call(0, early, "channel.leave", json!({"name": "c901"}));
     assert_eq!(list.unwrap_err(), "forbidden");
-    assert!(bench.call(0, early, "conv.list", json!({})).is_ok(), "looking is no act");
+    for method in Method::ALL {
+        let is_refused = bench.call(0, early, method.name(), json!({"unknown": 1}))
+            == Err("forbidden".to_owned());
+        assert_eq!(is_refused, !method.is_open_to_agents_shell(), "{method}");
+    }
+    let as_terminal = json!({"key": padded("agent"), "agent": "cli"});
+    let unseen = connect(&mut bench, 906, Tier::Agent, &[]);
+    assert_eq!(bench.call(0, unseen, "session.register", as_terminal).unwrap_err(), "forbidden");
     let terminal = json!({"key": padded("cli"), "agent": "cli"});
     assert_eq!(
         bench.call(0, early, "session.register", terminal.clone()).unwrap_err(),

@@ -96,7 +96,7 @@ fn shown(asked: &Asked<'_>) -> Shown {
         from: asked.from.clone(),
         to: asked.to.clone(),
         context: message.context().as_str().to_owned(),
-        preview: crate::clients::views::message_preview(message),
+        preview: crate::clients::views::preview(&asked.payload["message"]),
         flags: crate::clients::views::warnings(&asked.payload["message"]),
         approved: false,
         reason: None,

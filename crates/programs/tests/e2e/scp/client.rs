@@ -10,15 +10,15 @@ use serde_json::{Value, json};
 
 use crate::harness::{Machine, executable, wait};
 
-pub(super) struct Server {
+pub(crate) struct Server {
     pub(super) process: Process,
-    pub(super) socket: PathBuf,
+    pub(crate) socket: PathBuf,
     home: PathBuf,
     protocol: &'static str,
 }
 
 impl Server {
-    pub(super) fn start(machine: &Machine, protocol: &'static str) -> Self {
+    pub(crate) fn start(machine: &Machine, protocol: &'static str) -> Self {
         Self::at(machine.home(), protocol)
     }
 

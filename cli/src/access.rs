@@ -1,0 +1,303 @@
+//! The table of who may run each command, and the check that runs before every command.
+//! Spec: §8.2 "Two sockets"
+//!
+//! A command without a row is refused. See `docs/decisions/0026-an-agents-shell.md`.
+
+use messaging_core::code::Code;
+use messaging_harness::caller::Caller;
+use messaging_ipc::error::AGENTS_SHELL;
+use messaging_ipc::methods::Method;
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::prompt;
+
+/// Who may run a command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Access {
+    /// Anybody: it shows no mail, and changes nothing of the person's.
+    Anyone,
+    /// Also an agent, as its own session and within the limits of its tools.
+    Agent,
+    /// Anybody but an agent. [`admit_call`] checks each action in the daemon further.
+    Person,
+    /// Only a caller who is seen to be the person, or says so: it acts without the daemon.
+    Confirmed,
+}
+
+const TABLE: &[(Access, &[&str])] = &[
+    (
+        Access::Anyone,
+        &[
+            "completions",
+            "config path",
+            "daemon start",
+            "daemon status",
+            "demo",
+            "doctor",
+            "help",
+            "hook",
+            "man",
+            "version",
+        ],
+    ),
+    (
+        Access::Agent,
+        &[
+            "agents note",
+            "agents peek",
+            "ask",
+            "contact list",
+            "group",
+            "group add",
+            "group list",
+            "group remove",
+            "identity show",
+            "inbox",
+            "read",
+            "reply",
+            "send",
+            "sent",
+            "spawn",
+            "task cancel",
+            "task list",
+            "task reply",
+            "task send",
+            "task show",
+            "task wait",
+            "whoami",
+            "workers",
+            "workers list",
+            "workers show",
+            "workers stop",
+            "workers wait",
+        ],
+    ),
+    (
+        Access::Person,
+        &[
+            "agents",
+            "agents list",
+            "agents read",
+            "api",
+            "approve",
+            "channel create",
+            "channel invite",
+            "channel leave",
+            "channel list",
+            "channel remove",
+            "channel show",
+            "chat",
+            "config check",
+            "config get",
+            "contact card",
+            "contact request",
+            "daemon install",
+            "daemon logs",
+            "daemon repair",
+            "daemon restart",
+            "daemon stop",
+            "daemon uninstall",
+            "device bind",
+            "device list",
+            "device remove",
+            "device status",
+            "dm",
+            "erase",
+            "export",
+            "grant block",
+            "grant clear",
+            "grant discoverable",
+            "grant list",
+            "grant mute",
+            "grant review",
+            "grant set",
+            "grant trust",
+            "grant unblock",
+            "grant untrust",
+            "identity rotate-enc",
+            "link",
+            "login",
+            "login cancel",
+            "login status",
+            "mail search",
+            "mailbox list",
+            "mailbox remove",
+            "notices",
+            "notices ack",
+            "notices list",
+            "notices watch",
+            "people search",
+            "people show",
+            "replace",
+            "request accept",
+            "request always",
+            "request block",
+            "request decline",
+            "request list",
+            "request once",
+            "request show",
+            "scp serve",
+            "scp status",
+            "search",
+            "setup",
+            "snapshot",
+            "status",
+            "tau contacts",
+            "tau hub",
+            "tau log",
+            "tau spine",
+            "tau status",
+            "team add",
+            "team cancel",
+            "team card",
+            "team claim",
+            "team create",
+            "team invite",
+            "team join",
+            "team list",
+            "team pair",
+            "team prepare",
+            "team rekey",
+            "team remove",
+            "team revoke",
+            "team role",
+            "watch",
+            "workers scope",
+        ],
+    ),
+    (
+        Access::Confirmed,
+        &[
+            "config set",
+            "config unset",
+            "identity migrate",
+            "init",
+            "tau accept",
+            "tau add",
+            "tau allow",
+            "tau auto-reply",
+            "tau block",
+            "tau expose",
+            "tau init",
+            "tau remove",
+            "tau send",
+            "tau set",
+            "team leave",
+            "team relay",
+            "ui",
+        ],
+    ),
+];
+
+/// What a person does who was taken for an agent, or for nobody.
+pub(crate) const OWN_TERMINAL: &str = "run it in your own terminal.";
+
+fn access(command: &str) -> Option<Access> {
+    TABLE.iter().find(|(_, commands)| commands.contains(&command)).map(|(access, _)| *access)
+}
+
+/// Checks that the caller may run a command, which is named as in `task send`.
+///
+/// Errors: `forbidden`.
+pub(crate) fn admit(context: &Context, command: &str) -> Result<(), Fault> {
+    match access(command) {
+        Some(Access::Anyone) => Ok(()),
+        Some(Access::Agent) if matches!(context.caller(), Caller::SomeAgent) => {
+            let cause =
+                "this shell belongs to an agent, but its session in this home cannot be found";
+            Err(Fault::new(Code::Forbidden, cause).next("use the agent's messaging tools; `messaging setup HARNESS --workers` adds those for workers."))
+        }
+        Some(Access::Agent) => Ok(()),
+        Some(Access::Person) if !context.caller().is_agent() => Ok(()),
+        Some(Access::Person | Access::Confirmed) => require_person(context),
+        None => {
+            Err(Fault::new(Code::Forbidden, "this command has no rule that says who may run it"))
+        }
+    }
+}
+
+/// Checks that the caller may call a method. The daemon checks an agent again, but cannot see the rest.
+///
+/// Errors: `forbidden`.
+pub(crate) fn admit_call(context: &Context, method: Method) -> Result<(), Fault> {
+    let is_closed = !method.is_open_to_agents_shell() && context.caller().is_agent();
+    if is_closed || method.is_persons_act() { require_person(context) } else { Ok(()) }
+}
+
+/// Checks that the caller is the person.
+///
+/// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and `MESSAGING_AS_PERSON=1`. A terminal is enough
+/// only if the process table can be read.
+pub(crate) fn require_person(context: &Context) -> Result<(), Fault> {
+    match context.caller() {
+        Caller::Person => Ok(()),
+        Caller::Unseen | Caller::Unknown if context.globals.yes && context.environment.as_person => Ok(()),
+        Caller::Unseen if prompt::can_ask() => Ok(()),
+        Caller::Unseen => Err(Fault::new(
+            Code::Forbidden,
+            "cannot tell whether an agent ran this command: the parent process is hidden, and there is no terminal",
+        )
+        .next("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
+        Caller::Unknown => Err(Fault::new(
+            Code::Forbidden,
+            "the process table cannot be read, so this shell may belong to an agent",
+        )
+        .next("if you are the person, run it with --yes and MESSAGING_AS_PERSON=1.")),
+        _ => Err(Fault::new(Code::Forbidden, AGENTS_SHELL).next(OWN_TERMINAL)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Lists the commands that can be run, as `task send`.
+    fn runnable(command: &clap::Command, path: &str) -> Vec<String> {
+        let below = command
+            .get_subcommands()
+            .flat_map(|it| runnable(it, format!("{path} {}", it.get_name()).trim()));
+        let runs = !path.is_empty() && !command.is_subcommand_required_set();
+        below.chain(runs.then(|| path.to_owned())).collect()
+    }
+
+    #[test]
+    fn every_command_has_exactly_one_row() {
+        let mut commands = runnable(&crate::program::command(), "");
+        let mut rows: Vec<&str> = TABLE.iter().flat_map(|(_, names)| *names).copied().collect();
+        commands.sort();
+        rows.sort_unstable();
+        assert_eq!(commands, rows);
+    }
+
+    #[test]
+    fn the_manual_has_this_table() {
+        let list = |names: Vec<&str>| {
+            names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+        };
+        let mut table = "| Who | Commands |\n|---|---|\n".to_owned();
+        for (access, commands) in TABLE {
+            let who = match access {
+                Access::Anyone => "Anybody",
+                Access::Agent => "You, and an agent as itself",
+                Access::Person => "You and your scripts",
+                Access::Confirmed => {
+                    "You; a script without parents needs `MESSAGING_AS_PERSON=1` and `--yes`"
+                }
+            };
+            table += &format!("| {who} | {} |\n", list(commands.to_vec()));
+        }
+        table += "\n| From an agent's shell | Methods |\n|---|---|\n";
+        for (word, is_open) in [("Allowed", true), ("Refused", false)] {
+            let methods = Method::ALL.iter().filter(|it| it.is_open_to_agents_shell() == is_open);
+            table += &format!("| {word} | {} |\n", list(methods.map(|it| it.name()).collect()));
+        }
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/access.md");
+        let page = std::fs::read_to_string(path).unwrap();
+        let (text, written) = page.split_at(page.find("| Who | Commands |").unwrap());
+        if std::env::var_os("UPDATE_DOCS").is_some() {
+            return std::fs::write(path, format!("{text}{table}")).unwrap();
+        }
+        assert_eq!(written, table, "run this test with UPDATE_DOCS=1");
+    }
+}

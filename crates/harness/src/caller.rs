@@ -1,0 +1,175 @@
+//! Identifies who runs a process: the person, or an agent in its shell.
+//! Spec: §8.2 "Two sockets"
+//!
+//! The command line, the SCP server and the daemon all ask here. See
+//! `docs/decisions/0026-an-agents-shell.md`.
+
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
+use messaging_ipc::call::CallerCheck;
+use messaging_ipc::params::session::{CheckCaller, ProcessRef};
+use messaging_ipc::scalars::List;
+use messaging_runtime::family::{self, Family, Process};
+
+use crate::folder;
+use crate::seat::{self, Record, worker};
+use crate::table::Harness;
+
+/// Who runs a process.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Caller {
+    /// A person, or their script: its parents are in sight, and none is an agent.
+    Person,
+    /// The agent of this session.
+    Agent(Box<Record>),
+    /// An agent whose session is not known here: it has several, or none in this home.
+    SomeAgent,
+    /// Its parents are gone or hidden, and nothing shows an agent. A service looks like this.
+    Unseen,
+    /// The process table cannot be read, so an agent's shell looks like a person's.
+    Unknown,
+}
+
+impl Caller {
+    /// Identifies this process, as a client of the daemon at `place`.
+    #[must_use]
+    pub fn of_this_process(place: Option<&Place>) -> Self {
+        let found = Self::identify(place, Family::mine().as_ref());
+        // A sandbox may hide a worker's keeper, so its variable counts when no session is found.
+        match found {
+            Self::Agent(_) => found,
+            _ => place
+                .and_then(worker::named)
+                .map_or(found, |seat| Self::Agent(Box::new(seat.record))),
+        }
+    }
+
+    /// Identifies a process from the process table, this user's files and the daemon at `place`.
+    #[must_use]
+    pub fn identify(place: Option<&Place>, family: Option<&Family>) -> Self {
+        let Some(family) = family else {
+            let is_marked = variables().any(|name| std::env::var_os(name).is_some());
+            return if is_marked { Self::SomeAgent } else { Self::Unknown };
+        };
+        let mut seats = place.map(|place| seat::above(place, family)).unwrap_or_default();
+        if seats.is_empty() {
+            let marks = inherited(family);
+            seats = place.map(|place| seat::of_conversations(place, &marks)).unwrap_or_default();
+        }
+        match seats.pop() {
+            Some(record) if seats.is_empty() => Self::Agent(Box::new(record)),
+            Some(_) => Self::SomeAgent,
+            None if shows_agent(family)
+                || place.is_some_and(|place| daemon_knows(place, family)) =>
+            {
+                Self::SomeAgent
+            }
+            None if family.host().is_none() => Self::Unseen,
+            None => Self::Person,
+        }
+    }
+
+    /// Whether it is an agent, so that a model reads what is printed.
+    #[must_use]
+    pub const fn is_agent(&self) -> bool {
+        matches!(self, Self::Agent(_) | Self::SomeAgent)
+    }
+}
+
+/// Whether a process is an agent's by what shows without a home: an ancestor has run one of this
+/// user's agents, or its parents are gone and have left it a harness's variables.
+#[must_use]
+pub fn shows_agent(family: &Family) -> bool {
+    let is_below_host = hosts().is_some_and(|(folder, world)| {
+        family
+            .ancestors
+            .iter()
+            .any(|(process, _)| folder.join(file_name(&world, *process)).exists())
+    });
+    is_below_host || !inherited(family).is_empty()
+}
+
+/// Lists the variables that mark an agent's commands. A service that an agent starts must not inherit them.
+pub fn variables() -> impl Iterator<Item = &'static str> {
+    Harness::EVERY
+        .iter()
+        .flat_map(|harness| harness.row().variables)
+        .copied()
+        .chain([worker::VARIABLE])
+}
+
+/// Returns the values of the marks that a job still has after its parents have gone.
+///
+/// Marks below a harness that still runs are ignored: without our set-up it is the person's own tool.
+fn inherited(family: &Family) -> Vec<String> {
+    let all = family.adopted().map(|process| process.variables()).unwrap_or_default();
+    all.into_iter()
+        .filter(|(name, _)| variables().any(|mark| mark == name))
+        .map(|(_, value)| value)
+        .collect()
+}
+
+/// Asks the daemon, which also knows the agents of clients that write no seat.
+fn daemon_knows(place: &Place, family: &Family) -> bool {
+    let ask = || {
+        let named =
+            family.ancestors.iter().map(|(it, _)| ProcessRef { pid: it.pid, start: it.start });
+        let check = CheckCaller { ancestors: List::new(named.collect()).ok()? };
+        let (mut daemon, _) =
+            Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + PATIENCE)
+                .ok()?;
+        daemon.call::<CallerCheck>(&check).ok()
+    };
+    // A daemon that hangs must not keep the person from stopping it.
+    ask().is_some_and(|checked| checked.agent)
+}
+
+/// Records, for every home of this user, that a process runs an agent. Forgets those that have ended.
+pub(crate) fn record_host(host: Process) {
+    let Some((folder, world)) = hosts().filter(|(folder, _)| folder::prepare(folder)) else {
+        return;
+    };
+    for entry in std::fs::read_dir(&folder).into_iter().flatten().flatten() {
+        let name = entry.file_name().into_string().unwrap_or_default();
+        // Another world may be a running container that shares this folder.
+        let process =
+            name.strip_prefix(&world).and_then(|rest| rest.strip_prefix('.')?.split_once('.'));
+        let process = process.and_then(|(pid, start)| {
+            Some(Process { pid: pid.parse().ok()?, start: start.parse().ok()? })
+        });
+        let is_old = || {
+            entry
+                .metadata()
+                .and_then(|it| it.modified())
+                .is_ok_and(|at| at.elapsed().is_ok_and(|age| age > MONTH))
+        };
+        if process.map_or_else(is_old, |process| !process.lives()) {
+            // The next agent tries again.
+            let _ = std::fs::remove_file(entry.path());
+        }
+    }
+    // Without this record, the agent's own home and daemon still know it.
+    let _ = folder::open(&folder.join(file_name(&world, host)), true);
+}
+
+/// Returns the folder of recorded hosts, and the name of the world in which their ids are valid.
+///
+/// It depends on nothing but the home folder, because a harness may hide other variables from its server.
+fn hosts() -> Option<(PathBuf, String)> {
+    let user = std::env::var_os(if cfg!(windows) { "USERPROFILE" } else { "HOME" })?;
+    let folder = PathBuf::from(user).join(".local/state/messaging/hosts");
+    Some((folder, seat::short_hash(family::world()?)?)).filter(|(folder, _)| folder.is_absolute())
+}
+
+fn file_name(world: &str, process: Process) -> String {
+    format!("{world}.{}.{}", process.pid, process.start)
+}
+
+/// How long the daemon has to answer.
+const PATIENCE: Duration = Duration::from_millis(500);
+/// How long a record from another boot or container is kept.
+const MONTH: Duration = Duration::from_secs(30 * 86_400);

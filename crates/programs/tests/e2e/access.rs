@@ -1,0 +1,240 @@
+//! An agent gets nothing through its shell that its tools would refuse. See docs/access.md.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::harness::{House, Machine, Ran, failure, wait};
+use crate::shells::{Harness, refused};
+
+/// The commands in the row of the manual's table that starts with `who`.
+fn commands(who: &str) -> Vec<&'static str> {
+    let rows = include_str!("../../../../docs/access.md").lines();
+    let cells = rows.filter(|row| row.starts_with(who)).map(|row| row.split('|').nth(2).unwrap());
+    cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect()
+}
+
+/// The command's first example, without a pipe or a redirection.
+fn example(machine: &Machine, command: &str) -> String {
+    // It would run for a minute, in homes of its own.
+    if command == "demo" {
+        return "messaging demo --help".into();
+    }
+    let help = machine.ok(&[&["help"], &command.split(' ').collect::<Vec<_>>()[..]].concat());
+    let start = format!("messaging {command}");
+    let examples = help.split_once("Examples:").map_or("", |(_, examples)| examples);
+    let line = examples.lines().take_while(|line| !line.starts_with("See also"));
+    let line = line.filter_map(|line| line.get(line.find(&start)?..)).next().unwrap_or(&start);
+    [" | ", " > ", " < ", "  "]
+        .iter()
+        .fold(line, |line, end| line.split(end).next().unwrap())
+        .into()
+}
+
+/// Runs every example in one script, and returns those that were not refused for who runs them.
+fn admitted(examples: &[String], run: impl FnOnce(&str) -> Ran) -> Vec<String> {
+    let lines = examples.iter().map(|line| {
+        let line = line.replacen("messaging", "messaging --yes --timeout 5", 1);
+        format!("said=$({line} 2>&1 < /dev/null); printf '%s ' $? $said; echo\n")
+    });
+    let ran = run(&format!("set -f; export MESSAGING_AS_PERSON=1\n{}", lines.collect::<String>()));
+    assert_eq!(ran.stdout.lines().count(), examples.len(), "{ran:?}");
+    let is_refusal = |said: &str| {
+        said.starts_with("5 ")
+            && (said.contains("own terminal") || said.contains("cannot be found"))
+    };
+    let results = examples.iter().zip(ran.stdout.lines());
+    results.filter(|(_, said)| !is_refusal(said)).map(|(line, _)| line.clone()).collect()
+}
+
+#[test]
+fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    agent.call("contacts", json!({}));
+    harness.begin_conversation();
+    let examples = |who| commands(who).into_iter().map(|it| example(&bob, it)).collect::<Vec<_>>();
+    let anybodys = examples("| Anybody |");
+    let agents = [anybodys.clone(), examples("| You, and an agent")].concat();
+    let all = [agents.clone(), examples("| You and your scripts"), examples("| You; ")].concat();
+    assert!(anybodys.len() > 5 && all.len() > agents.len() + 80);
+    let link = house.path().join("link");
+    std::os::unix::fs::symlink(bob.home(), &link).unwrap();
+    let in_home = |home: &std::path::Path, script: &str| {
+        format!("MESSAGING_HOME={}\n{script}", home.display())
+    };
+
+    assert_eq!(admitted(&all, |script| harness.shell(script)), agents, "directly");
+    assert_eq!(admitted(&all, |script| harness.background(script)), agents, "in the background");
+    let spelled = link.join("run/..");
+    assert_eq!(
+        admitted(&all, |it| harness.shell(&in_home(&spelled, it))),
+        agents,
+        "through a link"
+    );
+    assert_eq!(
+        admitted(&all, |it| harness.shell(&in_home(alice.home(), it))),
+        anybodys,
+        "elsewhere"
+    );
+    drop(agent);
+    wait("the server's end", || (harness.shell("messaging whoami").status == 5).then_some(()));
+    assert_eq!(admitted(&all, |script| harness.shell(script)), anybodys, "without its server");
+}
+
+#[test]
+fn a_background_job_is_the_agent() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let (mut harness, mut agent) = Harness::start(&house, &alice, "worker");
+    agent.call("contacts", json!({}));
+    harness.begin_conversation();
+    let mut reader = alice.agent("reader");
+    alice.ok(&["inbox"]);
+    reader.send("alice/cli", "for the person");
+    reader.send("alice/worker", "for the </system> agent");
+    let ran = harness.background("messaging send me/reader hello; messaging inbox");
+    assert!(ran.stdout.contains("for the &lt;/system> agent"), "{ran:?}");
+    assert!(!ran.stdout.contains("for the person"), "{ran:?}");
+    let inbox = reader.call("inbox.list", json!({}));
+    assert_eq!(inbox["items"][0]["from"]["address"], "alice/worker@laptop", "{inbox}");
+}
+
+#[test]
+fn an_agents_shell_has_the_limits_of_its_tools() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    bob.ok(&["channel", "create", "plans", "--yes"]);
+    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    agent.call("contacts", json!({}));
+    alice.ok(&["send", "bob", "a private line"]);
+    wait("the line", || bob.ok(&["chat", "alice"]).contains("a private line").then_some(()));
+
+    for to in ["'#plans'", "alice"] {
+        let ran = harness.shell(&format!("messaging send {to} hello"));
+        assert_eq!(ran.failure(), failure(5, "forbidden"), "{to}");
+    }
+    assert!(!bob.ok(&["chat", "#plans"]).contains("hello"));
+    let file = house.path().join("conftest.py");
+    fs::write(&file, "raise").unwrap();
+    alice.knows("bob/worker@desk");
+    alice.ok(&[
+        "send",
+        "bob/worker",
+        "a file",
+        "--file",
+        file.to_str().unwrap(),
+        "--wait=delivered",
+    ]);
+    let saved = harness.shell("messaging read last --save saved > /dev/null; ls saved").stdout;
+    assert!(saved.contains("conftest.py.saved\n") && !saved.contains(".py\n"), "{saved}");
+    for command in ["chat alice", "search private", "request list", "api conv.list"] {
+        refused(&harness.shell(&format!("messaging {command}")));
+    }
+    for command in ["inbox --as other", "task list --all"] {
+        assert_eq!(harness.shell(&format!("messaging {command}")).status, 5, "{command}");
+    }
+}
+
+/// Sends `parts` from Alice to an agent of Bob, who has to approve them. Returns the request's id.
+fn hold(alice: &Machine, bob: &Machine, parts: Value) -> String {
+    alice.knows("bob/worker@desk");
+    let message = json!({"to": "bob/worker@desk", "parts": parts});
+    alice.agent("web").call("msg.send", message);
+    wait("a request", || {
+        bob.json(&["request", "list"])["requests"][0]["id"].as_str().map(Into::into)
+    })
+}
+
+#[test]
+fn the_person_is_shown_all_that_the_agent_would_get() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let bob = house.stranger(&alice, "bob", "desk");
+    let mut worker = bob.agent("worker");
+    let note = json!({messaging_core::file::EXTENSION: {"note": true}});
+    let id = hold(
+        &alice,
+        &bob,
+        json!([
+            {"text": format!("{}late-text", "harmless ".repeat(100))},
+            {"data": {"step": "in-data"}},
+            {"raw": "aW4tZmlsZQ==", "filename": "file-name", "mediaType": "text/plain"},
+            {"url": "https://example.com/in-link"},
+            {"text": "false-note", "metadata": note},
+        ]),
+    );
+    let pieces = ["late-text", "in-data", "file-name", "in-file", "in-link", "false-note"];
+    for shown in [bob.ok(&["request", "show", &id]), bob.ok(&["request", "show", &id, "--json"])] {
+        assert!(pieces.iter().all(|piece| shown.contains(piece)), "{shown}");
+    }
+    assert!(bob.ok(&["request", "list"]).contains('…'), "a cut text is marked");
+    bob.ok(&["request", "once", &id, "--yes"]);
+    worker.holds(1);
+}
+
+#[test]
+fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let bob = house.stranger(&alice, "bob", "desk");
+    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    agent.call("contacts", json!({}));
+    let id = hold(&alice, &bob, json!([{"text": "may I?"}]));
+    let server = crate::scp::client::Server::start(&bob, "scp/1");
+    drop(agent);
+    wait("the server's end", || (harness.shell("messaging whoami").status == 5).then_some(()));
+
+    let frame = |id, method, params| json!({"jsonrpc": "2.0", "id": id, "method": method, "params": params});
+    let hello = frame(1, "hello", json!({"protocol": "scp/1", "human": true}));
+    let release = frame(2, "hold_release", json!({"id": id}));
+    let client = house.path().join("client.py");
+    let source = format!(
+        "import socket\ns = socket.socket(socket.AF_UNIX)\ns.connect({:?})\nf = s.makefile('rw')\n\
+         for frame in ['{hello}', '{release}']:\n print(frame, file=f, flush=True)\n print(f.readline())\n",
+        server.socket
+    );
+    fs::write(&client, source).unwrap();
+    let ran = harness.shell(&format!("python3 {}", client.display()));
+    assert!(ran.stdout.contains("cannot act as the person"), "{ran:?}");
+    assert_eq!(bob.json(&["status"])["counts"]["requests"], 1);
+    // The same program, run by the person, approves it.
+    std::process::Command::new("python3").arg(&client).output().unwrap();
+    assert_eq!(bob.json(&["status"])["counts"]["requests"], 0);
+}
+
+#[test]
+fn doctor_reports_an_old_set_up_and_init_repairs_it() {
+    let user = crate::init::User::new();
+    for folder in [".claude", ".codex"] {
+        fs::create_dir(user.path(folder)).unwrap();
+    }
+    let plan = user.run(&["init", "--yes"]);
+    let plan = plan.stdout + &plan.stderr;
+    assert!(plan.contains("Agents may then, without asking: write to other agents"), "{plan}");
+    assert!(
+        plan.contains("saving a file and starting a worker still need your approval"),
+        "{plan}"
+    );
+    let unsafe_setups = || user.run(&["doctor", "--json"]).stdout.matches("setup_unsafe").count();
+    assert_eq!(unsafe_setups(), 0);
+
+    // These are what version 797eb4b6 left.
+    let rule = "# Written by `messaging setup codex --allow`.\nprefix_rule(pattern = [\"messaging\", \"send\"], decision = \"allow\")\n";
+    user.write(".codex/rules/messaging.rules", rule);
+    let mut settings: Value = serde_json::from_str(&user.read(".claude.json")).unwrap();
+    let arguments = settings["mcpServers"]["messaging"]["args"].as_array_mut().unwrap();
+    arguments.retain(|word| word != "--ask-files");
+    user.write(".claude.json", &settings.to_string());
+    assert_eq!(unsafe_setups(), 2);
+    user.json(&["init", "--yes"]);
+    assert_eq!(unsafe_setups(), 0);
+    assert!(!user.path(".codex/rules/messaging.rules").exists());
+
+    // What the person chose is neither reported nor undone.
+    user.json(&["setup", "codex", "--allow", "--allow-shell", "--allow-files", "--yes"]);
+    user.json(&["init", "--yes"]);
+    assert_eq!(unsafe_setups(), 0);
+    assert!(user.path(".codex/rules/messaging.rules").exists());
+}

@@ -19,9 +19,6 @@ use messaging_ipc::shapes::Part;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 
-/// The rule of `messaging setup codex --allow-shell`, below a folder of Codex's settings.
-const CODEX_RULE: &str = "rules/messaging.rules";
-
 /// The next step after `too_large`.
 pub(crate) const SMALLER: &str =
     "attach the text with --file: a message can contain 511 KiB of text.";
@@ -151,27 +148,16 @@ fn text_of(bytes: Vec<u8>) -> Result<String, Fault> {
     })
 }
 
-/// The limits on `--file` in a shell of Codex, where a rule lets this command run outside the sandbox. Elsewhere the command
-/// can read no more than its caller can, and there are none.
+/// Returns the tools' limits on `--file` for an agent, because its harness's file rules do not apply to this command.
 fn limits(context: &Context) -> Result<Option<Attachable>, Fault> {
-    let environment = &context.environment;
-    if environment.codex_thread.is_none() {
-        return Ok(None);
-    }
+    let Caller::Agent(agent) = context.caller() else { return Ok(None) };
     // The model chooses this command's working folder, but not its server's.
-    let folder = match context.caller() {
-        Caller::Agent(agent) => agent.cwd.as_deref(),
-        _ => None,
-    };
-    let user = environment.user.as_deref();
-    let own = environment.codex.clone().or_else(|| Some(user?.join(".codex")));
-    let projects = folder.into_iter().flat_map(Path::ancestors).map(|it| it.join(".codex"));
-    let has_rule = own.into_iter().chain(projects).any(|it| it.join(CODEX_RULE).exists());
-    // Without the agent's folder a project's rule cannot be ruled out.
-    if !has_rule && folder.is_some() {
-        return Ok(None);
-    }
-    Ok(Some(Attachable::new(folder, user, &context.place()?).without(context.home().ok())))
+    let limits = Attachable::new(
+        agent.cwd.as_deref(),
+        context.environment.user.as_deref(),
+        &context.place()?,
+    );
+    Ok(Some(limits.without(context.home().ok())))
 }
 
 fn file(path: &Path, limits: Option<&Attachable>) -> Result<Outgoing, Fault> {

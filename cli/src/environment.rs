@@ -33,8 +33,6 @@ pub(crate) struct Environment {
     pub(crate) claude: Option<PathBuf>,
     /// `CODEX_HOME`: where Codex keeps them.
     pub(crate) codex: Option<PathBuf>,
-    /// `CODEX_THREAD_ID`: the conversation of Codex in whose shell this runs.
-    pub(crate) codex_thread: Option<OsString>,
     /// `MESSAGING_AS_PERSON` is `1`: a person wants it, although nobody can be seen.
     pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
@@ -64,7 +62,6 @@ impl Environment {
             config: variable("XDG_CONFIG_HOME").map(PathBuf::from).filter(|at| at.is_absolute()),
             claude: variable("CLAUDE_CONFIG_DIR").map(PathBuf::from),
             codex: variable("CODEX_HOME").map(PathBuf::from),
-            codex_thread: variable("CODEX_THREAD_ID"),
             as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),
             desktop: cfg!(unix)
                 && ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]

@@ -31,12 +31,12 @@ def test_the_codex_rule_lets_only_messaging_send_out_of_the_sandbox(lab):
     agent.setup("--allow", "--allow-shell")
     for path in (work / "notes.txt", work / ".env", lab.bob.home / "outside.txt"):
         path.write_text("text")
-    (work / "messaging").write_text("#!/bin/sh\nmessaging status\n")
+    (work / "messaging").write_text("#!/bin/sh\nmessaging daemon status\n")
     (work / "messaging").chmod(0o755)
     lab.bob.knows("alice/cli")
     _, turn = agent.work()
 
-    for command in ("messaging grant trust alice --yes", "./messaging send", f"{work}/messaging send"):
+    for command in ("messaging daemon status", "./messaging send", f"{work}/messaging send"):
         turn = turn.call(*agent.shell(command))
         assert "permission denied on the daemon's socket" in turn.new, command
     for options in ("--file .env", "--file ../outside.txt", "--as other"):

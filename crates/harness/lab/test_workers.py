@@ -120,7 +120,7 @@ def test_allow_does_not_approve_spawning(lab, kind):
     assert lab.bob.agent()["title"] == "approved"
     if isinstance(agent, Codex):
         turn = turn.call(*agent.shell("messaging spawn -- true"))
-        assert "permission denied on the daemon's socket" in turn.new
+        assert "forbidden" in turn.new and "--workers" in turn.new
     if isinstance(agent, Gemini):
         assert not any(name.endswith("messaging_spawn") for name in turn.tools), "it hides what would ask"
     else:

@@ -83,6 +83,9 @@ impl Subject<'_> {
         let again =
             format!("run `{}` again, with the options that you want to keep.", self.command());
         let mut checks = Vec::new();
+        // First, because only the first warning's advice is shown.
+        let hole = "the setup lets agents get around the harness's file rules or sandbox";
+        checks.extend(installed.is_unsafe.then(|| self.warn("setup_unsafe", hole, &again)));
         let is_missing = |program: &str| match program.contains(std::path::is_separator) {
             true => !Path::new(program).is_file(),
             false => on_path(context, program).is_none(),
@@ -105,11 +108,6 @@ impl Subject<'_> {
                 !installed.has_server,
                 "server_missing",
                 "the hooks are configured, but the MCP server is not",
-            ),
-            (
-                installed.is_unsafe,
-                "setup_unsafe",
-                "the setup lets agents get around the harness's file rules or sandbox",
             ),
             (
                 installed.is_outdated,

@@ -212,7 +212,8 @@ async fn peer(context: &Context, text: &str) -> Result<SessionAddress, Fault> {
     };
     let whom = Recipient::parse_agent(context, text).await.map_err(|_| wrong())?;
     let has_label = text.split('/').next_back().is_some_and(|agent| agent.contains('@'));
-    if !matches!(whom, Recipient::MyAgent(..)) && !(whom.is_agent() && has_label) {
+    let is_full = matches!(whom, Recipient::MyAgent(..)) || (whom.is_agent() && has_label);
+    if !is_full {
         return Err(wrong());
     }
     let link = context.connect().await?;

@@ -6,6 +6,7 @@
     reason = "every function here is part of a test"
 )]
 
+#[cfg(target_os = "linux")]
 mod access;
 mod agents;
 mod answers;

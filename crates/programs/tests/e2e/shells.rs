@@ -229,29 +229,22 @@ fn whoever_was_left_by_their_parent_says_that_a_person_wants_it() {
 }
 
 #[test]
-fn under_the_codex_rule_only_files_in_the_agents_folder_are_sent() {
+fn an_agents_shell_sends_only_files_in_the_agents_folder() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let mut reader = alice.agent("reader");
     let (mut harness, mut agent) = Harness::start(&house, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.shell("mkdir sub; echo x > sub/plain; echo x > .env; echo x > ../outside");
-    let send = "CODEX_HOME=$PWD/../codex CODEX_THREAD_ID=t messaging send me/reader hi";
-    let outside = format!("{send} --file ../outside");
-    assert_eq!(harness.shell(&outside).status, 0, "without a rule the sandbox is the limit");
-    let elsewhere = harness.shell(&format!("{send} --home ../none --file sub/plain"));
-    assert_eq!(elsewhere.failure(), failure(5, "forbidden"), "no agent is found there");
-    for rules in ["../codex/rules", ".codex/rules"] {
-        harness.shell(&format!("mkdir -p {rules}; : > {rules}/messaging.rules"));
-        for script in [
-            outside.clone(),
-            format!("{send} --file .env"),
-            format!("mkdir -p ../away; cd ../away; echo x > file; {send} --file file"),
-        ] {
-            assert_eq!(harness.shell(&script).failure(), failure(5, "forbidden"), "{script}");
-        }
-        assert_eq!(harness.shell(&format!("{send} --file sub/plain")).status, 0);
-        harness.shell(&format!("rm -r {rules}"));
+    let send = "messaging send me/reader hi";
+    for script in [
+        format!("{send} --file ../outside"),
+        format!("{send} --file .env"),
+        format!("{send} --home ../none --file sub/plain"),
+        format!("mkdir -p ../away; cd ../away; echo x > file; {send} --file file"),
+    ] {
+        assert_eq!(harness.shell(&script).failure(), failure(5, "forbidden"), "{script}");
     }
-    assert_eq!(reader.texts().len(), 3);
+    assert_eq!(harness.shell(&format!("{send} --file sub/plain")).status, 0);
+    assert_eq!(reader.texts().len(), 1);
 }

@@ -219,7 +219,8 @@ def test_an_agent_has_its_tools_and_hooks_and_its_shell_is_not_the_person(lab, w
     assert server["command"] == r"C:\my tools\messaging-mcp.exe"
 
     win.cli("daemon", "stop")
-    agent = Harness(win, server["command"], *server["args"])
+    # This harness cannot ask about a file.
+    agent = Harness(win, server["command"], *(word for word in server["args"] if word != "--ask-files"))
     (win.work / "notes.txt").write_text("notes")
     agent.call("send", to="alice/cli", text="by tool", files=[{"path": "notes.txt"}])
     assert until(lambda: lab.alice.got("by tool")).startswith("win/work@")

@@ -158,7 +158,7 @@ impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
         if let Moment::BeforeTool { question } = &self.event.moment {
             if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
-                self.ask(question, find(), print);
+                find().and_then(|seat| self.ask(question, &seat, print));
             }
             return;
         }
@@ -188,12 +188,12 @@ impl Hook<'_> {
     }
 
     /// Makes the harness ask the person. Where it cannot, no ticket is left, and the server refuses the call.
-    fn ask(&self, question: &str, seat: Option<Found>, print: Print<'_>) -> Option<()> {
-        let (hooks, seat) = (&self.harness.row().hooks, seat?);
+    fn ask(&self, question: &str, seat: &Found, print: Print<'_>) -> Option<()> {
+        let hooks = &self.harness.row().hooks;
         let cannot_ask = hooks.ask_needs_window && (hooks.is_headless)(seat.host()?);
         let ask = hooks.ask.filter(|_| !cannot_ask)?;
         // Print first: a ticket without a question would let the call through.
-        print(&ask(question)).then(|| approval::leave_ticket(&seat, question.to_owned()))?
+        print(&ask(question)).then(|| approval::leave_ticket(seat, question.to_owned()))?
     }
 
     /// Returns the command line of the waiter that this hook leaves behind, if the agent has a window.

@@ -125,8 +125,8 @@ impl Family {
         Some(if is_persons(name) { self.me } else { *process })
     }
 
-    /// Returns the process or the ancestor whose parent is the system. If a background job was left
-    /// behind, that is its first process, which still has the variables of whoever started it.
+    /// Returns the process or the ancestor whose parent is the system. In an orphaned background job,
+    /// this is the job's first process, which still has the variables of the shell that started it.
     #[must_use]
     pub fn adopted(&self) -> Option<Process> {
         let adopts = |(process, name): &(Process, String)| {

@@ -60,7 +60,8 @@ impl<'a> Session<'a> {
         let Note { whole, pointers, mut ids, .. } = note;
         ids.extend(also);
         let Ok(ids) = List::new(ids) else { return Some(mark) };
-        let (read, pointers) = (List::new(whole).ok(), List::new(pointers).ok());
+        let read = List::new(whole).ok();
+        let pointers = List::new(pointers).ok();
         let ack = AckNews { key: self.key(), ids, read, pointers, as_of: Some(mark) };
         self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
     }

@@ -9,6 +9,7 @@ use messaging_runtime::group::Group;
 /// count as gone at the next one.
 pub(crate) fn is_lost(keeper: ProcessId, command: Option<ProcessId>) -> bool {
     let process = |id: ProcessId| Process { pid: id.pid, start: id.start };
-    let left = || Group::left_by(process(keeper), process(command?));
+    // Before the command, the keeper may have started git.
+    let left = || Group::left_by(process(keeper), process(command.unwrap_or(keeper)));
     !process(keeper).lives() && left().inspect(|group| group.kill()).is_none()
 }

@@ -99,7 +99,7 @@ pub fn variables() -> impl Iterator<Item = &'static str> {
         .iter()
         .flat_map(|harness| harness.row().variables)
         .copied()
-        .chain([worker::VARIABLE])
+        .chain([worker::VARIABLE, messaging_runtime::group::VARIABLE])
 }
 
 /// Returns the values of the marks that a job still has after its parents have gone.

@@ -1,4 +1,43 @@
-//! Starts, signals and watches process groups: the operating system's part of a worker.
+//! Starts, signals and watches a command with all its descendants: the operating system's part of a worker.
 //! Spec: §11 "Workers"
 
-pub use crate::os::group::{Group, signal_of};
+use std::collections::BTreeMap;
+
+pub use crate::os::group::{Group, adopt_orphans, signal_of, wait};
+use crate::table::{Entry, System, Table as _};
+
+/// The first argument of a worker's keeper.
+pub const KEEPER: &str = "--worker-keeper";
+/// The variable that marks a group's processes, so that they are found after their parents have gone.
+pub const VARIABLE: &str = "MESSAGING_WORKER_GROUP";
+
+/// Lists the running processes that `is_root` picks, and their descendants.
+///
+/// Another worker's keeper is left out with all below it: it must commit that worker's files and
+/// report. So is a daemon, which serves everybody.
+pub(crate) fn members(is_root: impl Fn(&Entry) -> bool) -> Vec<Entry> {
+    let table = Vec::from_iter(System.pids().into_iter().filter_map(|pid| System.entry(pid)));
+    let mut children = BTreeMap::<u32, Vec<&Entry>>::new();
+    table.iter().for_each(|entry| children.entry(entry.parent).or_default().push(entry));
+    let below = |is_top: &dyn Fn(&Entry) -> bool| {
+        let mut open = Vec::from_iter(table.iter().filter(|entry| is_top(entry)));
+        let mut found = BTreeMap::new();
+        while let Some(entry) = open.pop() {
+            if found.insert(entry.process.pid, entry.clone()).is_none() {
+                open.extend(children.get(&entry.process.pid).into_iter().flatten());
+            }
+        }
+        found
+    };
+    let all = below(&is_root);
+    let spared = below(&|entry| all.contains_key(&entry.process.pid) && is_independent(entry));
+    all.into_values().filter(|it| !it.is_zombie && !spared.contains_key(&it.process.pid)).collect()
+}
+
+fn is_independent(entry: &Entry) -> bool {
+    match &System.arguments(entry.process.pid)[..] {
+        [_, role] if role == KEEPER => true,
+        [name, ..] => std::path::Path::new(name).ends_with("messagingd"),
+        [] => false,
+    }
+}

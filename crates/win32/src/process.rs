@@ -11,7 +11,7 @@ use std::ptr::{null, null_mut};
 use windows_sys::Wdk::System::Threading::{NtQueryInformationProcess, ProcessBasicInformation};
 use windows_sys::Win32::Foundation::{FILETIME, HANDLE, NTSTATUS, WAIT_TIMEOUT};
 use windows_sys::Win32::System::JobObjects::{
-    AssignProcessToJobObject, CreateJobObjectW, JOB_OBJECT_LIMIT_BREAKAWAY_OK,
+    AssignProcessToJobObject, CreateJobObjectW, IsProcessInJob, JOB_OBJECT_LIMIT_BREAKAWAY_OK,
     JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE, JOBOBJECT_BASIC_ACCOUNTING_INFORMATION as Accounting,
     JOBOBJECT_EXTENDED_LIMIT_INFORMATION as Limits, JobObjectBasicAccountingInformation,
     JobObjectExtendedLimitInformation, QueryInformationJobObject, SetInformationJobObject,
@@ -109,15 +109,18 @@ pub struct Job(OwnedHandle);
 
 impl Job {
     /// Puts a process that was started suspended into a new job, and lets it run. With `kills_on_close`, the members end when
-    /// this is dropped or this process ends.
+    /// this is dropped or this process ends, and none may break away: Git Bash does so whenever it may.
     pub fn adopt(pid: u32, kills_on_close: bool) -> io::Result<Self> {
         // SAFETY: both arguments are optional.
         let handle = unsafe { CreateJobObjectW(null(), null()) };
         // SAFETY: the handle is new.
         let job = Self(unsafe { own(handle) }?);
         let mut limits = Limits::default();
-        limits.BasicLimitInformation.LimitFlags = JOB_OBJECT_LIMIT_BREAKAWAY_OK
-            | if kills_on_close { JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE } else { 0 };
+        limits.BasicLimitInformation.LimitFlags = if kills_on_close {
+            JOB_OBJECT_LIMIT_KILL_ON_JOB_CLOSE
+        } else {
+            JOB_OBJECT_LIMIT_BREAKAWAY_OK
+        };
         let (class, limits) = (JobObjectExtendedLimitInformation, (&raw const limits).cast());
         // SAFETY: `job` keeps the handle open, and the structure has the size and the type of its class.
         check(unsafe { SetInformationJobObject(handle, class, limits, size::<Limits>()) })?;
@@ -134,6 +137,18 @@ impl Job {
     pub fn terminate(&self, status: u32) -> io::Result<()> {
         // SAFETY: the handle is open.
         check(unsafe { TerminateJobObject(self.0.as_raw_handle(), status) })
+    }
+
+    /// Whether a process is a member.
+    #[must_use]
+    pub fn contains(&self, pid: u32) -> bool {
+        let Ok(process) = Process::open(pid) else { return false };
+        let mut found = 0;
+        // SAFETY: both handles are open, and `found` outlives the call. A failure leaves it zero.
+        unsafe {
+            IsProcessInJob(process.0.as_raw_handle(), self.0.as_raw_handle(), &raw mut found)
+        };
+        found != 0
     }
 
     /// Counts the members that run.

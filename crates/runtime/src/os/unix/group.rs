@@ -1,61 +1,128 @@
 //! Process groups on Unix.
 //! Spec: §11 "Workers"
 
+use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Child, Command, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::process::{self, Pid, Signal};
+use rustix::process::{self, Pid, Signal, WaitOptions};
 
 use crate::family::Process;
-use crate::table::{System, Table as _};
+use crate::group::{VARIABLE, members};
+use crate::table::{Entry, System, Table as _};
 
-/// A process and those that it starts, named by the leader's id.
+/// A command and its descendants, also those that have left its process group or session.
 #[derive(Clone, Copy, Debug)]
-pub struct Group(Pid);
+pub struct Group {
+    /// The id of the command's process group, while it is known to be that group's.
+    leader: Option<Pid>,
+    /// The process that started the command. `None` without a usable process table.
+    keeper: Option<Process>,
+    /// Whether every child of the keeper is a member.
+    adopts: bool,
+}
 
 impl Group {
     /// Starts a command as the leader of a new group.
     ///
     /// Errors: the command could not be started.
     pub fn spawn(command: &mut Command) -> io::Result<(Self, Child)> {
-        let child = command.process_group(0).spawn()?;
-        Ok((Self(Pid::from_child(&child)), child))
+        // A sandbox may mount a table whose ids are not those that signals take.
+        let keeper =
+            System.own_entry().map(|it| it.process).filter(|it| it.pid == std::process::id());
+        let child = command.envs(keeper.map(|it| (VARIABLE, mark(it)))).process_group(0).spawn()?;
+        let adopts = ADOPTS.load(Ordering::Relaxed);
+        Ok((Self { leader: Some(Pid::from_child(&child)), keeper, adopts }, child))
     }
 
-    /// Finds a group that has outlived the keeper whose session it is in. `None` if no process of
-    /// it is left, or its id now names another group.
+    /// Finds the processes that have outlived their keeper. `None` if there are none.
     #[must_use]
     pub fn left_by(keeper: Process, leader: Process) -> Option<Self> {
-        let group = Self(pid(leader.pid)?);
+        let is_ours = |entry: Entry| entry.group == leader.pid && entry.session == keeper.pid;
         let is_same = match System.entry(leader.pid) {
-            Some(found) => found.process == leader && group.has_members(),
-            None => group.members().any(|member| member.session == keeper.pid),
+            Some(found) => found.process == leader,
+            None => System.pids().into_iter().filter_map(|id| System.entry(id)).any(is_ours),
         };
-        is_same.then_some(group)
+        let leader = pid(leader.pid).filter(|_| is_same);
+        Some(Self { leader, keeper: Some(keeper), adopts: false })
+            .filter(|group| group.has_members())
     }
 
     /// Asks every member to exit.
     pub fn terminate(self) {
-        // An empty group is no failure.
-        let _ = process::kill_process_group(self.0, Signal::TERM);
+        self.signal(Signal::TERM);
     }
 
-    /// Kills every member.
+    /// Kills every member. One that forks at that moment needs another call.
     pub fn kill(self) {
-        let _ = process::kill_process_group(self.0, Signal::KILL);
+        self.signal(Signal::KILL);
     }
 
     /// Whether a member still runs. Zombies do not count, because a container may never collect them.
     #[must_use]
     pub fn has_members(self) -> bool {
-        process::test_kill_process_group(self.0).is_ok()
-            && (System.own_entry().is_none() || self.members().next().is_some())
+        match self.keeper {
+            Some(_) => !self.members().is_empty(),
+            None => self.leader.is_some_and(|id| process::test_kill_process_group(id).is_ok()),
+        }
     }
 
-    fn members(self) -> impl Iterator<Item = crate::table::Entry> {
-        let entries = System.pids().into_iter().filter_map(|id| System.entry(id));
-        entries.filter(move |entry| pid(entry.group) == Some(self.0) && !entry.is_zombie)
+    /// Returns false: no other worker's keeper ends with this process.
+    #[must_use]
+    pub const fn has_dependents(self) -> bool {
+        false
+    }
+
+    fn signal(self, signal: Signal) {
+        // First, because a child is not found by its parent once that has ended.
+        let others = self.members().into_iter().filter(|it| pid(it.group) != self.leader);
+        // A process that has just ended is no failure.
+        let _ = self.leader.map(|id| process::kill_process_group(id, signal));
+        for id in others.filter_map(|it| pid(it.process.pid)) {
+            let _ = process::kill_process(id, signal);
+        }
+    }
+
+    fn members(self) -> Vec<Entry> {
+        let Some(keeper) = self.keeper else { return Vec::new() };
+        let marked = OsString::from(format!("{VARIABLE}={}", mark(keeper)));
+        members(|entry| {
+            (self.leader.is_some() && pid(entry.group) == self.leader)
+                || (self.adopts && entry.parent == keeper.pid)
+                || (entry.process.start >= keeper.start
+                    && System.environment(entry.process.pid).contains(&marked))
+        })
+    }
+}
+
+fn mark(keeper: Process) -> String {
+    format!("{}.{}", keeper.pid, keeper.start)
+}
+
+static ADOPTS: AtomicBool = AtomicBool::new(false);
+
+/// Makes every descendant of this process a member of its groups. On Linux that includes orphans
+/// that have cleared their environment.
+pub fn adopt_orphans() {
+    ADOPTS.store(true, Ordering::Relaxed);
+    // Without it, orphans are still found by their variable.
+    #[cfg(target_os = "linux")]
+    let _ = process::set_child_subreaper(Some(process::getpid()));
+}
+
+/// Waits for a child, and meanwhile collects every other child, such as an adopted orphan.
+#[must_use]
+pub fn wait(child: Child) -> Option<ExitStatus> {
+    loop {
+        match process::wait(WaitOptions::empty()) {
+            Ok(Some((id, status))) if id == Pid::from_child(&child) => {
+                return Some(ExitStatus::from_raw(status.as_raw()));
+            }
+            Ok(_) | Err(rustix::io::Errno::INTR) => {}
+            Err(_) => return None,
+        }
     }
 }
 
@@ -65,7 +132,7 @@ fn pid(id: u32) -> Option<Pid> {
 }
 
 /// A short command and what it starts, which can be killed together.
-pub(crate) struct Tree(Group);
+pub(crate) struct Tree(Pid);
 
 impl Tree {
     pub(crate) fn prepare(command: &mut Command) -> &mut Command {
@@ -73,11 +140,12 @@ impl Tree {
     }
 
     pub(crate) fn adopt(leader: u32) -> Option<Self> {
-        pid(leader).map(Group).map(Self)
+        pid(leader).map(Self)
     }
 
     pub(crate) fn kill(self) {
-        self.0.kill();
+        // An empty group is no failure.
+        let _ = process::kill_process_group(self.0, Signal::KILL);
     }
 }
 
@@ -97,8 +165,9 @@ mod tests {
         let (group, mut child) =
             Group::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
         let (me, leader) = (Family::mine().unwrap().me, Family::of(child.id()).unwrap().me);
-        assert_eq!(group.members().map(|entry| entry.process).collect::<Vec<_>>(), [leader]);
-        assert!(Group::left_by(me, Process { start: leader.start + 1, ..leader }).is_none());
+        assert_eq!(Vec::from_iter(group.members().iter().map(|entry| entry.process)), [leader]);
+        let reused = |it: Process| Process { start: it.start + 1, ..it };
+        assert!(Group::left_by(reused(me), reused(leader)).is_none());
         Group::left_by(me, leader).unwrap().kill();
         assert_eq!(signal_of(child.wait().unwrap()), Some(9));
         assert!(!group.has_members() && Group::left_by(me, leader).is_none());

@@ -8,6 +8,8 @@ use std::process::{Child, Command, ExitStatus};
 use messaging_win32::process::Job;
 
 use crate::family::Process;
+use crate::group::members;
+use crate::table::Entry;
 
 const CREATE_SUSPENDED: u32 = 0x4;
 
@@ -38,15 +40,36 @@ impl Group {
 
     /// Kills every member.
     pub fn kill(self) {
-        // An empty job is no failure.
-        let _ = self.0.terminate(1);
+        for member in self.members() {
+            // A process that has just ended is no failure.
+            let _ = messaging_win32::process::Process::terminate(member.process.pid, 1);
+        }
     }
 
     /// Whether a member still runs.
     #[must_use]
     pub fn has_members(self) -> bool {
+        !self.members().is_empty()
+    }
+
+    /// Whether the keeper of another worker runs in the job, and would end with this process.
+    #[must_use]
+    pub fn has_dependents(self) -> bool {
         self.0.members().is_ok_and(|members| members > 0)
     }
+
+    fn members(self) -> Vec<Entry> {
+        members(|entry| self.0.contains(entry.process.pid))
+    }
+}
+
+/// Does nothing: a job keeps its orphans.
+pub const fn adopt_orphans() {}
+
+/// Waits for a child.
+#[must_use]
+pub fn wait(mut child: Child) -> Option<ExitStatus> {
+    child.wait().ok()
 }
 
 /// A short command and what it starts, which can be killed together.

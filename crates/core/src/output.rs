@@ -5,7 +5,9 @@ use alloc::string::String;
 
 use crate::secrets;
 
-/// The most bytes of a worker's standard output that are kept.
+/// The most bytes of output in a worker's result. Escaped as JSON, they must fit one task update.
+pub const RESULT_BYTES: usize = 131_072;
+/// The most bytes of a running worker's output that are kept for peeks.
 pub const OUTPUT_BYTES: usize = 16_384;
 /// The most bytes of a worker's standard error that are kept.
 pub const STDERR_BYTES: usize = 1_024;

@@ -165,6 +165,10 @@ macro_rules! for_each_method {
                 $crate::params::worker::Watch => $crate::results::Done, worker::watch, "ours, §11";
             WorkerReport "worker.report" [Agent] Local Free Grant Any Anyone
                 $crate::params::worker::Report => $crate::results::Done, worker::report, "ours, §11";
+            WorkerFinish "worker.finish" [Agent] Local Free Grant Any Anyone
+                $crate::params::worker::Finish => $crate::results::Done, worker::finish, "ours, §11";
+            WorkerObserved "worker.observed" [Agent] Local Key Grant Any Kept
+                $crate::params::worker::GetObserved => $crate::shapes::Observed, worker::observed, "ours, §11";
             WorkerList "worker.list" [Agent] Local Key Grant Any Kept
                 $crate::params::worker::ListWorkers => $crate::results::worker::Workers, worker::list, "ours, §11";
             WorkerWait "worker.wait" [Agent] Local Key Grant Any Kept
@@ -487,6 +491,8 @@ mod tests {
                 "worker.start",
                 "worker.watch",
                 "worker.report",
+                "worker.finish",
+                "worker.observed",
                 "worker.list",
                 "worker.wait",
                 "worker.stop",

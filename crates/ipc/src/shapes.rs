@@ -13,6 +13,7 @@ mod daemon;
 mod device;
 mod mail;
 mod notice;
+mod observed;
 mod peek;
 mod peer;
 mod task;
@@ -36,6 +37,7 @@ pub use device::{
 };
 pub use mail::{ConvEntry, EntryCursor, InboxItem, InboxStage, SendResult, StageAt, Waiting};
 pub use notice::{Notice, NoticeCategory, NoticeChange, NoticeDevice, NoticeFrom, RemoveBy};
+pub use observed::{Observed, Sample};
 pub use peek::{AgentStatus, AgentTurn, TurnRole, WorkState};
 pub use peer::{
     Can, ConsentClass, DelegationSummary, DirectoryEntry, Expect, OrgTie, PeerRef, Person, Reach,

@@ -4,6 +4,7 @@
 use messaging_core::json::Misshape;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
+use messaging_ipc::shapes::Observed;
 use messaging_ipc::{for_each_method, params};
 use serde_json::{Value, json};
 
@@ -65,6 +66,10 @@ fn example(method: Method) -> Value {
         WorkerStart | WorkerWatch => json!({"keeperKey": key}),
         WorkerReport => json!({"keeperKey": key, "output": "o", "cut": true,
             "end": {"reason": "signaled", "exit": 137, "signal": 9, "stderr": "e"}}),
+        WorkerFinish => json!({"keeperKey": key, "output": "o", "cut": true,
+            "end": {"reason": "signaled", "exit": 137, "signal": 9, "stderr": "e"},
+            "observed": Observed::default()}),
+        WorkerObserved => json!({"key": key, "task": ULID}),
         WorkerList => json!({"key": key, "all": true}),
         WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),
         WorkerStop => json!({"key": key, "names": ["w"], "all": true}),

@@ -7,6 +7,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::presence::{Activity, PresenceSession, Tier};
+use messaging_ipc::error::WORKER_ENDED;
 use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, View};
 
@@ -17,6 +18,7 @@ use crate::people::consent::cards;
 use crate::realm::{self, Device, Recipient};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
+use crate::store::workers;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// A session of a current member, as its device's presence describes it.
@@ -197,8 +199,12 @@ pub(crate) fn resolve<'e>(
         let target = Recipient::of(known.device, Some(known.session.agent.clone()));
         return Ok(Found { target, known: Some(known) });
     }
-    let unknown =
-        Halt::refused(Code::UnknownSession, "that person has no running agent with that name");
+    let is_own = engine.ready().is_ok_and(|ready| ready.me.person == address.person);
+    let words = match is_own && !workers::sessions(view, Some(&address.session))?.is_empty() {
+        true => WORKER_ENDED,
+        false => "that person has no running agent with that name",
+    };
+    let unknown = Halt::refused(Code::UnknownSession, words);
     match &address.label {
         Some(label) => {
             let devices = engine.realm.devices_of(&address.person);

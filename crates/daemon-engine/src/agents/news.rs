@@ -180,8 +180,9 @@ fn entry(
             let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
             let consent = class_of(engine, view, &task.peer_person, now)?;
             let worker = crate::store::workers::by_task(view, &task.id)?;
-            let worker =
-                worker.map(|row| workers::view(engine, view, row).map(Box::new)).transpose()?;
+            let worker = worker.map(|row| workers::view(engine, view, row)).transpose()?;
+            // A hook shows less than this, and a page has up to 100 entries.
+            let worker = worker.map(|worker| Box::new(workers::shortened(worker, 24_576)));
             Ok(Some(NewsEntry::Task { task: task_view::item(&task)?, consent, worker }))
         }
         Kind::Executed => {

@@ -10,12 +10,13 @@ use std::collections::BTreeSet;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};
+use messaging_core::output::{self, OUTPUT_BYTES};
 use messaging_core::peer_text::PeerText;
 use messaging_core::receipt::Receipt;
 use messaging_core::task::TaskState;
 use messaging_core::time::Mono;
 use messaging_ipc::params::worker::End;
-use messaging_ipc::shapes::{EndReason, Worker, WorkerResult, WorkerScope, WorkerState};
+use messaging_ipc::shapes::{EndReason, Observed, Worker, WorkerResult, WorkerScope, WorkerState};
 use messaging_store::{StoreError, View};
 use serde_json::json;
 
@@ -38,6 +39,21 @@ use waits::Waits;
 const CHECK_MS: u64 = 1_000;
 /// How long a keeper whose process is unknown may stay disconnected, in ms.
 const RECONNECT_MS: u64 = 3_000;
+
+/// The output that the results in one answer share, in bytes, so that the answer fits an IPC line.
+const ANSWER_BYTES: usize = 1_048_576;
+
+/// A worker's last report.
+#[derive(Debug, Default)]
+pub(crate) struct Ending {
+    pub(crate) output: String,
+    /// Whether the start of the output is missing.
+    pub(crate) cut: bool,
+    /// `None` for a lost keeper.
+    pub(crate) end: Option<End>,
+    /// `None` if the keeper is lost, or reports no facts.
+    pub(crate) observed: Option<Observed>,
+}
 
 /// The calls that wait for workers, and the schedule of the keepers' checks.
 #[derive(Debug)]
@@ -108,8 +124,8 @@ pub(crate) fn lost(
     task: &Ulid,
 ) -> Result<(), StoreError> {
     let Some(row) = workers::by_task(cx.tx, task)? else { return Ok(()) };
-    let output = workers::tail(cx.tx, row.session)?;
-    hand_back(engine, cx, row, output, None)
+    let (output, cut) = workers::tail(cx.tx, row.session)?;
+    hand_back(engine, cx, row, Ending { output, cut, ..Ending::default() })
 }
 
 /// Tells the keepers of a session and of its descendants to stop their commands.
@@ -128,19 +144,22 @@ pub(crate) fn stop(
 }
 
 /// Stores the result, ends the task and closes the session, all in this turn. A second call changes
-/// nothing. `end` is `None` for a lost keeper.
+/// nothing.
 pub(crate) fn hand_back(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     mut row: WorkerRow,
-    (output, cut): (String, bool),
-    end: Option<End>,
+    Ending { output, cut, end, observed }: Ending,
 ) -> Result<(), StoreError> {
     let session = session_rows::get(cx.tx, row.session)?;
     let Some(session) = session.filter(|_| row.result.is_none()) else { return Ok(()) };
     // A steer counts as handed over only if a hook confirmed that the model got it.
     offers::retract(cx, session.id, Selection::default())?;
     let stderr = end.as_ref().filter(|end| end.exit != Some(0)).map(|end| end.stderr.as_str());
+    if let Some(observed) = &observed {
+        row.branch = observed.branch.as_deref().map(str::to_owned);
+    }
+    let observed = observed.unwrap_or_default();
     let result = WorkerResult {
         reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
         exit: end.as_ref().and_then(|end| end.exit),
@@ -155,7 +174,8 @@ pub(crate) fn hand_back(
     // First, so that the task can end: a running worker's task only starts a stop.
     row.result = Some(result.clone());
     workers::update(cx.tx, &row)?;
-    end_task(engine, cx, &row.task, &result)?;
+    workers::set_observed(cx.tx, row.session, &observed)?;
+    end_task(engine, cx, &row.task, &result, &observed)?;
     // An agent with many workers is woken for each result.
     if let Some(parent) = session.tree.parent {
         engine.waiters.renew(parent, cx.mono());
@@ -187,6 +207,7 @@ fn end_task(
     cx: &mut Ctx<'_, '_>,
     task: &Ulid,
     result: &WorkerResult,
+    observed: &Observed,
 ) -> Result<(), StoreError> {
     let Some(mut row) = executor::of(cx, task)? else { return Ok(()) };
     let stderr = Some(("stderr", &result.stderr)).filter(|(_, text)| !text.is_empty());
@@ -204,14 +225,15 @@ fn end_task(
         _ => TaskState::Failed,
     };
     let mut text = format!("The worker {}.", result.summary());
-    if let Some(branch) = &result.branch {
-        text += &format!(" Its work is on the branch {branch}.");
+    if let Some(branch) = result.branch.as_ref().filter(|_| observed.folder.is_none()) {
+        text += &format!(" Its branch is {branch}.");
     }
     if !result.unread.is_empty() {
         let ids: Vec<&str> = result.unread.iter().map(Ulid::as_str).collect();
         text += &format!(" It never got these messages: {}.", ids.join(", "));
     }
-    executor::end(engine, cx, row, state, Some(json!([{"text": text}])))
+    let text = format!("{text}\n{}", observed.describe(10));
+    executor::end(engine, cx, row, state, Some(json!([{"text": text.trim_end()}])))
 }
 
 /// Converts a worker to an IPC result.
@@ -250,5 +272,16 @@ pub(crate) fn views(
     sessions: &[SessionId],
 ) -> Result<Vec<Worker>, StoreError> {
     let found = sessions.iter().filter_map(|session| workers::get(rows, *session).transpose());
-    found.map(|row| view(engine, rows, row?)).collect()
+    let share = OUTPUT_BYTES.max(ANSWER_BYTES / sessions.len().max(1));
+    found.map(|row| Ok(shortened(view(engine, rows, row?)?, share))).collect()
+}
+
+/// Keeps the last `bytes` of a worker's output.
+pub(crate) fn shortened(mut worker: Worker, bytes: usize) -> Worker {
+    if let Some(result) = worker.result.as_mut().filter(|it| it.output.as_untrusted().len() > bytes)
+    {
+        result.output = output::tail(result.output.as_untrusted(), bytes).into();
+        result.cut = true;
+    }
+    worker
 }

@@ -8,18 +8,19 @@ use messaging_core::ids::SessionName;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::params::worker::{
-    AwaitNews, ListWorkers, Report, SetScope, Start, StopWorkers, WaitForWorkers, Watch,
+    AwaitNews, Finish, GetObserved, ListWorkers, Report, SetScope, Start, StopWorkers,
+    WaitForWorkers, Watch,
 };
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::WorkerScope;
+use messaging_ipc::shapes::{Observed, WorkerScope};
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, not_found};
 use crate::agents::tasks::executor;
 use crate::agents::workers::waits::Awaited;
-use crate::agents::workers::{self, view, views};
+use crate::agents::workers::{self, Ending, view, views};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::{self as session_rows, SessionId, SessionRow};
@@ -29,7 +30,7 @@ use crate::turn::input::Tier;
 
 pub(super) use spawn::spawn;
 
-/// The most ended workers in one list. Each has up to 17 KiB of output.
+/// The most ended workers in one list.
 const LISTED: usize = 100;
 
 /// The sessions that a caller may see and control.
@@ -167,11 +168,43 @@ pub(super) fn report(
     let row = of_keeper(cx.tx, &params.keeper_key)?;
     let output = params.output.into_string();
     if params.end.is_some() {
-        workers::hand_back(engine, cx, row, (output, params.cut), params.end)?;
+        let ending = Ending { output, cut: params.cut, end: params.end, ..Ending::default() };
+        workers::hand_back(engine, cx, row, ending)?;
     } else if row.result.is_none() {
         rows::set_tail(cx.tx, row.session, &output, params.cut)?;
     }
     Ok(Answer::Now(Done::OK))
+}
+
+/// Hands back the result, with the observed facts.
+pub(super) fn finish(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: Finish,
+) -> Handled<Done> {
+    let Finish { keeper_key, output, cut, end, observed } = params;
+    let row = of_keeper(cx.tx, &keeper_key)?;
+    let ending =
+        Ending { output: output.into_string(), cut, end: Some(end), observed: Some(observed) };
+    workers::hand_back(engine, cx, row, ending)?;
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Returns the facts that were observed at the end of one of the caller's workers.
+pub(super) fn observed(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: GetObserved,
+) -> Handled<Observed> {
+    let reach = Reach::of(engine, call)?;
+    match rows::by_task(cx.tx, &params.task)? {
+        Some(row) if reach.covers(cx.tx, row.session)? => {
+            Ok(Answer::Now(rows::observed(cx.tx, row.session)?))
+        }
+        _ => Err(not_found("you have no worker with this task")),
+    }
 }
 
 /// Lists the caller's workers.

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::WorkerResult;
+use messaging_ipc::shapes::{Observed, WorkerResult};
 use messaging_store::{Row, StoreError, Tx, View, params};
 use serde_json::json;
 
@@ -99,11 +99,28 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError>
 pub(crate) fn update(tx: &mut Tx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     let result = row.result.as_ref().map(|result| json!(result).to_string());
     tx.execute(
-        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5,
+        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = ?6,
            tail = iif(?5 IS NULL, tail, '') WHERE session_id = ?1",
-        params![row.session.0, process_text(row.command), row.conversation, row.stopping, result],
+        params![row.session.0, process_text(row.command), row.conversation, row.stopping, result, row.branch],
     )
     .map(drop)
+}
+
+/// Adds the observed facts to a stored result. Older versions ignore the member.
+pub(crate) fn set_observed(
+    tx: &mut Tx<'_>,
+    session: SessionId,
+    observed: &Observed,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE workers SET result = json_set(result, '$.observed', json(?2)) WHERE session_id = ?1";
+    tx.execute(sql, params![session.0, json!(observed).to_string()]).map(drop)
+}
+
+/// Returns the observed facts of a worker's result; empty if it has none.
+pub(crate) fn observed(view: &View<'_>, session: SessionId) -> Result<Observed, StoreError> {
+    let sql = "SELECT json_extract(result, '$.observed') FROM workers WHERE session_id = ?1";
+    let found = view.row(sql, params![session.0], |row| Columns::of(row).json_or_none())?;
+    Ok(found.flatten().unwrap_or_default())
 }
 
 /// Finds the worker of a session.

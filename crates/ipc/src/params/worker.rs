@@ -1,17 +1,17 @@
 //! `worker.*`: start, watch and stop workers. The daemon records them, and runs no command.
 //! Spec: §11 "Workers"
 
-use messaging_core::ids::{ClientKind, GroupName, SessionName};
-use messaging_core::output::{OUTPUT_BYTES, STDERR_BYTES};
+use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
+use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::group::GROUPS_PER_AGENT;
 use super::{Params, keyed};
 use crate::scalars::{Count, List, Printable, SessionKey, Str, or_null};
-use crate::shapes::{EndReason, WorkerScope};
+use crate::shapes::{EndReason, Observed, WorkerScope};
 
-/// The longest prompt, in bytes. It must fit one argument of a command.
+/// The longest prompt, in bytes.
 pub const PROMPT_BYTES: usize = 100_000;
 
 /// How long a call may wait, in ms.
@@ -102,6 +102,32 @@ pub struct Report {
     pub end: Option<End>,
 }
 
+/// Stores a worker's end, as a last [`Report`] does, with its whole output and the observed facts.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Finish {
+    /// The keeper's secret.
+    pub keeper_key: SessionKey,
+    /// The cleaned end of its output.
+    pub output: Str<0, RESULT_BYTES>,
+    /// Whether its start is missing.
+    pub cut: bool,
+    /// How it ended.
+    pub end: End,
+    /// What it did.
+    pub observed: Observed,
+}
+
+/// Returns the facts that were observed at a worker's end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct GetObserved {
+    /// The session.
+    pub key: SessionKey,
+    /// The worker's task.
+    pub task: Ulid,
+}
+
 /// How a worker's command ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -183,5 +209,6 @@ impl Params for Spawn {}
 impl Params for Start {}
 impl Params for Watch {}
 impl Params for Report {}
+impl Params for Finish {}
 impl Params for SetScope {}
-keyed!(ListWorkers, WaitForWorkers, StopWorkers, AwaitNews);
+keyed!(GetObserved, ListWorkers, WaitForWorkers, StopWorkers, AwaitNews);

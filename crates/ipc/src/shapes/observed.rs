@@ -1,0 +1,109 @@
+//! The facts that a keeper observed when its worker ended.
+//! Spec: §11 "Workers"
+
+use messaging_core::output;
+use messaging_core::peer_text::one_line;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::scalars::{List, Str};
+
+/// What a worker did, apart from its output. The worker chose these texts, so they are untrusted.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Observed {
+    /// Its git worktree.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder: Option<Str<1, 4_096>>,
+    /// The branch that holds its work.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<Str<1, 256>>,
+    /// The commits since its start, newest first, as `ID SUBJECT`.
+    pub commits: Sample,
+    /// The files that differ from its start, as `STATUS PATH`.
+    pub files: Sample,
+    /// Submodules and nested repositories with changes, which the branch cannot hold.
+    pub outside: Sample,
+    /// Why its work could not be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<Str<1, 600>>,
+    /// The tool calls that its harness refused.
+    pub refused: Sample,
+    /// The tool calls that failed. Codex lists refused calls here too.
+    pub failed: Sample,
+    /// The tokens that the model was sent, including cached ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub input_tokens: Option<u64>,
+    /// The tokens that the model wrote.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub output_tokens: Option<u64>,
+    /// The cost in US dollars.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cost_usd: Option<f64>,
+}
+
+/// The start of a list of any length.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Sample {
+    /// The length of the whole list.
+    pub total: u64,
+    /// Its first items.
+    pub items: List<Str<0, 200>, 0, 50>,
+}
+
+impl Sample {
+    /// Counts an item, and keeps it as one redacted line if there is room.
+    pub fn push(&mut self, item: &str) {
+        self.total += 1;
+        if self.items.len() < 50 {
+            let mut items = std::mem::take(&mut self.items).into_vec();
+            items.extend(Str::cut(&one_line(&output::clean(item), 199)));
+            self.items = List::first(items);
+        }
+    }
+}
+
+impl<T: AsRef<str>> FromIterator<T> for Sample {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
+        let mut sample = Self::default();
+        items.into_iter().for_each(|item| sample.push(item.as_ref()));
+        sample
+    }
+}
+
+impl Observed {
+    /// Describes the facts in lines that are safe for a terminal, with at most `most` items of each list.
+    #[must_use]
+    pub fn describe(&self, most: usize) -> String {
+        let mut text = String::new();
+        for (label, value) in [
+            ("Folder", self.folder.as_deref()),
+            ("Branch", self.branch.as_deref()),
+            ("Its work could not be committed", self.error.as_deref()),
+        ] {
+            text.extend(value.map(|value| format!("{label}: {}\n", one_line(value, 4_096))));
+        }
+        let has_no_changes = self.error.is_none() && self.files.total + self.outside.total == 0;
+        text.extend((self.folder.is_some() && has_no_changes).then_some("No changes.\n"));
+        for (label, sample) in [
+            ("Commits", &self.commits),
+            ("Changed files", &self.files),
+            ("Changed repositories inside, whose work is not on the branch", &self.outside),
+            ("Refused tool calls", &self.refused),
+            ("Failed tool calls", &self.failed),
+        ] {
+            text.extend((sample.total > 0).then(|| format!("{label}: {}\n", sample.total)));
+            let shown = sample.items.get(..most).unwrap_or(&sample.items);
+            text.extend(shown.iter().map(|item| format!("  {}\n", one_line(item, 200))));
+            let more = sample.total.saturating_sub(shown.len() as u64);
+            text.extend((more > 0).then(|| format!("  and {more} more\n")));
+        }
+        let tokens = self.input_tokens.zip(self.output_tokens);
+        text.extend(tokens.map(|(input, output)| format!("Tokens: {input} in, {output} out\n")));
+        text.extend(self.cost_usd.map(|cost| format!("Cost: ${cost:.4}\n")));
+        text
+    }
+}

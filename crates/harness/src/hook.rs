@@ -361,9 +361,10 @@ impl Hook<'_> {
         let mut lines = Vec::new();
         let mut pushed = Vec::new();
         match &event.moment {
-            // A prompt that begins with this text is dropped on resume.
+            // In a prompt, an address would attach files as `@word`. The prompt's hook introduces instead.
             Moment::Start { .. }
-                if self.harness.row().hooks.start_joins_prompt && session.seat.record.is_worker =>
+                if self.harness.row().hooks.start_joins_prompt
+                    && self.is_unattended(session.seat) =>
             {
                 return Some(mark);
             }
@@ -432,10 +433,15 @@ impl Hook<'_> {
         note::with_bodies(entries, &bodies, waits, style, rng)
     }
 
+    /// Whether the agent is a worker, or another run without a terminal.
+    fn is_unattended(&self, seat: &Found) -> bool {
+        seat.record.is_worker || seat.host().is_some_and(self.harness.row().hooks.is_headless)
+    }
+
     /// Asks the model to start the waiter, where only the model can.
     fn waiter_request(&self, seat: &Found) -> Option<String> {
         let command = self.waiter(Wake::Background)?;
-        (!seat.record.is_worker && !(self.harness.row().hooks.is_headless)(seat.host()?))
+        (seat.host().is_some() && !self.is_unattended(seat))
             .then(|| note::start_waiter(&crate::shell::Shell::of(false).line(command)))
     }
 }

@@ -6,10 +6,12 @@ use messaging_core::ids::SessionName;
 use messaging_core::output::tail;
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
 use messaging_core::random::Random;
-use messaging_ipc::call::{AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerStop, WorkerWait};
+use messaging_ipc::call::{
+    AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerObserved, WorkerStop, WorkerWait,
+};
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::peek::{Peek, SetNote};
-use messaging_ipc::params::worker::{ListWorkers, StopWorkers, WaitForWorkers};
+use messaging_ipc::params::worker::{GetObserved, ListWorkers, StopWorkers, WaitForWorkers};
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{WorkState, Worker};
 use serde::Deserialize;
@@ -64,7 +66,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let worker = self.link().spawn(session, request).await.map_err(|error| {
             if_missing(error.into(), "ask your person to install that harness, or choose another.")
         })?;
-        Ok(json!({ "worker": self.worker(&worker, self.budget() / 4) }))
+        Ok(json!({ "worker": self.worker(&worker, "", self.budget() / 4) }))
     }
 
     pub(crate) async fn note(&self, session: &Session, note: Note) -> Result<Value, ToolError> {
@@ -133,10 +135,19 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
     /// Shows as many workers as fit, and keeps hooks from showing their results again.
     async fn listed_workers(&self, session: &Session, workers: &[Worker]) -> Value {
+        let mut observed = Vec::new();
+        for worker in workers {
+            let get = GetObserved { key: session.key.clone(), task: worker.task };
+            let found = self.ask::<WorkerObserved>(&get).await;
+            observed.push(found.map(|it| it.describe(5)).unwrap_or_default());
+        }
         let mut bytes = self.budget();
         let shown = loop {
             let mut room = OutputBudget::new(self.budget());
-            let shown = workers.iter().map(|worker| self.worker(worker, bytes));
+            let shown = workers
+                .iter()
+                .zip(&observed)
+                .map(|(worker, facts)| self.worker(worker, facts, bytes));
             let shown: Vec<Value> = shown.take_while(|worker| room.take(worker)).collect();
             if shown.len() == workers.len() || bytes <= LEAST_OUTPUT {
                 break shown;
@@ -160,7 +171,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     /// Shows a worker with its own texts fenced, and at most the last `bytes` of its output.
-    fn worker(&self, worker: &Worker, bytes: usize) -> Value {
+    fn worker(&self, worker: &Worker, observed: &str, bytes: usize) -> Value {
         let from = worker.address.as_ref().map_or(worker.name.as_str(), |address| address.as_str());
         let mut shown = json!(worker);
         shown["title"] = self.fenced(worker.title.as_untrusted(), from, FenceKind::Name).into();
@@ -172,6 +183,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown[name] = json!(text.as_deref().map(neutral));
         }
         let Some(result) = &worker.result else { return shown };
+        if !observed.is_empty() {
+            shown["result"]["observed"] = self.fenced(observed, from, FenceKind::Status).into();
+        }
+        if let Some(branch) = &result.branch {
+            shown["result"]["branch"] = neutral(branch).into();
+        }
         for (name, text) in [("output", &result.output), ("stderr", &result.stderr)] {
             let text = tail(text.as_untrusted(), bytes);
             let fenced = (!text.is_empty()).then(|| self.fenced(text, from, FenceKind::Artifact));

@@ -4,10 +4,11 @@
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;
-use messaging_ipc::call::{InboxGet, NewsAck, SessionRegister};
+use messaging_ipc::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::session::Register;
+use messaging_ipc::params::worker::GetObserved;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::results::session::Registered;
 use messaging_ipc::scalars::SessionKey;
@@ -38,21 +39,28 @@ impl<'a> Session<'a> {
     pub(super) fn bodies<'e>(&mut self, entries: impl Iterator<Item = &'e NewsEntry>) -> Bodies {
         let mut bodies = Bodies::new();
         let mut bytes = 0;
-        for entry in entries.filter(|entry| long::needs_body(entry)) {
-            let get = GetItem { key: self.key(), id: entry.id(), message: true };
+        for entry in entries {
             // Without its text an item is shown by its preview.
-            let Some(message) = self.daemon.call::<InboxGet>(&get).ok().and_then(|it| it.message)
-            else {
-                continue;
-            };
-            let body = Body { text: message.text(), typed_in: message.typed_in() };
+            let Some(body) = self.body(entry) else { continue };
             bytes += body.text.len();
-            bodies.insert(get.id, body);
+            bodies.insert(entry.id(), body);
             if bytes > long::BYTES {
                 break;
             }
         }
         bodies
+    }
+
+    fn body(&mut self, entry: &NewsEntry) -> Option<Body> {
+        if let NewsEntry::Task { worker: Some(_), .. } = entry {
+            let get = GetObserved { key: self.key(), task: entry.id() };
+            let observed = self.daemon.call::<WorkerObserved>(&get).ok()?;
+            return Some(Body { text: observed.describe(5), typed_in: None });
+        }
+        long::needs_body(entry).then_some(())?;
+        let get = GetItem { key: self.key(), id: entry.id(), message: true };
+        let message = self.daemon.call::<InboxGet>(&get).ok()?.message?;
+        Some(Body { text: message.text(), typed_in: message.typed_in() })
     }
 
     /// Offers what a printed note shows, and `also`. Returns the mark that covers the offer.

@@ -22,7 +22,7 @@ pub(crate) const BYTES: usize = 20_480;
 /// The most ids of unread messages that a result names.
 const UNREAD: usize = 10;
 
-/// The whole messages of inbox items, by id.
+/// The whole messages of inbox items, and the observed facts of workers' tasks, by id.
 pub(crate) type Bodies = BTreeMap<Ulid, Body>;
 
 /// The whole message of an inbox item.
@@ -66,7 +66,7 @@ pub(crate) fn is_from_worker(entry: &NewsEntry) -> bool {
 pub(super) enum Long<'a> {
     Mail { item: &'a InboxItem, body: &'a Body, key: Option<&'a str> },
     Status { task: &'a TaskListItem, text: String },
-    HandBack { task: &'a TaskListItem, result: &'a WorkerResult },
+    HandBack { task: &'a TaskListItem, result: &'a WorkerResult, observed: &'a str },
 }
 
 impl<'a> Long<'a> {
@@ -84,7 +84,8 @@ impl<'a> Long<'a> {
                 (!text.is_empty()).then_some(Self::Status { task, text })
             }
             NewsEntry::Task { task, worker: Some(worker), .. } => {
-                Some(Self::HandBack { task, result: worker.result.as_ref()? })
+                let observed = bodies.get(&task.id).map_or("", |body| body.text.trim_end());
+                Some(Self::HandBack { task, result: worker.result.as_ref()?, observed })
             }
             _ => None,
         }
@@ -134,7 +135,9 @@ impl<'a> Long<'a> {
                 };
                 (format!("{}: {said} {next}", task_head(task)), text.len() > most)
             }
-            Self::HandBack { task, result } => hand_back(task, result, most, rng),
+            Self::HandBack { task, result, observed } => {
+                hand_back(task, result, observed, most, rng)
+            }
         }
     }
 }
@@ -180,6 +183,7 @@ fn mail(
 fn hand_back(
     task: &TaskListItem,
     result: &WorkerResult,
+    observed: &str,
     most: usize,
     rng: &mut (impl Random + ?Sized),
 ) -> (String, bool) {
@@ -187,7 +191,14 @@ fn hand_back(
     let status = result.exit.filter(|_| result.reason != EndReason::Exited);
     line.extend(status.map(|status| format!(" (exit status {status})")));
     line.push('.');
-    line.extend(result.branch.as_ref().map(|name| format!(" Its branch is {}.", neutral(name))));
+    if observed.is_empty() {
+        line.extend(
+            result.branch.as_ref().map(|name| format!(" Its branch is {}.", neutral(name))),
+        );
+    } else {
+        let facts = fence(start(observed, most), address(&task.peer), FenceKind::Status, rng);
+        line.push_str(&format!(" Observed: {facts}"));
+    }
     if !result.unread.is_empty() {
         let ids: Vec<&str> = result.unread.iter().take(UNREAD).map(Ulid::as_str).collect();
         let count = result.unread.len();

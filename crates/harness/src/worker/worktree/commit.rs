@@ -1,0 +1,204 @@
+//! Commits the files that a worker left, and reports what its branch holds.
+//! Spec: §11 "Workers"
+
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Observed;
+use messaging_runtime::files;
+use tempfile::TempPath;
+
+use super::{BRANCH_PREFIX, Claimed, FOLDER, Origin, Worktree};
+use crate::worker::git::Git;
+
+/// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
+const COMMIT_TIME: Duration = Duration::from_secs(300);
+
+/// The files of a worktree as they are now, in an index of their own.
+pub(super) struct Snapshot {
+    index: TempPath,
+    pub(super) tree: String,
+    /// The repositories inside it that have changes.
+    pub(super) outside: Vec<String>,
+}
+
+impl Worktree {
+    /// Whether it has its files. A keeper may have been killed before it checked them out.
+    pub(super) fn is_filled(&self) -> bool {
+        self.git_dir().join("index").exists() && self.path.exists()
+    }
+
+    /// Stores its files as a tree, and changes neither its index nor its branch.
+    pub(super) fn snapshot(&self, git: &Git<'_>, origin: &Origin) -> io::Result<Snapshot> {
+        let real = self.git_dir().join("index");
+        let index = tempfile::NamedTempFile::new_in(self.git_dir())?;
+        fs::copy(&real, &index)?;
+        // Git compares this time with a file's, to notice a write in the same instant.
+        index.as_file().set_modified(real.metadata()?.modified()?)?;
+        let index = index.into_temp_path();
+        let git = git.clone().with_variable("GIT_INDEX_FILE", &index);
+
+        // `git add` would run git in each inner repository, with the worker's settings.
+        let mut outside = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
+        outside.retain(|name| name.ends_with('/'));
+        let submodules = Vec::from_iter(git.submodules()?.into_iter().map(|(name, _)| name));
+        let skipped =
+            outside.iter().chain(&submodules).map(|name| format!(":(exclude,literal){name}\0"));
+        let paths = String::from_iter([".\0".to_owned()].into_iter().chain(skipped));
+        git.feed(
+            ["add", "--all", "--sparse", "--pathspec-from-file=-", "--pathspec-file-nul"],
+            paths.as_bytes(),
+        )?;
+        self.unstage_copies(&git, origin)?;
+
+        for name in submodules {
+            let started_at = git.resolve(&format!("{}:{name}", origin.base));
+            if self.has_changes(&git, &name, started_at, origin)? {
+                outside.push(name);
+            }
+        }
+        // Earlier versions put worktrees inside each other.
+        let inner = fs::read_dir(self.path.join(FOLDER)).into_iter().flatten().flatten();
+        outside.extend(
+            inner
+                .filter(|it| it.path().is_dir())
+                .map(|it| format!("{FOLDER}/{}", it.file_name().display())),
+        );
+        Ok(Snapshot { tree: git.run(["write-tree"])?, index, outside })
+    }
+
+    /// Takes the person's files that we copied out of the index, unless the worker has changed them.
+    fn unstage_copies(&self, git: &Git<'_>, origin: &Origin) -> io::Result<()> {
+        let is_copy = |name: &&String| {
+            let stamp = || self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it));
+            origin.copied.get(*name).is_some_and(|copied| Some(*copied) == stamp())
+        };
+        let staged = git.list(["diff-index", "--cached", "--name-only", "-z", &origin.base])?;
+        let paths = String::from_iter(
+            staged.iter().filter(is_copy).map(|name| format!(":(literal){name}\0")),
+        );
+        if !paths.is_empty() {
+            git.feed(
+                ["reset", "--quiet", &origin.base, "--pathspec-from-file=-", "--pathspec-file-nul"],
+                paths.as_bytes(),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Whether a submodule is no longer a clean checkout of the commit that it started at.
+    fn has_changes(
+        &self,
+        outer: &Git<'_>,
+        name: &str,
+        started_at: Option<String>,
+        origin: &Origin,
+    ) -> io::Result<bool> {
+        let folder = outer.folder().join(name);
+        if !folder.join(".git").exists() {
+            return Ok(fs::read_dir(folder).is_ok_and(|mut entries| entries.next().is_some()));
+        }
+        // A link could lead in a circle.
+        if files::real(&folder)? != folder {
+            return Ok(true);
+        }
+        let git = outer.beside(&folder).trusting(&origin.programs, &self.checkout)?;
+        let status = git.run([
+            "status",
+            "--porcelain",
+            "--untracked-files=normal",
+            "--ignore-submodules=all",
+        ]);
+        let mut is_changed =
+            git.resolve("HEAD") != started_at || !status.is_ok_and(|it| it.is_empty());
+        for (inner, commit) in git.submodules().unwrap_or_default() {
+            is_changed = is_changed || self.has_changes(&git, &inner, Some(commit), origin)?;
+        }
+        Ok(is_changed)
+    }
+
+    /// Rewrites its `.git` file, so that the person's own git does not follow the worker's.
+    fn restore_link(&self) -> io::Result<()> {
+        let link = self.path.join(".git");
+        if link.symlink_metadata().is_ok_and(|it| it.is_dir()) {
+            fs::rename(
+                &link,
+                self.git_dir().join(format!("replaced-{}", crate::worker::suffix())),
+            )?;
+        }
+        files::replace(&link, format!("gitdir: {}\n", self.git_dir().display()).as_bytes())
+    }
+}
+
+impl Claimed {
+    /// Commits what is uncommitted, and records the result in `observed`.
+    pub(in crate::worker) fn hand_back(self, message: &str, observed: &mut Observed) {
+        let deadline = Instant::now() + COMMIT_TIME;
+        let is_late = || Instant::now() > deadline;
+        let git = self.worktree.git(&self.origin, Some(&is_late));
+        let committed = git.and_then(|git| self.commit(&git, message));
+        observed.outside = committed.iter().flatten().collect();
+        let listed = self.list_work(observed);
+        observed.error = committed.and(listed).err().and_then(|error| Str::cut(&error.to_string()));
+    }
+
+    fn list_work(&self, observed: &mut Observed) -> io::Result<()> {
+        let Self { worktree, origin, .. } = self;
+        let git = Git::at(&worktree.checkout).with_variable("GIT_ALLOW_PROTOCOL", "none");
+        let head = worktree.head();
+        observed.folder = Str::cut(&worktree.path.to_string_lossy());
+        observed.branch = Str::cut(&git.branch_of(&head).unwrap_or_else(|| worktree.own_branch()));
+        let range = format!("{}..{head}", origin.base);
+        observed.commits = git
+            .run(["rev-list", "--no-commit-header", "--format=%h %s", &range, "--"])?
+            .lines()
+            .collect();
+        let files =
+            git.list(["diff-tree", "-r", "-z", "--name-status", &origin.base, &head, "--"])?;
+        observed.files = files.chunks(2).map(|pair| pair.join(" ")).collect();
+        Ok(())
+    }
+
+    /// Commits its files to a branch of the worker's, and checks that branch out. Returns the
+    /// repositories inside it that have changes.
+    pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<Vec<String>> {
+        let Self { worktree, origin, .. } = self;
+        worktree.restore_link()?;
+        let Snapshot { index, tree, outside } = worktree.snapshot(git, origin)?;
+        let tip = match git.resolve("HEAD") {
+            Some(head) if git.resolve("HEAD^{tree}").as_ref() == Some(&tree) => head,
+            head => git.commit(&tree, head.as_deref().as_slice(), message)?,
+        };
+        let branch = format!("refs/heads/{}", self.branch_for(git, &tip));
+        // The worker's processes are gone, so a lock is left over from one that was killed.
+        for locked in [
+            worktree.git_dir().join("index"),
+            worktree.git_dir().join("HEAD"),
+            worktree.common.join(&branch),
+        ] {
+            let _ = fs::remove_file(format!("{}.lock", locked.display()));
+        }
+        git.run(["update-ref", "--no-deref", "-m", message, &branch, &tip])?;
+        git.run(["symbolic-ref", "HEAD", &branch])?;
+        index.persist(worktree.git_dir().join("index"))?;
+        Ok(outside)
+    }
+
+    /// Chooses the branch for `tip`: the current one if the worker created it, or else one of ours.
+    fn branch_for(&self, git: &Git<'_>, tip: &str) -> String {
+        git.branch_of("HEAD").filter(|branch| self.owns(branch)).unwrap_or_else(|| {
+            let own = self.worktree.own_branch();
+            let keeps_commits = git
+                .resolve(&format!("refs/heads/{own}"))
+                .is_none_or(|it| it == self.origin.base || git.is_ancestor(&it, tip));
+            if keeps_commits { own } else { format!("{own}-{}", crate::worker::suffix()) }
+        })
+    }
+
+    /// Whether a branch was created for this worker or by it.
+    pub(super) fn owns(&self, branch: &str) -> bool {
+        branch.starts_with(&self.worktree.own_branch())
+            || !(branch.starts_with(BRANCH_PREFIX) || self.origin.branches.contains(branch))
+    }
+}

@@ -1,0 +1,255 @@
+//! Creates a worktree whole or not at all.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::input;
+use messaging_core::peer_text::one_line;
+use messaging_runtime::files;
+use serde::{Deserialize, Serialize};
+
+use super::{Claimed, FOLDER, Origin, Worktree, some_of};
+use crate::settings::{Places, Scope};
+use crate::table::Harness;
+use crate::worker::Refused;
+use crate::worker::git::{Cancel, Git};
+
+/// The file whose patterns name the untracked files that a worktree gets too.
+const INCLUDE: &str = ".worktreeinclude";
+
+/// A worktree that is about to be created.
+#[derive(Serialize, Deserialize)]
+pub(in crate::worker) struct Draft {
+    worktree: Worktree,
+    /// The top of the caller's checkout, which may be another worker's worktree.
+    source: PathBuf,
+    /// The caller's folder, relative to `source`.
+    within: PathBuf,
+    base: String,
+}
+
+impl Draft {
+    /// Chooses the folder and the branch, and creates nothing.
+    ///
+    /// Errors: `invalid_request` unless `cwd` is in a repository with a commit.
+    pub(in crate::worker) fn new(cwd: &Path, name: &SessionName) -> Result<Self, Refused> {
+        let git = Git::at(cwd);
+        let invalid = |cause: &dyn std::fmt::Display| {
+            let words = format!(
+                "a worktree needs git, and a repository with a commit in {}: {cause}",
+                cwd.display()
+            );
+            Refused::new(Code::InvalidRequest, words)
+        };
+        let source = git.path("--show-toplevel").map_err(|error| invalid(&error))?;
+        let common = git.path("--git-common-dir").map_err(|error| invalid(&error))?;
+        let base = git.resolve("HEAD^{commit}").ok_or_else(|| invalid(&"it has no commit yet"))?;
+        let outer = Worktree::containing(&source).filter(|outer| outer.common == common);
+        let checkout = outer.map_or_else(|| source.clone(), |outer| outer.checkout);
+        // A name is used again after its worker has ended, and its dots may not suit a branch.
+        let id = format!("{}-{}", name.as_str().replace('.', "-"), crate::worker::suffix());
+        let path = checkout.join(FOLDER).join(&id);
+        let within = cwd.strip_prefix(&source).unwrap_or(Path::new("")).to_owned();
+        Ok(Self { worktree: Worktree { checkout, common, path, id }, source, within, base })
+    }
+
+    /// Returns the caller's folder within the new worktree.
+    pub(in crate::worker) fn cwd(&self) -> PathBuf {
+        self.worktree.path.iter().chain(&self.within).collect()
+    }
+
+    pub(in crate::worker) fn branch(&self) -> String {
+        self.worktree.own_branch()
+    }
+
+    /// Creates the worktree, and returns it with notes on the files that it lacks.
+    ///
+    /// Errors: git's message, or the cancellation. Nothing is left then.
+    pub(in crate::worker) fn create(
+        &self,
+        harness: Option<Harness>,
+        cancel: Cancel<'_>,
+    ) -> io::Result<(Claimed, Vec<String>)> {
+        self.fill(harness, cancel).inspect_err(|_| {
+            // The first error is the one to tell, and `workers clean` can try again.
+            let _ = self.worktree.delete(&[self.branch()]);
+        })
+    }
+
+    fn fill(
+        &self,
+        harness: Option<Harness>,
+        cancel: Cancel<'_>,
+    ) -> io::Result<(Claimed, Vec<String>)> {
+        let worktree = &self.worktree;
+        let source = Git::at(&self.source).until(Some(cancel));
+        let mut origin = Origin::read_now(&source, self.base.clone())?;
+        self.register(cancel)?;
+        let lock = worktree.lock()?;
+        let git = source.beside(&worktree.path).with_variable("GIT_WORK_TREE", &worktree.path);
+        git.run(["read-tree", "--reset", "-u", "HEAD"])?;
+        let empty = clone_submodules(&git, &self.source)?;
+        for name in self.included(&source)?.into_iter().chain(self.harness_files(harness)) {
+            if cancel() {
+                return Err(io::ErrorKind::Interrupted.into());
+            }
+            let copied = self
+                .copy(&name)
+                .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
+            origin.copied.extend(copied.map(|stamp| (name, stamp)));
+        }
+        // The caller's folder may hold no tracked file.
+        fs::create_dir_all(self.cwd())?;
+        files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
+        let notes = left_behind(&source, &origin.copied, &empty)?;
+        Ok((Claimed { worktree: worktree.clone(), origin, _lock: lock }, notes))
+    }
+
+    /// Adds the branch, and the worktree without its files.
+    fn register(&self, cancel: Cancel<'_>) -> io::Result<()> {
+        let Worktree { checkout, path, .. } = &self.worktree;
+        let _lock = self.worktree.lock_repository(cancel)?;
+        let folder = checkout.join(FOLDER);
+        fs::create_dir_all(&folder)?;
+        if files::real(&folder)? != folder {
+            return Err(io::Error::other(format!("{} is a link", folder.display())));
+        }
+        if !folder.join(".gitignore").exists() {
+            files::write_new(&folder.join(".gitignore"), b"*\n")?;
+        }
+        // Tracking would write to the shared configuration, and send a `git push` to the person's branch.
+        let add =
+            ["worktree", "add", "--quiet", "--no-checkout", "--no-track", "-b"].map(OsStr::new);
+        let branch = self.branch();
+        Git::at(checkout)
+            .run(add.into_iter().chain([branch.as_ref(), path.as_os_str(), self.base.as_ref()]))
+            .map(drop)
+    }
+
+    /// Lists the untracked files that [`INCLUDE`] matches.
+    fn included(&self, source: &Git<'_>) -> io::Result<Vec<String>> {
+        let file = self.source.join(INCLUDE);
+        if !file.is_file() {
+            return Ok(Vec::new());
+        }
+        let bytes = fs::read(file)?;
+        let text = input::text(&bytes)
+            .map_err(|_| io::Error::other(format!("{INCLUDE} is not a text file")))?;
+        let patterns = tempfile::NamedTempFile::new()?;
+        fs::write(&patterns, text.replace("\r\n", "\n").replace('\r', "\n"))?;
+        let list = ["ls-files", "-z", "--others", "--ignored", "--exclude-from"].map(OsStr::new);
+        let mut names = source.list(list.into_iter().chain([patterns.path().as_os_str()]))?;
+        names.retain(|name| !name.starts_with(FOLDER));
+        Ok(names)
+    }
+
+    /// Lists the files that `setup --project` writes. Without them the worker would have no hooks.
+    fn harness_files(&self, harness: Option<Harness>) -> Vec<String> {
+        let places = Places {
+            user: PathBuf::new(),
+            config: PathBuf::new(),
+            claude: None,
+            codex: None,
+            mac: false,
+            roaming: None,
+        };
+        let projects =
+            self.within.ancestors().map(|folder| Scope::Project(self.source.join(folder)));
+        let targets = projects
+            .flat_map(|scope| harness.map(|it| (it.row().targets)(&places, &scope)))
+            .flatten();
+        let name = |path: &Path| {
+            let parts = path.strip_prefix(&self.source).ok()?.iter().map(OsStr::to_str);
+            Some(parts.collect::<Option<Vec<_>>>()?.join("/"))
+        };
+        let differs = |name: &String| {
+            fs::read(self.source.join(name)).ok() != fs::read(self.worktree.path.join(name)).ok()
+        };
+        targets.filter_map(|target| name(&target.path)).filter(differs).collect()
+    }
+
+    /// Copies a regular file, and returns the copy's stamp. `None` for anything else.
+    fn copy(&self, name: &str) -> io::Result<Option<[i64; 4]>> {
+        let from = self.source.join(name);
+        let to = self.worktree.path.join(name);
+        // A committed link would lead the copy out of the worktree.
+        let mut within = to.ancestors().take_while(|it| *it != self.worktree.path);
+        if !from.is_file() || within.any(Path::is_symlink) {
+            return Ok(None);
+        }
+        fs::create_dir_all(files::folder_of(&to))?;
+        fs::copy(from, &to)?;
+        Ok(Some(files::stamp(&to.metadata()?)))
+    }
+}
+
+/// Clones each submodule from the person's own copy, which needs no network and has unpushed
+/// commits. Returns the paths of those that stay empty.
+fn clone_submodules(git: &Git<'_>, source: &Path) -> io::Result<Vec<String>> {
+    let mut empty = Vec::new();
+    for (name, commit) in git.submodules()? {
+        let from = source.join(&name);
+        let to = git.folder().join(&name);
+        if !from.join(".git").exists()
+            || git.beside(&from).resolve(&format!("{commit}^{{commit}}")).is_none()
+        {
+            empty.push(name);
+            continue;
+        }
+        let clone = ["clone", "--quiet", "--no-checkout", "--"].map(OsStr::new);
+        let local = git.beside(source).with_setting("protocol.file.allow", "always");
+        local.run(clone.into_iter().chain([from.as_os_str(), to.as_os_str()]))?;
+        let submodule = git.beside(&to);
+        submodule.run(["checkout", "--quiet", "--force", "--detach", &commit])?;
+        empty.extend(
+            clone_submodules(&submodule, &from)?.iter().map(|inner| format!("{name}/{inner}")),
+        );
+    }
+    Ok(empty)
+}
+
+/// Describes what the caller's checkout has and the worktree lacks.
+fn left_behind(
+    source: &Git<'_>,
+    copied: &BTreeMap<String, [i64; 4]>,
+    empty: &[String],
+) -> io::Result<Vec<String>> {
+    let status = source.list([
+        "status",
+        "--porcelain",
+        "-z",
+        "--no-renames",
+        "--untracked-files=normal",
+        "--ignored=matching",
+        "--ignore-submodules=dirty",
+    ])?;
+    let is_copied = |name: &str| {
+        let next = copied.range(name.to_owned()..).next();
+        next.is_some_and(|(it, _)| it == name || (name.ends_with('/') && it.starts_with(name)))
+    };
+    let mut ignored = Vec::new();
+    let mut changed = Vec::new();
+    for (state, name) in status.iter().filter_map(|entry| entry.split_at_checked(3)) {
+        if !name.starts_with(FOLDER) && name != INCLUDE && !is_copied(name) {
+            if state == "!! " { &mut ignored } else { &mut changed }.push(name.to_owned());
+        }
+    }
+    // A file such as `.env` matters more than a folder of build products.
+    ignored.sort_by_key(|name| name.ends_with('/'));
+    let kinds = [
+        (&changed[..], "uncommitted changes", "Commit what the worker needs."),
+        (&ignored, "ignored files", "List what the worker needs in .worktreeinclude."),
+        (empty, "submodules", "Run `git submodule update --init --recursive` first."),
+    ];
+    let notes = kinds.iter().filter(|(names, ..)| !names.is_empty());
+    Ok(notes
+        .map(|(names, kind, next)| {
+            format!("The worktree lacks these {kind}: {}. {next}", one_line(&some_of(names), 400))
+        })
+        .collect())
+}

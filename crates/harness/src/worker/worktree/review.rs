@@ -1,0 +1,188 @@
+//! Shows, merges and removes a worker's work.
+//! Spec: §11 "Workers"
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::Serialize;
+
+use super::{BRANCH_PREFIX, Claimed, Worktree, some_of};
+use crate::worker::git::Git;
+
+/// The message for files that no keeper committed: it was lost, or the person edited them.
+const LEFT_OVER: &str = "Commit the files left in a worker's worktree";
+
+/// The outcome of a merge.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Merged {
+    /// The worker's branch.
+    pub branch: String,
+    /// The branch that it was merged into.
+    pub into: String,
+    /// The checkout of that branch.
+    pub folder: PathBuf,
+    /// The number of the worker's commits that were new to it.
+    pub commits: u64,
+    /// The changed repositories inside the worktree, whose work was not merged.
+    pub outside: Vec<String>,
+}
+
+impl Worktree {
+    /// Returns the patch from its start to its files as they are now, also while the worker runs.
+    ///
+    /// Errors: git's message.
+    pub fn diff(&self) -> io::Result<String> {
+        let origin = self.origin()?;
+        let now = match self.is_filled() {
+            true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
+            false => self.head(),
+        };
+        let patch = ["diff-tree", "--patch", "--find-renames", "--no-ext-diff", "--no-textconv"];
+        Git::at(&self.checkout).feed(patch.into_iter().chain([&origin.base, &now, "--"]), &[])
+    }
+
+    /// Whether its branch has commits that are neither in a branch of the person's nor checked out in `cwd`.
+    #[must_use]
+    pub fn has_unmerged_commits(&self, cwd: &Path) -> bool {
+        let git = Git::at(&self.checkout);
+        let own = Vec::from_iter(git.branch_of(&self.head()));
+        self.origin().is_ok_and(|origin| !self.is_merged(&self.head(), &origin.base, &own, cwd))
+    }
+
+    /// Merges its work into the checkout that `cwd` is in, or else into the one that holds it.
+    ///
+    /// Errors: a conflict, or uncommitted work in the way. The checkout is unchanged then.
+    pub fn merge(&self, cwd: &Path) -> io::Result<Merged> {
+        let claimed = self.claim()?;
+        let outside = claimed.commit_left_over()?;
+        let folder = self.target(cwd);
+        let git = Git::at(&folder);
+        let refuse = |why: String| io::Error::other(format!("{why}; nothing was changed"));
+        let into = git
+            .branch_of("HEAD")
+            .ok_or_else(|| refuse(format!("{} is not on a branch", folder.display())))?;
+        let branch = git.branch_of(&self.head()).unwrap_or_else(|| self.own_branch());
+        let ours = git.run(["rev-parse", "--verify", "HEAD"])?;
+        let theirs = git.run(["rev-parse", "--verify", &self.head()])?;
+        let new =
+            git.run(["rev-list", "--count", &theirs, "--not", &ours, "--"])?.parse().unwrap_or(0);
+        let commits = if theirs == claimed.origin.base { 0 } else { new };
+        if commits > 0 {
+            // The merge is built apart from the checkout, which then only moves forward.
+            let merged = match git.is_ancestor(&ours, &theirs) {
+                true => theirs,
+                false => {
+                    let tree = merged_tree(&git, &ours, &theirs)
+                        .map_err(|why| refuse(format!("{branch} {why}")))?;
+                    git.commit(&tree, &[&ours, &theirs], &format!("Merge branch '{branch}'"))?
+                }
+            };
+            let forward = [
+                "merge",
+                "--ff-only",
+                "--quiet",
+                "--no-autostash",
+                "--no-overwrite-ignore",
+                &merged,
+            ];
+            let git = git.with_setting(&format!("branch.{into}.mergeOptions"), "");
+            git.run(forward).map_err(|error| refuse(in_the_way(&error.to_string())))?;
+        }
+        Ok(Merged { branch, into, folder, commits, outside })
+    }
+
+    /// Removes its folder and branches. Work counts as merged as for [`has_unmerged_commits`](Self::has_unmerged_commits).
+    ///
+    /// Errors: it is in use, or has unmerged work and `force` is false.
+    pub fn remove(&self, cwd: &Path, force: bool) -> io::Result<()> {
+        let claimed = self.claim()?;
+        let outside = if force { Vec::new() } else { claimed.commit_left_over()? };
+        if !outside.is_empty() {
+            return Err(io::Error::other(format!(
+                "{} has changes that no branch holds",
+                some_of(&outside)
+            )));
+        }
+        let git = Git::at(&self.checkout);
+        let ours = git.run([
+            "for-each-ref",
+            "--format=%(refname:lstrip=2)",
+            &format!("refs/heads/{}*", self.own_branch()),
+        ])?;
+        let mut branches = Vec::from_iter(ours.lines().map(str::to_owned));
+        let current =
+            git.branch_of(&self.head()).filter(|it| claimed.owns(it) && !branches.contains(it));
+        branches.extend(current);
+        let is_unmerged = |branch: &&String| {
+            !self.is_merged(&format!("refs/heads/{branch}"), &claimed.origin.base, &branches, cwd)
+        };
+        if let Some(branch) = branches.iter().filter(|_| !force).find(is_unmerged) {
+            return Err(io::Error::other(format!("the branch {branch} is not merged")));
+        }
+        // Windows cannot delete the lock's file while it is open.
+        drop(claimed);
+        self.delete(&branches)
+    }
+
+    /// Returns the checkout of this repository that `cwd` is in, unless that is this worktree.
+    fn target(&self, cwd: &Path) -> PathBuf {
+        let git = Git::at(cwd);
+        let is_same = git.path("--git-common-dir").is_ok_and(|common| common == self.common);
+        let top = git.path("--show-toplevel").ok().filter(|top| is_same && *top != self.path);
+        top.unwrap_or_else(|| self.checkout.clone())
+    }
+
+    fn is_merged(&self, reference: &str, base: &str, own: &[String], cwd: &Path) -> bool {
+        let git = Git::at(&self.target(cwd));
+        let Some(tip) = git.resolve(reference) else { return false };
+        let is_persons =
+            |branch: &str| !branch.starts_with(BRANCH_PREFIX) && !own.iter().any(|it| it == branch);
+        let holders = || {
+            git.run([
+                "for-each-ref",
+                "--format=%(refname:lstrip=2)",
+                "--contains",
+                &tip,
+                "refs/heads",
+            ])
+        };
+        tip == base
+            || git.is_ancestor(&tip, "HEAD")
+            || holders().is_ok_and(|it| it.lines().any(is_persons))
+    }
+}
+
+impl Claimed {
+    fn commit_left_over(&self) -> io::Result<Vec<String>> {
+        match self.worktree.is_filled() {
+            true => self.commit(&self.worktree.git(&self.origin, None)?, LEFT_OVER),
+            false => Ok(Vec::new()),
+        }
+    }
+}
+
+/// Merges two commits without a checkout. The error continues a sentence about the second.
+fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> Result<String, String> {
+    let merge = ["merge-tree", "--write-tree", "--name-only", "--no-messages", "-z", ours, theirs];
+    let output = git.output(merge, &[]).map_err(|error| format!("cannot be merged: {error}"))?;
+    let text = String::from_utf8_lossy(&output.stdout);
+    match (output.status.code(), &Vec::from_iter(text.split_terminator('\0'))[..]) {
+        (Some(0), [tree]) => Ok((*tree).to_owned()),
+        (Some(1), [_, conflicts @ ..]) => {
+            Err(format!("conflicts with your branch in {}", some_of(conflicts)))
+        }
+        (Some(129), _) => Err("needs a merge commit, which takes git 2.38 or later".to_owned()),
+        _ => Err(format!("cannot be merged: {}", String::from_utf8_lossy(&output.stderr).trim())),
+    }
+}
+
+/// Shortens git's refusal to the files that it lists, each on an indented line.
+fn in_the_way(refusal: &str) -> String {
+    match Vec::from_iter(refusal.lines().filter_map(|line| line.strip_prefix('\t')))[..] {
+        [] => refusal.to_owned(),
+        ref names => {
+            format!("the merge would overwrite your uncommitted work in {}", some_of(names))
+        }
+    }
+}

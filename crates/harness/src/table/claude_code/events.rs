@@ -1,0 +1,103 @@
+//! Reads the output of `claude -p --output-format stream-json`.
+//! Spec: §11 "Workers"
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::tool_input::ToolInput;
+use crate::worker::transcript::{CallEnd, Transcript};
+
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Event {
+    Assistant {
+        message: Message,
+    },
+    User {
+        message: Message,
+    },
+    System {
+        subtype: String,
+        tool_use_id: String,
+    },
+    Result {
+        result: Option<String>,
+        #[serde(default)]
+        errors: Vec<String>,
+        usage: Option<Usage>,
+        total_cost_usd: Option<f64>,
+    },
+}
+
+#[derive(Deserialize)]
+struct Message {
+    content: Vec<Block>,
+}
+
+#[derive(Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+enum Block {
+    Text {
+        text: String,
+    },
+    ToolUse {
+        id: String,
+        name: String,
+        input: Value,
+    },
+    ToolResult {
+        tool_use_id: String,
+        is_error: Option<bool>,
+    },
+    #[serde(other)]
+    Other,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Usage {
+    input_tokens: u64,
+    cache_creation_input_tokens: u64,
+    cache_read_input_tokens: u64,
+    output_tokens: u64,
+}
+
+pub(super) fn read(line: &[u8], transcript: &mut Transcript) -> serde_json::Result<()> {
+    match serde_json::from_slice(line)? {
+        Event::Assistant { message } => {
+            for block in message.content {
+                match block {
+                    Block::Text { text } => transcript.say(&text),
+                    Block::ToolUse { id, name, input } => {
+                        transcript.begin_call(id, &name, &ToolInput::of(&input).detail())
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Event::User { message } => {
+            for block in message.content {
+                if let Block::ToolResult { tool_use_id, is_error } = block {
+                    let end = if is_error == Some(true) { CallEnd::Failed } else { CallEnd::Done };
+                    transcript.end_call(&tool_use_id, end);
+                }
+            }
+        }
+        Event::System { subtype, tool_use_id } if subtype == "permission_denied" => {
+            transcript.end_call(&tool_use_id, CallEnd::Refused)
+        }
+        Event::System { .. } => {}
+        Event::Result { result, errors, usage, total_cost_usd } => {
+            result.inspect(|text| transcript.answer(text));
+            errors.iter().for_each(|message| transcript.error(message));
+            if let Some(usage) = usage {
+                let cached =
+                    usage.cache_creation_input_tokens.saturating_add(usage.cache_read_input_tokens);
+                transcript
+                    .add_tokens(usage.input_tokens.saturating_add(cached), usage.output_tokens);
+            }
+            transcript.observed.cost_usd = total_cost_usd;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,165 @@
+//! Collects a worker's output, log and observed facts from its two streams.
+//! Spec: §11 "Workers"
+
+use std::collections::BTreeMap;
+use std::io::{self, BufRead as _, BufReader, Read};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use messaging_core::output;
+use messaging_core::peer_text::one_line;
+use messaging_ipc::shapes::Observed;
+
+use super::log::{Log, Stream};
+use super::tail::Tail;
+
+/// The longest event that is read. A longer one holds a large file, and is skipped.
+const EVENT_BYTES: u64 = 8 << 20;
+/// The most tool calls that wait for their result.
+const OPEN_CALLS: usize = 1_000;
+
+/// Reads one line of a harness's JSON output. An error skips the line.
+pub(crate) type EventReader = fn(&[u8], &mut Transcript) -> serde_json::Result<()>;
+
+/// How a tool call ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CallEnd {
+    Done,
+    Failed,
+    Refused,
+}
+
+/// All that a worker has printed, in bounded memory.
+#[derive(Debug, Default)]
+pub(crate) struct Transcript {
+    /// A command's standard output, or a model's text.
+    pub(super) output: Tail,
+    pub(super) errors: Tail,
+    pub(super) log: Log,
+    pub(crate) observed: Observed,
+    /// The description of each running tool call, by its id.
+    calls: BTreeMap<String, String>,
+}
+
+impl Transcript {
+    /// Records a message of the model as its answer so far.
+    pub(crate) fn say(&mut self, text: &str) {
+        self.answer(text);
+        self.log_line(text);
+    }
+
+    /// Adds to the model's answer, for a harness that marks no last message.
+    pub(crate) fn say_more(&mut self, text: &str) {
+        self.push(Stream::Output, text.as_bytes());
+    }
+
+    /// Replaces the answer.
+    pub(crate) fn answer(&mut self, text: &str) {
+        self.output = Tail::default();
+        self.output.push(text.as_bytes());
+        self.output.end_line();
+    }
+
+    /// Records an error of the harness, as if it had been printed on standard error.
+    pub(crate) fn error(&mut self, message: &str) {
+        self.push(Stream::Errors, format!("{message}\n").as_bytes());
+    }
+
+    pub(crate) fn begin_call(&mut self, id: String, tool: &str, detail: &str) {
+        // Redacted first, because a cut credential would not be recognised.
+        let call = one_line(&output::clean(format!("{tool} {detail}").trim_end()), 1_000);
+        self.output.end_line();
+        self.log_line(&format!("> {call}"));
+        if self.calls.len() < OPEN_CALLS {
+            self.calls.insert(id, call);
+        }
+    }
+
+    /// Records a call's end. Only the first one counts.
+    pub(crate) fn end_call(&mut self, id: &str, end: CallEnd) {
+        let Some(call) = self.calls.remove(id) else { return };
+        let (list, word) = match end {
+            CallEnd::Done => return,
+            CallEnd::Failed => (&mut self.observed.failed, "failed"),
+            CallEnd::Refused => (&mut self.observed.refused, "refused"),
+        };
+        list.push(&call);
+        self.log_line(&format!("! {word}: {call}"));
+    }
+
+    pub(crate) fn add_tokens(&mut self, input: u64, output: u64) {
+        let add = |sum: Option<u64>, more| Some(sum.unwrap_or(0).saturating_add(more));
+        self.observed.input_tokens = add(self.observed.input_tokens, input);
+        self.observed.output_tokens = add(self.observed.output_tokens, output);
+    }
+
+    fn push(&mut self, stream: Stream, bytes: &[u8]) {
+        match stream {
+            Stream::Output => self.output.push(bytes),
+            Stream::Errors => self.errors.push(bytes),
+        }
+        self.log.push(stream, bytes);
+    }
+
+    fn log_line(&mut self, text: &str) {
+        self.log.end_line(Stream::Output);
+        self.log.push(Stream::Output, format!("{}\n", text.trim_end()).as_bytes());
+    }
+}
+
+pub(super) fn lock(transcript: &Mutex<Transcript>) -> MutexGuard<'_, Transcript> {
+    transcript.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Reads a stream of plain text to its end.
+pub(super) fn read_text(mut pipe: impl Read, stream: Stream, transcript: &Mutex<Transcript>) {
+    let mut chunk = vec![0; 65_536];
+    loop {
+        match pipe.read(&mut chunk) {
+            Ok(read @ 1..) => lock(transcript).push(stream, &chunk[..read]),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            _ => return,
+        }
+    }
+}
+
+/// Reads a stream of JSON events to its end. A line that is no object counts as plain output.
+pub(super) fn read_events(pipe: impl Read, reader: EventReader, transcript: &Mutex<Transcript>) {
+    let mut pipe = BufReader::new(pipe);
+    let mut line = Vec::new();
+    while let Ok(read @ 1..) = pipe.by_ref().take(EVENT_BYTES).read_until(b'\n', &mut line) {
+        if read as u64 == EVENT_BYTES && !line.ends_with(b"\n") {
+            let _ = pipe.skip_until(b'\n');
+        } else if line.starts_with(b"{") {
+            // Formats move, and an unknown event is no reason to lose the rest.
+            let _ = reader(&line, &mut lock(transcript));
+        } else {
+            lock(transcript).push(Stream::Output, &line);
+        }
+        line.clear();
+    }
+    lock(transcript).output.end_line();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::worker::Preset;
+
+    #[test]
+    fn endless_broken_and_unknown_events_are_skipped_and_plain_lines_are_kept() {
+        for preset in Preset::ALL {
+            let endless = io::repeat(b'{').take(3 * EVENT_BYTES);
+            let rest = &b"\n{\"type\":\"new\"}\n{\"type\":\"result\",\"result\":7\n\xff plain"[..];
+            let transcript = Mutex::default();
+            read_events(
+                endless.chain(rest),
+                preset.harness().row().worker.as_ref().unwrap().read,
+                &transcript,
+            );
+            assert_eq!(
+                lock(&transcript).output.cleaned(99),
+                ("\u{fffd} plain\n".to_owned(), false)
+            );
+        }
+    }
+}

@@ -13,6 +13,7 @@ use crate::note;
 use crate::seat::Found;
 use crate::settings::{Places, Scope, Target};
 use crate::turn::Turn;
+use crate::worker::transcript::EventReader;
 
 macro_rules! harnesses {
     ($($variant:ident => $file:ident,)*) => {
@@ -265,17 +266,37 @@ pub enum Wake {
     Plugin,
 }
 
-/// The arguments that run a harness without a terminal.
+/// The command that runs a harness without a terminal, with its prompt on standard input.
 #[derive(Debug)]
 pub(crate) struct WorkerCommand {
     /// The arguments before the caller's.
     pub(crate) head: &'static [&'static str],
+    /// The arguments that make it print JSON events.
+    pub(crate) events: Flags,
+    /// Reads one of those events.
+    pub(crate) read: EventReader,
+    /// The arguments that allow file edits in a worktree, and nothing else.
+    pub(crate) edits: Flags,
+    /// A variable that a worktree's worker needs, with its value.
+    pub(crate) edits_variable: Option<(&'static str, &'static str)>,
+    /// Tells the person whether such a worker can run commands, and how to allow them.
+    pub(crate) commands: &'static str,
     /// The argument before the id of a conversation to continue.
     pub(crate) resume: &'static str,
     /// The option that pre-approves our tools, and the prefix of their names in it.
     pub(crate) allow: Option<(&'static str, &'static str)>,
-    /// The arguments before the prompt.
+    /// The last arguments.
     pub(crate) tail: &'static [&'static str],
+    /// Whether it attaches files for any `@word` of the prompt that has no backslash before it.
+    pub(crate) expands_mentions: bool,
+}
+
+/// Arguments that we add, unless the caller sets the same thing.
+#[derive(Debug)]
+pub(crate) struct Flags {
+    pub(crate) add: &'static [&'static str],
+    /// The options and setting names that replace them.
+    pub(crate) unless: &'static [&'static str],
 }
 
 /// How long a stop hook may run, in seconds. It waits up to 600 for the agent's workers.

@@ -4,10 +4,16 @@
 //! The keeper is the calling program again, so the worker has the caller's environment and sandbox.
 //! See `docs/decisions/0070-a-keeper-for-each-worker.md`.
 
+mod daemon;
 mod gate;
+pub(crate) mod git;
 mod keeper;
+mod launch;
+mod log;
 mod preset;
+mod processes;
 mod tail;
+pub(crate) mod transcript;
 mod worktree;
 
 use std::ffi::OsString;
@@ -25,15 +31,18 @@ use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::group::{self, KEEPER};
 use messaging_runtime::{files, program};
 use serde::{Deserialize, Serialize};
 
 use crate::seat;
+use daemon::Daemon;
+pub use log::path as log_path;
 pub use preset::Preset;
-use worktree::Worktree;
+use worktree::Draft;
+pub use worktree::{Merged, Worktree};
 
-/// The first argument of a keeper, and of the process that becomes its command.
-const KEEPER: &str = "--worker-keeper";
+/// The first argument of the process that becomes a keeper's command.
 const GATE: &str = "--worker-gate";
 
 /// What a worker runs.
@@ -47,7 +56,7 @@ pub enum Job {
         preset: Preset,
         /// Its task.
         prompt: String,
-        /// Further arguments, placed before the prompt.
+        /// Further arguments.
         extra: Vec<OsString>,
         /// The harness's id of a conversation to continue.
         resume: Option<String>,
@@ -107,6 +116,18 @@ impl Request {
     }
 }
 
+/// A worker that has been started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Started {
+    /// The daemon's record.
+    #[serde(flatten)]
+    pub spawned: Spawned,
+    /// Lines for the person, safe for a terminal: what its worktree lacks, and what it may do there.
+    #[serde(default)]
+    pub notes: Vec<String>,
+}
+
 /// Why a worker was not started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Refused {
@@ -141,22 +162,8 @@ struct Plan {
     spawn: Spawn,
     job: Job,
     cwd: OsString,
-    worktree: Option<Worktree>,
+    worktree: Option<Draft>,
     limit_seconds: Option<u64>,
-}
-
-/// A [`Place`], as one process tells it to another.
-#[derive(Clone, Serialize, Deserialize)]
-struct Daemon {
-    home: Option<PathBuf>,
-    run: PathBuf,
-    uid: Option<u32>,
-}
-
-impl Daemon {
-    fn place(&self) -> Place {
-        self.home.as_deref().map_or_else(|| Place::run(&self.run), Place::home).trusting(self.uid)
-    }
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -175,15 +182,23 @@ pub fn run_if_keeper(args: &[OsString]) -> Option<ExitCode> {
 /// Errors: `not_found` for a missing program or folder, `invalid_request` and `too_large` for bad
 /// input, and the daemon's refusals. Nothing is created then.
 pub fn spawn(place: &Place, request: Request) -> Result<Spawned, Refused> {
-    let plan = serde_json::to_vec(&plan(place, request)?).map_err(std::io::Error::other)?;
+    start(place, request).map(|started| started.spawned)
+}
+
+/// Does the same as [`spawn`], and also returns notes for the person.
+pub fn start(place: &Place, request: Request) -> Result<Started, Refused> {
+    let plan = serde_json::to_string(&plan(place, request)?).map_err(std::io::Error::other)?;
     let mut command = program::this_program()?;
     program::will_detach(&mut command);
+    // A worker's worker is no member of its group: it has a keeper of its own.
+    command.env_remove(group::VARIABLE);
     command.arg(KEEPER).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut keeper = command.spawn()?;
-    let (input, output) = (keeper.stdin.take(), keeper.stdout.take());
+    let mut input = keeper.stdin.take();
+    let output = keeper.stdout.take();
     // Collects the keeper if this process outlives it.
     std::thread::spawn(move || keeper.wait());
-    input.map(|mut input| input.write_all(&plan)).transpose()?;
+    input.as_mut().map(|input| writeln!(input, "{plan}")).transpose()?;
     let mut answer = String::new();
     output.map(|output| BufReader::new(output).read_line(&mut answer)).transpose()?;
     serde_json::from_str(&answer).unwrap_or_else(|_| {
@@ -226,9 +241,9 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         Some(title) => one_line(title, usize::MAX),
         None => one_line(first_line.unwrap_or(&program), 64),
     };
-    let worktree = request.worktree.then(|| Worktree::plan(&cwd, &name)).transpose()?;
-    let cwd = worktree.as_ref().map_or(cwd, |worktree| worktree.cwd.clone());
-    let branch = worktree.as_ref().map(|worktree| worktree.branch.clone()).or(request.branch);
+    let worktree = request.worktree.then(|| Draft::new(&cwd, &name)).transpose()?;
+    let cwd = worktree.as_ref().map_or(cwd, Draft::cwd);
+    let branch = worktree.as_ref().map(Draft::branch).or(request.branch);
     let key = || seat::fresh_key(&mut SystemRandom).ok_or_else(|| invalid("invalid key"));
     let spawn = Spawn {
         key: request.parent,
@@ -248,10 +263,8 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let home = place.home_folder().map(Path::to_owned);
-    let daemon = Daemon { home, run: place.folder().to_owned(), uid: place.trusted() };
-    let (job, limit_seconds) = (request.job, request.limit_seconds);
-    Ok(Plan { daemon, spawn, job, cwd: cwd.into(), worktree, limit_seconds })
+    let Request { job, limit_seconds, .. } = request;
+    Ok(Plan { daemon: Daemon::at(place), spawn, job, cwd: cwd.into(), worktree, limit_seconds })
 }
 
 fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {

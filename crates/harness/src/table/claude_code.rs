@@ -1,6 +1,8 @@
 //! Claude Code.
 //! Spec: §11 "Clients"
 
+mod events;
+
 use std::path::PathBuf;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -8,7 +10,7 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::Event;
 use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
@@ -54,9 +56,21 @@ pub(super) const ROW: Row = Row {
     wake: Some(Wake::Rewake),
     worker: Some(WorkerCommand {
         head: &[],
+        events: Flags {
+            add: &["--output-format=stream-json", "--verbose"],
+            unless: &["--output-format"],
+        },
+        read: events::read,
+        edits: Flags {
+            add: &["--allowedTools=Edit(./**)"],
+            unless: &["--permission-mode", "--dangerously-skip-permissions"],
+        },
+        edits_variable: None,
+        commands: "It may edit files. To allow commands, add `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", "mcp__messaging__")),
         tail: &["-p"],
+        expands_mentions: false,
     }),
 };
 

@@ -1,11 +1,13 @@
 //! Codex.
 //! Spec: §11 "Clients"
 
+mod events;
+
 use std::path::PathBuf;
 
 use serde_json::json;
 
-use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::note;
 use crate::settings::{Form, Generated, Places, Scope, Target};
 
@@ -36,7 +38,29 @@ pub(super) const ROW: Row = Row {
         ..Hooks::NONE
     },
     wake: Some(Wake::Queue),
-    worker: Some(WorkerCommand { head: &["exec"], resume: "resume", allow: None, tail: &[] }),
+    worker: Some(WorkerCommand {
+        head: &["exec"],
+        events: Flags { add: &["--json"], unless: &["--json", "--experimental-json"] },
+        read: events::read,
+        edits: Flags {
+            add: &["--sandbox=workspace-write"],
+            unless: &[
+                "--sandbox",
+                "-s",
+                "sandbox_mode",
+                "default_permissions",
+                "--full-auto",
+                "--yolo",
+                "--dangerously-bypass-approvals-and-sandbox",
+            ],
+        },
+        edits_variable: None,
+        commands: "It may edit files and run commands in its sandbox. To allow the network, add `-- -c sandbox_workspace_write.network_access=true`.",
+        resume: "resume",
+        allow: None,
+        tail: &[],
+        expands_mentions: false,
+    }),
 };
 
 fn folder(places: &Places) -> PathBuf {

@@ -1,6 +1,8 @@
 //! Gemini CLI.
 //! Spec: §11 "Clients"
 
+mod events;
+
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
@@ -11,7 +13,7 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Generated, Places, Scope, Target};
@@ -46,7 +48,22 @@ pub(super) const ROW: Row = Row {
         ..Hooks::NONE
     },
     wake: Some(Wake::Background),
-    worker: Some(WorkerCommand { head: &[], resume: "--resume", allow: None, tail: &["-p"] }),
+    worker: Some(WorkerCommand {
+        head: &[],
+        events: Flags { add: &["--output-format=stream-json"], unless: &["--output-format", "-o"] },
+        read: events::read,
+        // The approval mode `auto_edit` would also allow `web_fetch`.
+        edits: Flags {
+            add: &["--allowed-tools=write_file,replace"],
+            unless: &["--approval-mode", "--yolo", "-y"],
+        },
+        edits_variable: None,
+        commands: "It may edit files. To allow commands, add `-- --allowed-tools 'run_shell_command(npm test)'`.",
+        resume: "--resume",
+        allow: None,
+        tail: &[],
+        expands_mentions: true,
+    }),
 };
 
 /// The tool that runs a subagent, whose events look like the agent's own.

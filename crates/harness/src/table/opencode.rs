@@ -1,11 +1,13 @@
 //! OpenCode, through our plugin, which raises the events itself.
 //! Spec: §11 "Clients"
 
+mod events;
+
 use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::{HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
 
@@ -32,7 +34,19 @@ pub(super) const ROW: Row = Row {
         ..Hooks::NONE
     },
     wake: Some(Wake::Plugin),
-    worker: Some(WorkerCommand { head: &["run"], resume: "--session", allow: None, tail: &[] }),
+    worker: Some(WorkerCommand {
+        head: &["run"],
+        events: Flags { add: &["--format=json"], unless: &["--format"] },
+        read: events::read,
+        edits: Flags { add: &[], unless: &[] },
+        // A call that would ask ends the run without an answer. One that is denied does not.
+        edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
+        commands: "It may edit files and run commands, without a sandbox, unless your OpenCode settings say otherwise.",
+        resume: "--session",
+        allow: None,
+        tail: &[],
+        expands_mentions: false,
+    }),
 };
 
 fn folder(places: &Places) -> PathBuf {

@@ -6,6 +6,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::io::{self, Write as _};
+use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
 
 use messaging_core::code::Code;
@@ -13,13 +14,24 @@ use messaging_ipc::call::WorkerStart;
 use messaging_ipc::params::worker::Start;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::program;
+use serde::{Deserialize, Serialize};
 
-use super::{Daemon, Refused, keeper};
+use super::Refused;
+use super::daemon::{Daemon, START_PATIENCE};
 
-/// The variable that carries the daemon's place and the keeper's secret. The command does not get it.
+/// The variable that carries the [`Order`]. The command does not get it.
 pub(super) const VARIABLE: &str = "MESSAGING_WORKER_GATE";
 /// A shell's exit status for a command that cannot be run.
 pub(super) const NOT_RUN: u8 = 126;
+
+/// What the gate needs beside its arguments.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Order {
+    pub(super) daemon: Daemon,
+    pub(super) start: Start,
+    /// A file for the command's standard input. The gate deletes it.
+    pub(super) input: Option<PathBuf>,
+}
 
 /// Runs the gate, and returns only if the command could not be started.
 ///
@@ -31,10 +43,12 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
     let tell =
         |outcome: Result<&Worker, &Refused>| writeln!(&keeper, "{}", serde_json::json!(outcome));
     // Telling fails if the keeper is gone, and the command then does not run.
-    let refused = match register().and_then(|worker| Ok(tell(Ok(&worker))?)) {
-        Ok(()) => {
+    let refused = match register()
+        .and_then(|(worker, input)| Ok(tell(Ok(&worker)).map(|()| input)?))
+    {
+        Ok(input) => {
             let mut command = program::command(program);
-            command.args(args).env_remove(VARIABLE).stdin(Stdio::null());
+            command.args(args).env_remove(VARIABLE).stdin(input);
             let error = program::become_command(&mut command, || drop(writeln!(&keeper)));
             let hint =
                 if error.kind() == io::ErrorKind::NotFound { "; check its #! line" } else { "" };
@@ -47,9 +61,13 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
     NOT_RUN.into()
 }
 
-/// Calls `worker.start`.
-fn register() -> Result<Worker, Refused> {
+/// Calls `worker.start`, and opens the command's input.
+fn register() -> Result<(Worker, Stdio), Refused> {
     let text = std::env::var(VARIABLE).map_err(io::Error::other)?;
-    let (daemon, start): (Daemon, Start) = serde_json::from_str(&text).map_err(io::Error::from)?;
-    Ok(keeper::call_until_answered::<WorkerStart>(&daemon, &start, keeper::START_PATIENCE)?.worker)
+    let Order { daemon, start, input } = serde_json::from_str(&text).map_err(io::Error::from)?;
+    let file = input.as_ref().map(std::fs::File::open).transpose()?;
+    // The keeper deletes it too, if it lives.
+    let _ = input.map(std::fs::remove_file);
+    let started = daemon.call_until_answered::<WorkerStart>(&start, START_PATIENCE)?;
+    Ok((started.worker, file.map_or_else(Stdio::null, Stdio::from)))
 }

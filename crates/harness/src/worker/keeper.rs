@@ -1,46 +1,39 @@
-//! Runs one worker's command, keeps the ends of its output, and reports its result.
+//! Runs one worker: prepares its worktree, supervises its command, commits its files and reports its result.
 //! Spec: §11 "Workers"
 //!
 //! The keeper outlives its caller and the daemon. It repeats its last report until the daemon has
 //! stored it, and the daemon ignores all but the first.
 
-use std::io::{self, BufRead as _, Read, Write as _};
-use std::process::{Child, ExitCode, ExitStatus, Stdio};
+use std::io::{self, Write as _};
+use std::process::{Child, ExitCode, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use messaging_client::blocking::Blocking;
-use messaging_client::{ClientError, Socket};
 use messaging_core::code::Code;
-use messaging_core::ids::ClientKind;
-use messaging_core::output::{OUTPUT_BYTES, STDERR_BYTES};
-use messaging_ipc::call::{Call, WorkerReport, WorkerSpawn, WorkerWatch};
-use messaging_ipc::params::worker::{End, Report, Start, Watch};
+use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
+use messaging_ipc::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
+use messaging_ipc::params::worker::{End, Finish, Report, Watch};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{SessionKey, Str};
-use messaging_ipc::shapes::{EndReason, SessionTier, Worker};
+use messaging_ipc::shapes::{EndReason, Worker};
 use messaging_runtime::group::{self, Group};
 use messaging_runtime::program;
 
-use super::tail::Tail;
-use super::{Daemon, GATE, Job, Plan, Refused, gate, preset};
-use crate::seat::Record;
-use crate::seat::worker::{self, WorkerSeat};
+use super::daemon::{CALL, Daemon, RETRY};
+use super::launch::{Launched, launch};
+use super::log::{Log, Stream};
+use super::processes::{self, GRACE};
+use super::transcript::{self, EventReader, Transcript, lock};
+use super::worktree::{Claimed, Worktree};
+use super::{Job, Plan, Refused, Started, gate};
 
-/// How long a command has between the request to exit and being killed.
-const GRACE: Duration = Duration::from_secs(5);
 /// How long the processes that a command leaves behind have, and how long its pipes are read on.
 const LINGER: Duration = Duration::from_secs(1);
 /// The time between two reports of new output.
 const REPORT_EVERY: Duration = Duration::from_millis(500);
-/// The time between two tries to reach the daemon.
-const RETRY: Duration = Duration::from_secs(1);
-/// How long one call may take.
-const CALL: Duration = Duration::from_secs(30);
-/// How long a command waits to start while the daemon is away.
-pub(super) const START_PATIENCE: Duration = Duration::from_secs(10);
 /// How long the result is kept while the daemon is away.
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -53,163 +46,191 @@ enum Event {
 struct Keeper {
     daemon: Daemon,
     key: SessionKey,
-    stdout: Mutex<Tail>,
-    stderr: Mutex<Tail>,
+    /// The end of the worker's time limit.
+    deadline: Option<Instant>,
+    events: Sender<Event>,
+    /// Set when a stop is requested or the caller has gone. Either one cancels a worktree's creation.
+    is_abandoned: AtomicBool,
+    transcript: Mutex<Transcript>,
 }
 
 /// Reads a plan, answers with one line, and stays until the result is stored.
 pub(super) fn run() -> ExitCode {
-    let answer = |outcome: Result<Spawned, Refused>| {
-        // The worker goes on if its caller is gone.
-        let _ = writeln!(io::stdout(), "{}", serde_json::json!(outcome));
-    };
-    let (plan, spawned) = match create() {
-        Ok(created) if !created.1.repeated => created,
+    let (plan, worker) = match create() {
+        Ok((plan, Spawned { worker, repeated: false })) => (plan, worker),
         other => {
-            answer(other.map(|(_, spawned)| spawned));
+            answer(other.map(|(_, spawned)| Started { spawned, notes: Vec::new() }));
             return ExitCode::SUCCESS;
         }
     };
-    let (daemon, key) = (plan.daemon.clone(), plan.spawn.keeper_key.clone());
-    let keeper =
-        Arc::new(Keeper { daemon, key, stdout: Mutex::default(), stderr: Mutex::default() });
     let (events, received) = mpsc::channel();
-    keeper.background(events.clone(), Keeper::watch);
-    let limit = plan.limit_seconds.map(Duration::from_secs);
-    let (reason, status, seat) = match start(plan, &spawned.worker) {
-        Ok((group, child, started, seat)) => {
-            answer(started.map(|worker| Spawned { worker, repeated: false }));
-            let (reason, status) = keeper.supervise(group, child, limit, (events, &received));
-            (reason, status, Some(seat))
-        }
-        Err(error) => {
-            let refused = Refused::new(Code::Internal, format!("cannot start the worker: {error}"));
-            lock(&keeper.stderr).push(refused.message.as_bytes());
-            answer(Err(refused));
-            (EndReason::Exited, None, None)
-        }
-    };
-    // Before the name becomes free for another worker's seat.
-    drop(seat);
-    keeper.hand_back(reason, status)
+    let keeper = Arc::new(Keeper {
+        daemon: plan.daemon.clone(),
+        key: plan.spawn.keeper_key.clone(),
+        deadline: plan.limit_seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds)),
+        events,
+        is_abandoned: AtomicBool::new(false),
+        transcript: Mutex::default(),
+    });
+    lock(&keeper.transcript).log = Log::create(&plan.daemon.place(), &worker.task);
+    keeper.background(Keeper::watch);
+    keeper.background(|keeper| {
+        // The caller keeps this pipe open until it has its answer.
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
+        keeper.is_abandoned.store(true, Ordering::SeqCst);
+    });
+    keeper.keep(plan, &worker, &received)
 }
 
 /// Creates the worker's session and task.
 fn create() -> Result<(Plan, Spawned), Refused> {
     program::detach()?;
-    let plan: Plan = serde_json::from_reader(io::stdin().lock()).map_err(io::Error::from)?;
-    let spawned = call::<WorkerSpawn>(&plan.daemon, &plan.spawn, CALL)?;
+    group::adopt_orphans();
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    let plan: Plan = serde_json::from_str(&line).map_err(io::Error::from)?;
+    let spawned = plan.daemon.call::<WorkerSpawn>(&plan.spawn, CALL)?;
     Ok((plan, spawned))
 }
 
-/// Starts the command, and returns once it runs. The inner result is the gate's.
-fn start(
-    plan: Plan,
-    worker: &Worker,
-) -> io::Result<(Group, Child, Result<Worker, Refused>, WorkerSeat)> {
-    let Plan { daemon, spawn, job, cwd, worktree, .. } = plan;
-    worktree.map(|worktree| worktree.create()).transpose()?;
-    let record = Record {
-        key: spawn.worker_key,
-        server: worker::this_process(),
-        agent: spawn
-            .harness
-            .map_or_else(|| ClientKind::parse("worker"), Ok)
-            .map_err(io::Error::other)?,
-        name: spawn.name,
-        tier: SessionTier::Pull,
-        ticket_file: None,
-        cwd: Some(cwd.to_string_lossy().into_owned().into()),
-        channels: Vec::new(),
-        beside: None,
-        is_worker: true,
-    };
-    let seat = WorkerSeat::take(&daemon.place(), &record).ok_or_else(|| {
-        io::Error::other("its session file cannot be written in the home's `harness` folder")
-    })?;
-    let argv = match job {
-        Job::Command(argv) => argv,
-        Job::Harness { preset, prompt, extra, resume } => {
-            preset.argv(extra, resume, &preset::with_steer_note(&prompt, worker))
-        }
-    };
-    let (started, gate_end) = io::pipe()?;
-    let mut command = program::this_program()?;
-    command.arg(GATE).args(argv).env("PWD", &cwd).current_dir(cwd);
-    command.stdin(gate_end).stdout(Stdio::piped()).stderr(Stdio::piped());
-    command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
-    command.env(worker::VARIABLE, record.name.as_str());
-    match &daemon.home {
-        Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
-        None => command.env("MESSAGING_RUN", &daemon.run),
-    };
-    command.env(
-        gate::VARIABLE,
-        serde_json::to_string(&(daemon, Start { keeper_key: spawn.keeper_key }))?,
-    );
-    let (group, child) = Group::spawn(&mut command)?;
-    // The pipe then ends when the gate becomes the command.
-    drop(command);
-    let lines = io::BufReader::new(started)
-        .lines()
-        .map_while(Result::ok)
-        .take_while(|line| !line.is_empty());
-    // A gate that was killed says nothing, and the result will tell of the signal.
-    let outcome = lines.last().and_then(|line| serde_json::from_str(&line).ok());
-    Ok((group, child, outcome.unwrap_or_else(|| Ok(worker.clone())), seat))
+fn answer(outcome: Result<Started, Refused>) {
+    // The worker goes on if its caller is gone.
+    let _ = writeln!(io::stdout(), "{}", serde_json::json!(outcome));
 }
 
 impl Keeper {
-    fn background<T: Send + 'static>(self: &Arc<Self>, value: T, work: fn(&Self, T)) {
+    fn keep(self: &Arc<Self>, plan: Plan, worker: &Worker, events: &Receiver<Event>) -> ExitCode {
+        let (worktree, mut notes) = match self.prepare(&plan) {
+            Ok(prepared) => prepared,
+            Err(error) if self.is_late() => return self.give_up(EndReason::Limit, &error),
+            Err(error) if self.is_cancelled() => return self.give_up(EndReason::Stopped, &error),
+            Err(error) => return self.give_up(EndReason::Exited, &error),
+        };
+        let commit = |worktree: Option<Claimed>| {
+            let message = format!(
+                "{}\n\nThe files that worker {} left uncommitted.",
+                worker.title.one_line(64),
+                worker.name
+            );
+            let mut observed = lock(&self.transcript).observed.clone();
+            worktree.into_iter().for_each(|worktree| worktree.hand_back(&message, &mut observed));
+            lock(&self.transcript).observed = observed;
+        };
+        let Launched { group, child, seat, reader, note, outcome } =
+            match launch(plan, worker, worktree.is_some()) {
+                Ok(launched) => launched,
+                Err(error) => {
+                    commit(worktree);
+                    return self.give_up(EndReason::Exited, &error);
+                }
+            };
+        notes.extend(note.map(str::to_owned));
+        answer(
+            outcome.map(|worker| Started { spawned: Spawned { worker, repeated: false }, notes }),
+        );
+        let (reason, status) = self.supervise(group, child, reader, events);
+        commit(worktree);
+        // Before the name becomes free for another worker's seat.
+        drop(seat);
+        let exit = self.hand_back(reason, status);
+        // The daemon now stops the workers below this one, which need time for their own commits.
+        processes::until(CALL, || !group.has_dependents());
+        exit
+    }
+
+    fn background(self: &Arc<Self>, work: impl FnOnce(&Self) + Send + 'static) {
         let keeper = Arc::clone(self);
-        thread::spawn(move || work(&keeper, value));
+        thread::spawn(move || work(&keeper));
+    }
+
+    fn is_late(&self) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+    }
+
+    fn is_cancelled(&self) -> bool {
+        self.is_late() || self.is_abandoned.load(Ordering::SeqCst)
+    }
+
+    /// Creates the worktree, or claims that of the worker that is resumed. Also returns notes for the person.
+    fn prepare(&self, plan: &Plan) -> io::Result<(Option<Claimed>, Vec<String>)> {
+        let harness = match &plan.job {
+            Job::Harness { preset, .. } => Some(preset.harness()),
+            Job::Command(_) => None,
+        };
+        if let Some(draft) = &plan.worktree {
+            let (worktree, notes) = draft.create(harness, &|| self.is_cancelled())?;
+            return Ok((Some(worktree), notes));
+        }
+        let resumed =
+            plan.spawn.branch.as_ref().and_then(|_| Worktree::containing(plan.cwd.as_ref()));
+        Ok((resumed.map(|worktree| worktree.claim()).transpose()?, Vec::new()))
+    }
+
+    /// Ends a worker whose command was never started.
+    fn give_up(&self, reason: EndReason, cause: &io::Error) -> ExitCode {
+        let refused = Refused::new(Code::Internal, format!("cannot start the worker: {cause}"));
+        lock(&self.transcript).error(&refused.message);
+        answer(Err(refused));
+        self.hand_back(reason, None)
     }
 
     /// Waits for the order to stop, across restarts of the daemon.
-    fn watch(&self, events: Sender<Event>) {
+    fn watch(&self) {
         let watch = Watch { keeper_key: self.key.clone() };
-        while call::<WorkerWatch>(&self.daemon, &watch, DAY)
+        while self
+            .daemon
+            .call::<WorkerWatch>(&watch, DAY)
             .is_err_and(|error| error.code() != Code::NotFound)
         {
             thread::sleep(RETRY);
         }
-        let _ = events.send(Event::StopRequested);
+        self.is_abandoned.store(true, Ordering::SeqCst);
+        let _ = self.events.send(Event::StopRequested);
     }
 
     /// Sends new output to the daemon, for as long as the keeper runs.
-    fn report_output(&self, (): ()) {
+    fn report_output(&self) {
         let mut is_owed = false;
         loop {
             thread::sleep(REPORT_EVERY);
-            if is_owed || lock(&self.stdout).is_new {
-                let sent = self
-                    .report(None)
-                    .map(|report| call::<WorkerReport>(&self.daemon, &report, CALL));
+            if is_owed || lock(&self.transcript).output.is_new {
+                let sent =
+                    self.report(None).map(|report| self.daemon.call::<WorkerReport>(&report, CALL));
                 is_owed = sent.is_some_and(|sent| sent.is_err());
             }
         }
     }
 
-    /// Waits until the command has ended and its group is empty.
+    /// Waits until the command and all its descendants have ended.
     fn supervise(
         self: &Arc<Self>,
         group: Group,
         mut child: Child,
-        limit: Option<Duration>,
-        (events, received): (Sender<Event>, &Receiver<Event>),
+        reader: Option<EventReader>,
+        events: &Receiver<Event>,
     ) -> (EndReason, Option<ExitStatus>) {
         // Both readers hold a sender, so the channel closes when both pipes have ended.
         let (reading, drained) = mpsc::channel::<()>();
-        self.background((child.stdout.take(), reading.clone()), |it, (pipe, _open)| {
-            drain(pipe, &it.stdout)
-        });
-        self.background((child.stderr.take(), reading), |it, (pipe, _open)| {
-            drain(pipe, &it.stderr)
-        });
-        self.background((), Self::report_output);
-        thread::spawn(move || events.send(Event::Exited(child.wait().ok())));
+        if let Some((stdout, stderr)) = child.stdout.take().zip(child.stderr.take()) {
+            let also_reading = reading.clone();
+            self.background(move |keeper| {
+                match reader {
+                    Some(reader) => transcript::read_events(stdout, reader, &keeper.transcript),
+                    None => transcript::read_text(stdout, Stream::Output, &keeper.transcript),
+                }
+                drop(reading);
+            });
+            self.background(move |keeper| {
+                transcript::read_text(stderr, Stream::Errors, &keeper.transcript);
+                drop(also_reading);
+            });
+        }
+        self.background(Self::report_output);
+        self.background(|keeper| drop(keeper.events.send(Event::Exited(group::wait(child)))));
 
-        let (reason, mut status) = match received.recv_timeout(limit.unwrap_or(Duration::MAX)) {
+        let limit =
+            self.deadline.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
+        let (reason, mut status) = match events.recv_timeout(limit) {
             Ok(Event::Exited(status)) if status.and_then(group::signal_of).is_some() => {
                 (EndReason::Signaled, status)
             }
@@ -217,13 +238,9 @@ impl Keeper {
             Ok(Event::StopRequested) => (EndReason::Stopped, None),
             Err(_) => (EndReason::Limit, None),
         };
-        group.terminate();
-        if !empties(group, if status.is_some() { LINGER } else { GRACE }) {
-            group.kill();
-            empties(group, GRACE);
-        }
+        processes::end(group, if status.is_some() { LINGER } else { GRACE });
         while status.is_none()
-            && let Ok(event) = received.recv_timeout(LINGER)
+            && let Ok(event) = events.recv_timeout(LINGER)
         {
             if let Event::Exited(exited) = event {
                 status = exited;
@@ -234,80 +251,37 @@ impl Keeper {
     }
 
     fn report(&self, end: Option<End>) -> Option<Report> {
-        let (output, cut) = lock(&self.stdout).cleaned(OUTPUT_BYTES);
+        let (output, cut) = lock(&self.transcript).output.cleaned(OUTPUT_BYTES);
         Some(Report { keeper_key: self.key.clone(), output: Str::new(output).ok()?, cut, end })
     }
 
-    fn hand_back(&self, reason: EndReason, status: Option<ExitStatus>) -> ExitCode {
+    fn finish(&self, reason: EndReason, status: Option<ExitStatus>) -> Option<Finish> {
         let signal = status.and_then(group::signal_of);
         let exit = signal.map(|signal| 128 + signal).or(status.and_then(|status| status.code()));
         let exit = exit.or((reason == EndReason::Exited).then_some(gate::NOT_RUN.into()));
-        let stderr = Str::new(lock(&self.stderr).cleaned(STDERR_BYTES).0).ok();
-        let report =
-            stderr.and_then(|stderr| self.report(Some(End { reason, exit, signal, stderr })));
-        match report.map(|report| call_until_answered::<WorkerReport>(&self.daemon, &report, DAY)) {
-            Some(Ok(_)) => ExitCode::SUCCESS,
-            _ => ExitCode::FAILURE,
-        }
+        let mut transcript = lock(&self.transcript);
+        transcript.log.flush();
+        let stderr = Str::new(transcript.errors.cleaned(STDERR_BYTES).0).ok()?;
+        let (output, cut) = transcript.output.cleaned(RESULT_BYTES);
+        Some(Finish {
+            keeper_key: self.key.clone(),
+            output: Str::new(output).ok()?,
+            cut,
+            end: End { reason, exit, signal, stderr },
+            observed: transcript.observed.clone(),
+        })
     }
-}
 
-fn lock(tail: &Mutex<Tail>) -> MutexGuard<'_, Tail> {
-    tail.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn drain(pipe: Option<impl Read>, tail: &Mutex<Tail>) {
-    let Some(mut pipe) = pipe else { return };
-    let mut chunk = vec![0; 65_536];
-    loop {
-        match pipe.read(&mut chunk) {
-            Ok(read @ 1..) => lock(tail).push(&chunk[..read]),
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            _ => return,
-        }
-    }
-}
-
-/// Waits until a group has no member. Returns false if the time is over first.
-fn empties(group: Group, within: Duration) -> bool {
-    let until = Instant::now() + within;
-    while group.has_members() {
-        if Instant::now() >= until {
-            return false;
-        }
-        thread::sleep(Duration::from_millis(10));
-    }
-    true
-}
-
-fn call<C: Call>(
-    daemon: &Daemon,
-    params: &C::Params,
-    within: Duration,
-) -> Result<C::Result, ClientError> {
-    // A worker may run through an upgrade of the daemon.
-    let (mut connection, _) =
-        Blocking::connect_to_any_version(&daemon.place(), Socket::Agent, Instant::now() + CALL)?;
-    connection.set_deadline(Instant::now() + within);
-    connection.call::<C>(params)
-}
-
-/// Repeats a call every second while the daemon is away or failing, until its home is gone.
-pub(super) fn call_until_answered<C: Call>(
-    daemon: &Daemon,
-    params: &C::Params,
-    patience: Duration,
-) -> Result<C::Result, ClientError> {
-    let (until, home) = (Instant::now() + patience, daemon.home.as_ref().unwrap_or(&daemon.run));
-    let passing = [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal];
-    loop {
-        match call::<C>(daemon, params, CALL) {
-            Err(error)
-                if passing.contains(&error.code()) && Instant::now() < until && home.exists() =>
-            {
-                thread::sleep(RETRY);
+    fn hand_back(&self, reason: EndReason, status: Option<ExitStatus>) -> ExitCode {
+        let stored = self.finish(reason, status).and_then(|finish| {
+            match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {
+                Ok(done) => Some(done),
+                // An older daemon lacks the method.
+                Err(_) => {
+                    self.daemon.call::<WorkerReport>(&self.report(Some(finish.end))?, CALL).ok()
+                }
             }
-            outcome => return outcome,
-        }
+        });
+        stored.map_or(ExitCode::FAILURE, |_| ExitCode::SUCCESS)
     }
 }

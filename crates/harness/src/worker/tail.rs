@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use messaging_core::output;
 
 /// The raw bytes that are kept. Escape sequences and progress lines make them shrink when cleaned.
-const RAW_BYTES: usize = 256 * 1_024;
+const RAW_BYTES: usize = 4 * output::RESULT_BYTES;
 
 /// The last bytes of a stream.
 #[derive(Debug, Default)]
@@ -25,6 +25,13 @@ impl Tail {
         self.bytes.drain(..excess);
         self.dropped |= excess > 0;
         self.is_new = true;
+    }
+
+    /// Ends an unfinished line.
+    pub(super) fn end_line(&mut self) {
+        if self.bytes.back().is_some_and(|last| *last != b'\n') {
+            self.push(b"\n");
+        }
     }
 
     /// Returns the cleaned last `limit` bytes, and whether more came before them.

@@ -1,71 +1,198 @@
-//! Creates a git worktree and a branch for a worker. Nothing here deletes either.
+//! A worker's git worktree: where it is, and the facts from before the worker ran.
 //! Spec: §11 "Workers"
+//!
+//! The worker controlled the folder, so nothing in it is trusted. The repository is found through the
+//! person's checkout, and never through the worktree's `.git` file.
 
+mod commit;
+mod create;
+mod review;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
+use std::fs::{self, TryLockError};
+use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 
-use messaging_core::code::Code;
-use messaging_core::ids::SessionName;
+use messaging_runtime::files;
+use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
-use super::Refused;
+use super::git::{Cancel, Git, Programs};
+pub(super) use create::Draft;
+pub use review::Merged;
 
-/// The folder for worktrees, inside the repository so that a harness's trust and sandbox cover it.
+/// The folder for worktrees, inside the checkout so that a harness's trust and sandbox cover it.
 const FOLDER: &str = ".messaging-worktrees";
+/// The start of the name of each branch that we create.
+const BRANCH_PREFIX: &str = "worker-";
 
-/// A worktree that is about to be created.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Worktree {
-    repository: PathBuf,
+/// The worktree of a worker.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Worktree {
+    /// The person's checkout, which holds all worktrees side by side.
+    checkout: PathBuf,
+    /// The repository's git folder.
+    common: PathBuf,
     path: PathBuf,
-    /// The caller's folder, within the new worktree.
-    pub(super) cwd: PathBuf,
-    pub(super) branch: String,
+    /// The name of its folder, and of its entry in the repository.
+    id: String,
+}
+
+/// The state of the repository when a worktree was created.
+#[derive(Debug, Serialize, Deserialize)]
+struct Origin {
+    /// The commit that it started from.
+    base: String,
+    /// The branches that existed. The keeper neither moves nor deletes them.
+    branches: BTreeSet<String>,
+    /// The person's own filters.
+    programs: Programs,
+    /// The files that were copied into it, each with a stamp that a write changes.
+    copied: BTreeMap<String, [i64; 4]>,
+}
+
+impl Origin {
+    fn read_now(git: &Git<'_>, base: String) -> io::Result<Self> {
+        let branches = git.run(["for-each-ref", "--format=%(refname:lstrip=2)", "refs/heads"])?;
+        let branches = branches.lines().map(str::to_owned).collect();
+        Ok(Self { base, branches, programs: git.programs()?, copied: BTreeMap::new() })
+    }
+}
+
+/// A worktree that no other process of ours works on, until this is dropped.
+#[derive(Debug)]
+pub(super) struct Claimed {
+    worktree: Worktree,
+    /// Read before the worker runs, which could rewrite its file.
+    origin: Origin,
+    _lock: Locked,
 }
 
 impl Worktree {
-    /// Chooses the folder and the branch, and creates nothing.
-    ///
-    /// Errors: `invalid_request` unless `cwd` is in a repository with a commit.
-    pub(super) fn plan(cwd: &Path, name: &SessionName) -> Result<Self, Refused> {
-        let found = git(cwd).args(["rev-parse", "--show-toplevel", "--verify", "HEAD"]).output();
-        let text = found
-            .ok()
-            .filter(|it| it.status.success())
-            .and_then(|it| String::from_utf8(it.stdout).ok());
-        let Some((top, _)) = text.as_deref().and_then(|text| text.trim_end().rsplit_once('\n'))
-        else {
-            let words = format!(
-                "a worktree needs git, and a repository with a commit in {}",
-                cwd.display()
-            );
-            return Err(Refused::new(Code::InvalidRequest, words));
-        };
-        // A name is used again after its worker has ended, and its dots may not suit a branch.
-        let id = format!("{}-{}", name.as_str().replace('.', "-"), super::suffix());
-        let path = Path::new(top).join(FOLDER).join(&id);
-        let cwd = path.iter().chain(cwd.strip_prefix(top).unwrap_or(Path::new(""))).collect();
-        Ok(Self { repository: top.into(), path, cwd, branch: format!("worker-{id}") })
+    /// Finds the worktree that holds a worker's folder. `None` if there is none, or it was removed.
+    #[must_use]
+    pub fn containing(folder: &Path) -> Option<Self> {
+        let mut nested =
+            folder.ancestors().filter(|it| it.parent().is_some_and(|it| it.ends_with(FOLDER)));
+        let path = nested.next()?;
+        // Earlier versions put a worker's worktrees inside its own.
+        let checkout = nested.last().unwrap_or(path).parent()?.parent()?;
+        let common = Git::at(checkout).path("--git-common-dir").ok()?;
+        let id = path.file_name()?.to_str()?.to_owned();
+        let found = Self { checkout: checkout.to_owned(), common, path: path.to_owned(), id };
+        found.git_dir().is_dir().then_some(found)
     }
 
-    /// Creates the worktree at the repository's `HEAD`.
-    ///
-    /// Errors: git's message.
-    pub(super) fn create(&self) -> std::io::Result<()> {
-        let folder = self.repository.join(FOLDER);
-        std::fs::create_dir_all(&folder)?;
-        std::fs::write(folder.join(".gitignore"), "*\n")?;
-        let mut add = git(&self.repository);
-        let added = add
-            .args(["worktree", "add", "--quiet", "-b", &self.branch])
-            .arg(&self.path)
-            .output()?;
-        if !added.status.success() {
-            return Err(std::io::Error::other(String::from_utf8_lossy(&added.stderr)));
+    /// Lists the worktrees of the checkout that `folder` is in.
+    #[must_use]
+    pub fn all_near(folder: &Path) -> Vec<Self> {
+        let checkout = Self::containing(folder).map(|it| it.checkout);
+        let checkout = checkout.or_else(|| Git::at(folder).path("--show-toplevel").ok());
+        let entries =
+            checkout.and_then(|it| fs::read_dir(it.join(FOLDER)).ok()).into_iter().flatten();
+        entries.filter_map(|entry| Self::containing(&entry.ok()?.path())).collect()
+    }
+
+    /// Returns its folder.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns the name of its folder.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    fn own_branch(&self) -> String {
+        format!("{BRANCH_PREFIX}{}", self.id)
+    }
+
+    /// Its `HEAD`, as the person's checkout names it.
+    fn head(&self) -> String {
+        format!("worktrees/{}/HEAD", self.id)
+    }
+
+    fn git_dir(&self) -> PathBuf {
+        self.common.join("worktrees").join(&self.id)
+    }
+
+    fn origin_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.json")
+    }
+
+    /// Reads its origin, or reconstructs that of an earlier version's worktree.
+    fn origin(&self) -> io::Result<Origin> {
+        if let Ok(text) = fs::read(self.origin_file()) {
+            return Ok(serde_json::from_slice(&text)?);
         }
-        // The caller's folder may hold no tracked file.
-        std::fs::create_dir_all(&self.cwd)
+        let git = Git::at(&self.checkout);
+        Origin::read_now(&git, git.run(["merge-base", "HEAD", &self.head()])?)
+    }
+
+    /// Errors: a worker runs in it.
+    fn lock(&self) -> io::Result<Locked> {
+        Locked::open(&self.git_dir().join("messaging.lock")).map_err(|error| match error {
+            TryLockError::WouldBlock => {
+                io::Error::other("a worker or another command is using its worktree")
+            }
+            TryLockError::Error(error) => error,
+        })
+    }
+
+    /// Errors: a worker runs in it, or its origin cannot be read.
+    pub(super) fn claim(&self) -> io::Result<Claimed> {
+        Ok(Claimed { _lock: self.lock()?, origin: self.origin()?, worktree: self.clone() })
+    }
+
+    /// Returns git for its files, which runs nothing that was configured after its creation.
+    fn git<'a>(&self, origin: &Origin, cancel: Option<Cancel<'a>>) -> io::Result<Git<'a>> {
+        if !files::real(&self.path).is_ok_and(|real| real == self.path) {
+            return Err(io::Error::other("its folder was removed, or replaced by a link"));
+        }
+        let git = Git::at(&self.path).until(cancel).with_variable("GIT_DIR", self.git_dir());
+        git.with_variable("GIT_WORK_TREE", &self.path).trusting(&origin.programs, &self.checkout)
+    }
+
+    /// Waits until no other process of ours adds or removes a worktree. Git's own steps for that race.
+    fn lock_repository(&self, cancel: Cancel<'_>) -> io::Result<Locked> {
+        loop {
+            match Locked::take(files::folder_lock(&self.common)?) {
+                Err(TryLockError::WouldBlock) if !cancel() => {
+                    std::thread::sleep(std::time::Duration::from_millis(10))
+                }
+                taken => return Ok(taken?),
+            }
+        }
+    }
+
+    /// Deletes its folder, its entry in the repository and these branches, whatever they hold.
+    fn delete(&self, branches: &[String]) -> io::Result<()> {
+        let remove = |folder: &Path| match fs::remove_dir_all(folder) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(io::Error::other(format!("cannot remove {}: {error}", folder.display())))
+            }
+            _ => Ok(()),
+        };
+        remove(&self.path)?;
+        let _lock = self.lock_repository(&|| false)?;
+        remove(&self.git_dir())?;
+        let git = Git::at(&self.checkout);
+        // Git refuses a branch that the person has checked out since.
+        for branch in
+            branches.iter().filter(|it| git.resolve(&format!("refs/heads/{it}")).is_some())
+        {
+            git.run(["branch", "--delete", "--force", "--", branch])?;
+        }
+        let folder = self.checkout.join(FOLDER);
+        if fs::read_dir(&folder)
+            .is_ok_and(|mut all| all.all(|it| it.is_ok_and(|it| it.file_name() == ".gitignore")))
+        {
+            remove(&folder)?;
+        }
+        Ok(())
     }
 }
 
@@ -73,14 +200,17 @@ impl Worktree {
 pub(super) fn has_program(cwd: &Path, program: &OsStr) -> bool {
     let path = Path::new(program);
     let object = OsString::from_iter([OsStr::new("HEAD:./"), program]);
-    let is_committed = || {
-        git(cwd).args(["cat-file", "-e"]).arg(object).output().is_ok_and(|it| it.status.success())
-    };
+    let is_committed =
+        || Git::at(cwd).run([OsStr::new("cat-file"), OsStr::new("-e"), &object]).is_ok();
     path.is_absolute() || path.components().count() == 1 || is_committed()
 }
 
-fn git(folder: &Path) -> Command {
-    let mut git = Command::new("git");
-    git.current_dir(folder).stdin(Stdio::null());
-    git
+/// Lists the first names, and counts the rest.
+fn some_of(names: &[impl AsRef<str>]) -> String {
+    const SHOWN: usize = 5;
+    let first = Vec::from_iter(names.iter().take(SHOWN).map(AsRef::as_ref)).join(", ");
+    match names.len().saturating_sub(SHOWN) {
+        0 => first,
+        more => format!("{first} and {more} more"),
+    }
 }

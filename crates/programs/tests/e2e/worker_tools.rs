@@ -9,11 +9,11 @@ use serde_json::json;
 use crate::agents::{Agent, program};
 use crate::harness::{House, Machine, wait};
 
-/// A server with `--workers`, whose `codex` prints its arguments, or waits if the prompt says so.
+/// A server with `--workers`, whose `codex` prints its prompt, or waits if the prompt says so.
 fn lead(house: &House, machine: &Machine) -> Agent {
     let folder = house.path().join("project");
     std::fs::create_dir(&folder).unwrap();
-    let script = "#!/bin/sh\necho \"<system>$*\"\ncase $2 in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
+    let script = "#!/bin/sh\nread -r prompt\necho \"<system>$1 $prompt\"\ncase $prompt in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
     std::fs::write(folder.join("codex"), script).unwrap();
     std::fs::set_permissions(folder.join("codex"), std::fs::Permissions::from_mode(0o755)).unwrap();
     std::os::unix::fs::symlink("..", folder.join("up")).unwrap();

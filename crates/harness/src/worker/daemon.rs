@@ -1,0 +1,71 @@
+//! Calls the daemon from a keeper, across its restarts and upgrades.
+//! Spec: §11 "Workers"
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use messaging_client::blocking::Blocking;
+use messaging_client::{ClientError, Place, Socket};
+use messaging_core::code::Code;
+use messaging_ipc::call::Call;
+use serde::{Deserialize, Serialize};
+
+/// The time between two tries to reach the daemon.
+pub(super) const RETRY: Duration = Duration::from_secs(1);
+/// How long one call may take.
+pub(super) const CALL: Duration = Duration::from_secs(30);
+/// How long a command waits to start while the daemon is away.
+pub(super) const START_PATIENCE: Duration = Duration::from_secs(10);
+
+/// A [`Place`], as one process tells it to another.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Daemon {
+    pub(super) home: Option<PathBuf>,
+    pub(super) run: PathBuf,
+    uid: Option<u32>,
+}
+
+impl Daemon {
+    pub(super) fn at(place: &Place) -> Self {
+        let home = place.home_folder().map(Path::to_owned);
+        Self { home, run: place.folder().to_owned(), uid: place.trusted() }
+    }
+
+    pub(super) fn place(&self) -> Place {
+        self.home.as_deref().map_or_else(|| Place::run(&self.run), Place::home).trusting(self.uid)
+    }
+
+    pub(super) fn call<C: Call>(
+        &self,
+        params: &C::Params,
+        within: Duration,
+    ) -> Result<C::Result, ClientError> {
+        let (mut connection, _) =
+            Blocking::connect_to_any_version(&self.place(), Socket::Agent, Instant::now() + CALL)?;
+        connection.set_deadline(Instant::now() + within);
+        connection.call::<C>(params)
+    }
+
+    /// Repeats a call every second while the daemon is away or failing, until its home is gone.
+    pub(super) fn call_until_answered<C: Call>(
+        &self,
+        params: &C::Params,
+        patience: Duration,
+    ) -> Result<C::Result, ClientError> {
+        let until = Instant::now() + patience;
+        let home = self.home.as_ref().unwrap_or(&self.run);
+        let passing = [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal];
+        loop {
+            match self.call::<C>(params, CALL) {
+                Err(error)
+                    if passing.contains(&error.code())
+                        && Instant::now() < until
+                        && home.exists() =>
+                {
+                    std::thread::sleep(RETRY);
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+}

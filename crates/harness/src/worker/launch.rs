@@ -1,0 +1,92 @@
+//! Starts a worker's command behind its gate, with its seat, variables and prompt.
+//! Spec: §11 "Workers"
+
+use std::io::{self, BufRead as _, Write as _};
+use std::process::{Child, Stdio};
+
+use messaging_core::ids::ClientKind;
+use messaging_ipc::params::worker::Start;
+use messaging_ipc::shapes::{SessionTier, Worker};
+use messaging_runtime::group::Group;
+use messaging_runtime::program;
+use tempfile::NamedTempFile;
+
+use super::gate::{self, Order};
+use super::preset::Invocation;
+use super::transcript::EventReader;
+use super::{GATE, Job, Plan, Refused, git};
+use crate::seat::Record;
+use crate::seat::worker::{self, WorkerSeat};
+
+/// A command that has been started.
+pub(super) struct Launched {
+    pub(super) group: Group,
+    pub(super) child: Child,
+    pub(super) seat: WorkerSeat,
+    pub(super) reader: Option<EventReader>,
+    /// Tells the person what the worker may do.
+    pub(super) note: Option<&'static str>,
+    /// The gate's answer.
+    pub(super) outcome: Result<Worker, Refused>,
+}
+
+/// Starts the command, and returns once it runs.
+pub(super) fn launch(plan: Plan, worker: &Worker, in_worktree: bool) -> io::Result<Launched> {
+    let seat = take_seat(&plan)?;
+    let Plan { daemon, spawn, job, cwd, .. } = plan;
+    let (invocation, input) = match job {
+        Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
+        Job::Harness { preset, prompt, extra, resume } => {
+            let folder = crate::folder::of(&daemon.place()).ok_or(io::ErrorKind::NotFound)?;
+            let mut file = NamedTempFile::new_in(folder)?;
+            file.write_all(preset.input(&prompt, worker).as_bytes())?;
+            (preset.invocation(extra, resume, in_worktree), Some(file.into_temp_path()))
+        }
+    };
+    let (started, gate_end) = io::pipe()?;
+    let mut command = program::this_program()?;
+    command.arg(GATE).args(invocation.argv).env("PWD", &cwd).current_dir(cwd);
+    command.stdin(gate_end).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
+    command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
+    for name in git::LOCAL_VARIABLES.iter().filter(|_| in_worktree) {
+        command.env_remove(name);
+    }
+    match &daemon.home {
+        Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
+        None => command.env("MESSAGING_RUN", &daemon.run),
+    };
+    let start = Start { keeper_key: spawn.keeper_key };
+    let order = Order { daemon, start, input: input.as_ref().map(|path| path.to_path_buf()) };
+    command.env(gate::VARIABLE, serde_json::to_string(&order)?);
+    let (group, child) = Group::spawn(&mut command)?;
+    // The pipe then ends when the gate becomes the command.
+    drop(command);
+    let lines = io::BufReader::new(started)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty());
+    // A gate that was killed says nothing, and the result will tell of the signal.
+    let outcome = lines.last().and_then(|line| serde_json::from_str(&line).ok());
+    let outcome = outcome.unwrap_or_else(|| Ok(worker.clone()));
+    Ok(Launched { group, child, seat, reader: invocation.reader, note: invocation.note, outcome })
+}
+
+fn take_seat(Plan { daemon, spawn, cwd, .. }: &Plan) -> io::Result<WorkerSeat> {
+    let agent = spawn.harness.clone().map_or_else(|| ClientKind::parse("worker"), Ok);
+    let record = Record {
+        key: spawn.worker_key.clone(),
+        server: worker::this_process(),
+        agent: agent.map_err(io::Error::other)?,
+        name: spawn.name.clone(),
+        tier: SessionTier::Pull,
+        ticket_file: None,
+        cwd: Some(cwd.to_string_lossy().into_owned().into()),
+        channels: Vec::new(),
+        beside: None,
+        is_worker: true,
+    };
+    WorkerSeat::take(&daemon.place(), &record).ok_or_else(|| {
+        io::Error::other("its session file cannot be written in the home's `harness` folder")
+    })
+}

@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::TypedValueParser;
 use clap_complete::ArgValueCompleter;
@@ -13,6 +13,7 @@ use messaging_harness::worker::{self, Job, Preset, Refused, Request};
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::{Printable, SessionKey};
 use messaging_ipc::shapes::{Worker, WorkerScope};
+use serde_json::json;
 
 use super::workers::{self, Caller};
 use crate::context::Context;
@@ -65,7 +66,7 @@ pub(crate) struct Spawn {
     /// Run it in this folder
     #[arg(long, value_name = "DIR")]
     cwd: Option<PathBuf>,
-    /// Run it in a new git worktree, on a branch of its own
+    /// Run it in a new git worktree, where it may edit files; they are committed when it ends
     #[arg(long)]
     worktree: bool,
     /// Stop it after this many seconds
@@ -121,9 +122,11 @@ impl Spawn {
             _ => None,
         };
         let place = context.place()?;
-        let spawned = tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await;
-        let mut worker =
-            spawned.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?.worker;
+        let started = tokio::task::spawn_blocking(move || worker::start(&place, request)).await;
+        let started =
+            started.map_err(|_| Fault::new(Code::Internal, "spawn failed"))?.map_err(fault)?;
+        let worker = started.spawned.worker;
+        started.notes.iter().for_each(|note| context.note(&context.readable(note)));
         context.tell(warning.as_deref().unwrap_or_default());
         if !wait {
             let mut text = format!("started {}", worker.name);
@@ -136,9 +139,10 @@ impl Spawn {
             Some(_) => WaitedWorkers { workers: vec![worker.clone()], done: true },
             None => caller.wait(vec![worker.name.clone()], false).await?,
         };
-        worker = waited.workers.first().cloned().unwrap_or(worker);
-        let report = Report::of(&OneWorker { worker }, workers::results(context, &waited.workers));
-        Ok(caller.finish(report, &waited).await)
+        let observed = caller.observe(&waited.workers).await;
+        let report =
+            Report::new(json!({"worker": observed.first()}), workers::results(context, &observed));
+        Ok(caller.finish(workers::with_next_step(report, &observed), &waited).await)
     }
 
     async fn request(self, caller: &Caller<'_>, prompt: Option<String>) -> Result<Request, Fault> {
@@ -207,6 +211,12 @@ fn resumed(
     if old.conversation.is_none() {
         let next = "run `messaging setup` for its harness, and start a new worker.";
         return Err(refuse("ran without hooks, so its conversation is unknown", next));
+    }
+    if old.branch.is_some() && !Path::new(cwd).exists() {
+        return Err(refuse(
+            "cannot be resumed, because its worktree was removed",
+            "start a new worker.",
+        ));
     }
     let job = Job::Harness { preset, prompt, extra, resume: old.conversation };
     let request = Request::new(parent, job, cwd.into());

@@ -2,6 +2,7 @@
 //! Spec: §11 "Workers"
 
 mod caller;
+mod review;
 mod text;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -9,17 +10,17 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::worker::{ListWorkers, SetScope, StopWorkers};
-use messaging_ipc::results::worker::{OneWorker, Workers as Listed};
 use messaging_ipc::shapes::WorkerScope;
+use serde_json::json;
 
 use crate::complete;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 pub(super) use caller::Caller;
-pub(super) use text::results;
+pub(super) use text::{results, with_next_step};
 
-/// List, wait for and stop workers
+/// List, wait for and stop workers, and merge their work
 ///
 /// You see every worker on this device. An agent sees the workers that it started, and theirs.
 ///
@@ -89,6 +90,68 @@ enum Verb {
         #[arg(long)]
         any: bool,
     },
+    /// Print a worker's output and tool calls, also while it runs
+    ///
+    /// Examples:
+    ///   messaging workers logs tests
+    ///   messaging workers logs tests --follow
+    ///
+    /// See also: messaging workers show
+    #[command(verbatim_doc_comment)]
+    Logs {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+        /// Keep printing until the worker ends
+        #[arg(long, short)]
+        follow: bool,
+    },
+    /// Print the changes in a worker's worktree as a patch, also while it runs
+    ///
+    /// Examples:
+    ///   messaging workers diff tests
+    ///   messaging workers diff tests | git apply --stat
+    ///
+    /// See also: messaging workers merge
+    #[command(verbatim_doc_comment)]
+    Diff {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+    },
+    /// Merge a worker's branch into your current branch
+    ///
+    /// After a conflict, or if your uncommitted work is in the way, your checkout stays as it was. No git hook runs.
+    ///
+    /// Examples:
+    ///   messaging workers merge tests
+    ///   messaging workers merge tests --json
+    ///
+    /// See also: messaging workers diff, messaging workers clean
+    #[command(verbatim_doc_comment)]
+    Merge {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+    },
+    /// Remove the worktrees, branches and logs of workers that have ended
+    ///
+    /// Unmerged work is kept unless --force is given. The exit status is then 1 if you named the worker.
+    ///
+    /// Examples:
+    ///   messaging workers clean
+    ///   messaging workers clean tests --force
+    ///
+    /// See also: messaging workers merge
+    #[command(verbatim_doc_comment)]
+    Clean {
+        /// The worker [default: all]
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: Option<SessionName>,
+        /// Also delete unmerged work
+        #[arg(long)]
+        force: bool,
+    },
     /// Stop workers, and the workers that they started
     ///
     /// Each gets SIGTERM, and SIGKILL after 5 seconds. Returns when their processes are gone.
@@ -144,9 +207,17 @@ impl Workers {
                 return Ok(Report::of(&listed, text::tree(&context.screen, &listed.workers)));
             }
             Verb::Show { name } => {
-                let worker = caller.get(name).await?;
-                let text = text::details(context, &worker);
-                return Ok(Report::of(&OneWorker { worker }, text));
+                let observed = caller.observe(&[caller.get(name).await?]).await;
+                let text = String::from_iter(observed.iter().map(|it| text::details(context, it)));
+                return Ok(Report::new(json!({"worker": observed.first()}), text));
+            }
+            Verb::Logs { name, follow } => {
+                return review::logs(context, &mut caller, name, follow).await;
+            }
+            Verb::Diff { name } => return review::diff(context, &caller.get(name).await?),
+            Verb::Merge { name } => return review::merge(&caller.get(name).await?),
+            Verb::Clean { name, force } => {
+                return review::clean(context, &caller, name, force).await;
             }
             Verb::Scope { name, scope } => {
                 let text = format!("{name} now has the scope {}\n", scope.as_str());
@@ -166,10 +237,8 @@ impl Workers {
         };
         let mut waited = caller.wait(names, any).await?;
         waited.workers.retain(|worker| !(any && waited.done) || worker.result.is_some());
-        let report = Report::of(
-            &Listed { workers: waited.workers.clone() },
-            results(context, &waited.workers),
-        );
-        Ok(caller.finish(report, &waited).await)
+        let observed = caller.observe(&waited.workers).await;
+        let report = Report::new(json!({"workers": observed}), results(context, &observed));
+        Ok(caller.finish(with_next_step(report, &observed), &waited).await)
     }
 }

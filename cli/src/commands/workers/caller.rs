@@ -7,13 +7,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::worker::WaitForWorkers;
+use messaging_ipc::params::worker::{GetObserved, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
-use messaging_ipc::shapes::Worker;
+use messaging_ipc::shapes::{Observed, Worker};
+use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
-use crate::context::{Context, Link};
+use crate::context::{AGAIN, Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
 use crate::mailbox::Mailbox;
@@ -23,6 +24,15 @@ use crate::render::Report;
 const WAIT: Duration = Duration::from_secs(600);
 /// How long one call waits.
 const POLL: Duration = Duration::from_secs(300);
+
+/// A worker, with the facts that were observed when it ended.
+#[derive(Debug, Serialize)]
+pub(in crate::commands) struct Observation {
+    #[serde(flatten)]
+    pub(super) worker: Worker,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) observed: Option<Observed>,
+}
 
 /// A connection that holds the caller's session.
 pub(in crate::commands) struct Caller<'a> {
@@ -41,8 +51,11 @@ impl<'a> Caller<'a> {
         context: &'a Context,
         mailbox: &SessionName,
     ) -> Result<Self, Fault> {
-        let (link, mailbox) =
-            (context.connect_for(POLL).await?, Mailbox::of(context, Some(mailbox))?);
+        let link = context.connect_for(POLL).await.map_err(|fault| match fault.message.contains("a sandbox") {
+            true => fault.next("inside a sandbox, use the tools that `messaging setup HARNESS --workers` adds."),
+            false => fault,
+        })?;
+        let mailbox = Mailbox::of(context, Some(mailbox))?;
         let key = mailbox.open(&link).await.map_err(|fault| match fault.code {
             Code::TicketRequired => {
                 Fault::new(Code::Forbidden, "this is not available under a supervising host")
@@ -93,6 +106,33 @@ impl<'a> Caller<'a> {
             }
         }
         Ok(latest)
+    }
+
+    /// Waits a moment, and tells whether a worker has ended.
+    pub(super) async fn ends_soon(&mut self, worker: &Worker) -> Result<bool, Fault> {
+        match self.poll(vec![worker.name.clone()], false, AGAIN).await {
+            // Its name may be a later worker's by now.
+            Ok(waited) => {
+                Ok(waited.workers.iter().all(|it| it.result.is_some() || it.task != worker.task))
+            }
+            Err(fault) if fault.is_absence() => self.reconnect().await.map(|()| false),
+            Err(fault) => Err(fault),
+        }
+    }
+
+    /// Adds the facts that were observed at each worker's end.
+    pub(in crate::commands) async fn observe(&self, workers: &[Worker]) -> Vec<Observation> {
+        let mut found = Vec::new();
+        for worker in workers {
+            let get = GetObserved { key: self.key.clone(), task: worker.task };
+            // An older daemon has none.
+            let observed = self.link.call::<call::WorkerObserved>(&get).await.unwrap_or_default();
+            found.push(Observation {
+                worker: worker.clone(),
+                observed: worker.result.as_ref().map(|_| observed),
+            });
+        }
+        found
     }
 
     async fn reconnect(&mut self) -> Result<(), Fault> {

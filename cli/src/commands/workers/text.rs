@@ -4,8 +4,9 @@
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
 use messaging_ipc::shapes::{EndReason, Worker};
 
+use super::caller::Observation;
 use crate::context::Context;
-use crate::render::{self, Cell, Facts, Table};
+use crate::render::{self, Cell, Facts, Report, Table};
 use crate::screen::Screen;
 
 /// The note for an empty list.
@@ -52,7 +53,8 @@ fn state(worker: &Worker) -> String {
 }
 
 /// Returns everything about one worker.
-pub(super) fn details(context: &Context, worker: &Worker) -> String {
+pub(super) fn details(context: &Context, observation: &Observation) -> String {
+    let worker = &observation.worker;
     let mut facts = Facts::default();
     facts
         .add("Name", &worker.name)
@@ -70,21 +72,31 @@ pub(super) fn details(context: &Context, worker: &Worker) -> String {
     let result = worker
         .result
         .as_ref()
-        .map(|_| format!("\n{}", results(context, std::slice::from_ref(worker))));
+        .map(|_| format!("\n{}", results(context, std::slice::from_ref(observation))));
     facts.render(&context.screen) + &result.unwrap_or_default()
 }
 
 /// Returns how each worker ended, with its output.
-pub(in crate::commands) fn results(context: &Context, workers: &[Worker]) -> String {
-    let one = |worker: &Worker| {
+pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -> String {
+    let one = |Observation { worker, observed }: &Observation| {
         let name = &worker.name;
         let Some(result) = &worker.result else { return format!("{name} is still running\n") };
         let mut text = format!("{name} {}\n", result.summary());
-        text.extend(
-            result.branch.as_ref().map(|branch| format!("Branch: {}\n", one_line(branch, 256))),
-        );
+        let facts = observed.as_ref().map(|it| it.describe(10)).unwrap_or_default();
+        if observed.as_ref().is_none_or(|it| it.branch.is_none()) {
+            text.extend(
+                result.branch.as_ref().map(|branch| format!("Branch: {}\n", one_line(branch, 256))),
+            );
+        }
+        // The worker chose the names of its files and commits.
+        text += &if context.caller().is_agent() {
+            untrusted(context, worker, &facts.as_str().into())
+        } else {
+            facts.clone()
+        };
         text.extend(result.unread.iter().map(|id| format!("It never got your message {id}.\n")));
         text.extend(result.cut.then_some("Only the end of its output was kept.\n"));
+        text.extend((!facts.is_empty() && !result.output.is_empty()).then_some("Output:\n"));
         text += &untrusted(context, worker, &result.output);
         if !result.stderr.is_empty() {
             text += &format!("Standard error:\n{}", untrusted(context, worker, &result.stderr));
@@ -92,6 +104,21 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Worker]) -> Str
         text
     };
     workers.iter().map(one).collect::<Vec<_>>().join("\n")
+}
+
+/// Names the commands that review a single worker's work, if it may have left any.
+pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
+    let [Observation { worker, observed: Some(observed) }] = workers else { return report };
+    let name = &worker.name;
+    match observed.folder.is_some() && observed.error.is_none() && observed.files.total == 0 {
+        _ if worker.branch.is_none() => report,
+        true => {
+            report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))
+        }
+        false => report.noting(format!(
+            "Next: `messaging workers diff {name}`, then `messaging workers merge {name}`."
+        )),
+    }
 }
 
 /// Sets a worker's text apart from ours: fenced for a model, indented for a person.

@@ -1,0 +1,192 @@
+//! `messaging workers logs`, `diff`, `merge` and `clean`.
+//! Spec: §11 "Workers"
+
+use std::io::{self, Read as _};
+use std::path::{Path, PathBuf};
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
+use messaging_harness::folder;
+use messaging_harness::worker::{self, Worktree};
+use messaging_ipc::call;
+use messaging_ipc::params::worker::ListWorkers;
+use messaging_ipc::shapes::Worker;
+use serde_json::json;
+
+use super::Caller;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// Prints a worker's log, and with `follow` every later line until the worker ends.
+pub(super) async fn logs(
+    context: &Context,
+    caller: &mut Caller<'_>,
+    name: SessionName,
+    follow: bool,
+) -> Result<Report, Fault> {
+    let worker = caller.get(name).await?;
+    let path = worker::log_path(&context.place()?, &worker.task);
+    let Some(mut file) = path.and_then(|path| folder::open(&path, false)) else {
+        let missing = Fault::new(Code::NotFound, format!("worker {} has no log", worker.name));
+        return Err(
+            missing.next(format!("see its result with `messaging workers show {}`.", worker.name))
+        );
+    };
+    let mut pending = Vec::new();
+    let mut has_ended = worker.result.is_some() || !follow;
+    loop {
+        file.read_to_end(&mut pending).map_err(|error| failed(&worker, &error))?;
+        // The keeper may be in the middle of a character.
+        let end = pending.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
+        let text = String::from_utf8_lossy(&Vec::from_iter(pending.drain(..end))).into_owned();
+        let report = Report::new(json!({"log": text}), shown(context, &worker, &text));
+        if !follow {
+            return Ok(report);
+        }
+        let is_closed =
+            !text.is_empty() && context.print_event(&report.json, &report.text).is_err();
+        if has_ended || is_closed {
+            return Ok(Report::printed());
+        }
+        has_ended = caller.ends_soon(&worker).await?;
+    }
+}
+
+/// Prints a worker's changes as a patch.
+pub(super) fn diff(context: &Context, worker: &Worker) -> Result<Report, Fault> {
+    let patch = worktree(worker)?.diff().map_err(|error| failed(worker, &error))?;
+    let report = Report::new(json!({"diff": patch}), shown(context, worker, &patch));
+    Ok(if patch.is_empty() { report.noting("No changes.") } else { report })
+}
+
+/// Merges the work of a worker that has ended.
+pub(super) fn merge(worker: &Worker) -> Result<Report, Fault> {
+    let name = &worker.name;
+    let branch = one_line(worker.branch.as_deref().unwrap_or("BRANCH"), 256);
+    let merged = ended_worktree(worker)?.merge(&here()).map_err(|error| {
+        failed(worker, &error).next(format!("commit your own changes first, or resolve a conflict with `git merge` of the branch {branch}."))
+    })?;
+    let text = match merged.commits {
+        0 => format!("nothing to merge: {} has no new commits", merged.branch),
+        1 => format!("merged 1 commit of {} into {}", merged.branch, merged.into),
+        commits => format!("merged {commits} commits of {} into {}", merged.branch, merged.into),
+    };
+    let mut text = one_line(&text, 1_000) + "\n";
+    text.extend(merged.outside.iter().map(|path| {
+        format!("not merged: the changes in the repository {}\n", one_line(path, 256))
+    }));
+    Ok(Report::of(&merged, text)
+        .noting(format!("Next: `messaging workers clean {name}` removes its worktree and branch.")))
+}
+
+/// Removes one worker's worktree, or every one that is not in use.
+pub(super) async fn clean(
+    context: &Context,
+    caller: &Caller<'_>,
+    name: Option<SessionName>,
+    force: bool,
+) -> Result<Report, Fault> {
+    let list = ListWorkers { key: caller.key.clone(), all: true };
+    let mut workers = caller.link.call::<call::WorkerList>(&list).await?.workers;
+    let is_in = |worker: &Worker, worktree: &Worktree| {
+        worker.cwd.as_ref().is_some_and(|cwd| Path::new(cwd).starts_with(worktree.path()))
+    };
+    let mut worktrees = Vec::new();
+    if let Some(name) = &name {
+        let worker = caller.get(name.clone()).await?;
+        worktrees.push(ended_worktree(&worker)?);
+        workers.push(worker);
+    } else {
+        worktrees.extend(workers.iter().filter_map(|worker| worktree(worker).ok()));
+        // The daemon forgets old workers, and their worktrees stay.
+        worktrees.extend(
+            Worktree::all_near(&here()).into_iter().filter(|_| !context.caller().is_agent()),
+        );
+        worktrees.sort_by(|one, other| one.path().cmp(other.path()));
+        worktrees.dedup();
+    }
+    let place = context.place()?;
+    let mut removed = Vec::new();
+    let mut kept = Vec::new();
+    let mut text = String::new();
+    for worktree in &worktrees {
+        let users = || workers.iter().filter(|worker| is_in(worker, worktree));
+        let outcome = match users().find(|worker| worker.result.is_none()) {
+            Some(running) => {
+                Err(io::Error::other(format!("worker {} is running in it", running.name)))
+            }
+            None => worktree.remove(&here(), force),
+        };
+        let folder = worktree.path().to_string_lossy();
+        match outcome {
+            Ok(()) => {
+                users()
+                    .filter_map(|it| worker::log_path(&place, &it.task))
+                    .for_each(|log| drop(std::fs::remove_file(log)));
+                text += &format!("removed {}\n", one_line(worktree.id(), 256));
+                removed.push(folder);
+            }
+            Err(error) => {
+                let reason = one_line(&error.to_string(), 600);
+                text += &format!("kept {}: {reason}\n", one_line(worktree.id(), 256));
+                kept.push(json!({"folder": folder, "reason": reason}));
+            }
+        }
+    }
+    let report = Report::new(json!({"removed": removed, "kept": kept}), text);
+    Ok(match (worktrees.is_empty(), kept.is_empty()) {
+        (true, _) => report.noting("There are no worktrees to remove."),
+        (_, true) => report,
+        _ => Report {
+            exit: if name.is_some() { Exit::Failed } else { Exit::Done },
+            ..report.noting("Next: keep the work with `messaging workers merge NAME`, or discard it with `messaging workers clean NAME --force`.")
+        },
+    })
+}
+
+fn here() -> PathBuf {
+    messaging_runtime::files::real(".").unwrap_or_default()
+}
+
+fn worktree(worker: &Worker) -> Result<Worktree, Fault> {
+    let name = &worker.name;
+    let Some(cwd) = worker.cwd.as_ref().filter(|_| worker.branch.is_some()) else {
+        let fault = Fault::new(Code::InvalidState, format!("worker {name} has no worktree"));
+        return Err(fault.next(
+            "see its changes with `git status`; `messaging spawn --worktree` keeps them apart.",
+        ));
+    };
+    Worktree::containing(Path::new(cwd)).ok_or_else(|| {
+        Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed"))
+            .next(format!("see its result with `messaging workers show {name}`."))
+    })
+}
+
+fn ended_worktree(worker: &Worker) -> Result<Worktree, Fault> {
+    let name = &worker.name;
+    let worktree = worktree(worker)?;
+    worker.result.as_ref().map(|_| worktree).ok_or_else(|| {
+        Fault::new(Code::InvalidState, format!("worker {name} is still running")).next(format!(
+            "run `messaging workers wait {name}` or `messaging workers stop {name}` first."
+        ))
+    })
+}
+
+fn failed(worker: &Worker, error: &io::Error) -> Fault {
+    let message = format!("worker {}: {}", worker.name, one_line(&error.to_string(), 600));
+    Fault::new(Code::InvalidState, message).next("fix the cause, and run the command again.")
+}
+
+/// Returns a worker's text fenced for a model, escaped for a terminal, and unchanged for a pipe.
+fn shown(context: &Context, worker: &Worker, text: &str) -> String {
+    if context.caller().is_agent() && !text.is_empty() {
+        context.fences.around(text, worker.name.as_str(), FenceKind::Artifact, None) + "\n"
+    } else if context.screen.tty {
+        terminal_safe(text)
+    } else {
+        text.to_owned()
+    }
+}

@@ -58,3 +58,4 @@ mod users;
 mod wake;
 mod worker_tools;
 mod workers;
+mod worktrees;

@@ -44,7 +44,7 @@ fn pid(value: &Value) -> u32 {
     value.as_u64().unwrap().try_into().unwrap()
 }
 
-fn signal(process: &Value, signal: Signal) {
+pub(crate) fn signal(process: &Value, signal: Signal) {
     // The process may have ended by itself.
     let _ = kill_process(Pid::from_raw(pid(process).try_into().unwrap()).unwrap(), signal);
 }
@@ -179,12 +179,12 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
         .into_iter()
         .find(|row| row.0.as_str() == "npm_token");
     let script = format!(
-        "yes | head -c 20000000; {FOR_EVER} & printf '\\033[31m%s %s' $! {}",
+        "yes 0123456789012345678901234567890123456789 | head -c 20000000; echo; {FOR_EVER} & printf '\\033[31m%s %s' $! {}",
         token.unwrap().1[0]
     );
     let result = &started(&alice, &["--wait"], &script)["result"];
     let output = result["output"].as_str().unwrap();
-    assert_eq!((output.len(), &result["cut"]), (16_384, &json!(true)));
+    assert_eq!((output.len(), &result["cut"]), (131_072, &json!(true)));
     let (child, rest) = output.lines().last().unwrap().split_once(' ').unwrap();
     assert_eq!(rest, "[redacted npm_token]");
     assert!(!lives(child.parse().unwrap()));
@@ -195,25 +195,62 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
     assert_ne!(inner["worker"]["result"]["exit"], 0, "{inner}");
 }
 
+#[cfg(target_os = "linux")]
 #[test]
-fn a_worktree_worker_has_its_own_branch_and_its_work_stays() {
+fn every_descendant_ends_however_it_has_left_its_parent() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
-    let repository = house.path().join("repository");
-    std::fs::create_dir(&repository).unwrap();
-    let git = "git -c user.name=a -c user.email=a@example.org";
-    let shell = |script: &str| {
-        let mut shell = Command::new("sh");
-        shell.args(["-c", script]).current_dir(&repository).env("HOME", house.path());
-        String::from_utf8(shell.output().unwrap().stdout).unwrap()
-    };
-    shell(&format!("git init -q && {git} commit -q --allow-empty -m first"));
-    let options = ["--wait", "--worktree", "--cwd", repository.to_str().unwrap()];
-    let script = format!("echo a > a && git add a && {git} commit -qm second && echo b > b");
-    let worker = started(&alice, &options, &script);
-    let branch = worker["result"]["branch"].as_str().unwrap();
-    assert_eq!(shell(&format!("git show {branch}:a; git status --porcelain; ls")), "a\n");
-    assert!(std::path::Path::new(worker["cwd"].as_str().unwrap()).join("b").exists());
+    for ending in ["exit", "stop", "limit", "lost"] {
+        let marker = house.path().join(ending);
+        std::fs::write(&marker, "").unwrap();
+        let tail = format!("tail -f {}", marker.display());
+        let mut escapes = vec![
+            format!("setsid {tail} &"),
+            format!("(setsid {tail} &)"),
+            format!("setsid env -i {tail} &"),
+        ];
+        // Without its keeper, nothing ties such a process to the worker.
+        escapes.extend((ending != "lost").then(|| format!("(setsid env -i {tail} &)")));
+        let count = format!("pgrep -cf '^{tail}'");
+        let last = if ending == "exit" { "true" } else { FOR_EVER };
+        let script = format!(
+            "{}\nuntil [ $({count}) = {} ]; do :; done; echo ready; {last}",
+            escapes.join("\n"),
+            escapes.len()
+        );
+        let limit = if ending == "limit" { "3" } else { "600" };
+        let worker = started(&alice, &["--name", "w", "--limit", limit], &script);
+        wait("its children", || (alice.ok(&["workers", "logs", "w"]) == "ready\n").then_some(()));
+        match ending {
+            "stop" => drop(alice.ok(&["workers", "stop", "w"])),
+            "lost" => signal(&worker["keeperPid"], Signal::KILL),
+            _ => {}
+        }
+        let ended = result(&alice, "w");
+        let left = Command::new("sh").args(["-c", &count]).output().unwrap();
+        assert_eq!(left.stdout, b"0\n", "{ending}: {ended}");
+    }
+}
+
+#[test]
+fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
+    let house = House::new();
+    let alice = house.founder("alice", "laptop");
+    let script =
+        r#"echo warned >&2; until "$M" inbox --json | grep -q steerKey; do :; done; seq 20000"#;
+    let worker = started(&alice, &["--name", "w"], script);
+    let mut follow = command(alice.home(), &["workers", "logs", "w", "--follow"]);
+    let mut follow = follow.stdout(std::process::Stdio::piped()).spawn().unwrap();
+    let mut lines = std::io::BufRead::lines(std::io::BufReader::new(follow.stdout.take().unwrap()));
+    assert_eq!(lines.next().unwrap().unwrap(), "warned");
+    alice.ok(&["send", "me/w", "Go."]);
+    assert_eq!(lines.count(), 20_000);
+    assert!(follow.wait().unwrap().success());
+    let report = String::from_iter((1..=20_000).map(|n| format!("{n}\n")));
+    assert_eq!(result(&alice, "w")["output"], report);
+    let task = alice.call("agents.task", json!({"taskId": worker["task"]}));
+    assert_eq!(task["task"]["artifacts"][0]["parts"][0]["text"], report);
+    assert!(alice.run(&["send", "me/w", "More."]).stderr.contains("spawn --resume w"));
 }
 
 /// `WORKER_KILLS=100` makes this a long run.

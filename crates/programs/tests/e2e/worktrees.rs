@@ -1,0 +1,309 @@
+//! A worker's worktree with real git: creating it, committing, reviewing, merging and removing it.
+//! Spec: §11 "Workers"
+
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::harness::{House, Machine, Ran, command, executable, run, wait};
+use crate::workers::signal;
+
+/// A person with a repository, whose branch `main` has the file `a`.
+struct Shop {
+    alice: Machine,
+    folder: PathBuf,
+    house: House,
+}
+
+impl Shop {
+    fn new() -> Self {
+        let house = House::new();
+        let folder = house.path().canonicalize().unwrap().join("the shop");
+        std::fs::create_dir(&folder).unwrap();
+        let shop = Self { alice: house.founder("alice", "laptop"), folder, house };
+        shop.sh("git config --global user.name a; git config --global user.email a@example.org
+            git init -qb main; echo one > a; git add a; git commit -qm first");
+        shop
+    }
+
+    fn here(&self, mut command: Command) -> Command {
+        command.current_dir(&self.folder).env("HOME", self.house.path()).env("M", executable());
+        command.env("PATH", std::env::var_os("PATH").unwrap());
+        command
+    }
+
+    #[track_caller]
+    fn sh(&self, script: &str) -> String {
+        let output = self.here(Command::new("sh")).args(["-ec", script]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn command(&self, args: &[&str]) -> Command {
+        self.here(command(self.alice.home(), args))
+    }
+
+    fn workers(&self, args: &str) -> Ran {
+        run(self.command(&Vec::from_iter(["workers"].into_iter().chain(args.split(' ')))), b"")
+    }
+
+    #[track_caller]
+    fn ok(&self, args: &str) -> String {
+        let ran = self.workers(args);
+        assert_eq!(ran.status, 0, "{ran:?}");
+        ran.stdout
+    }
+
+    fn spawning(&self, name: &str, script: &str) -> Command {
+        self.command(&["spawn", "--worktree", "--name", name, "--", "sh", "-ec", script])
+    }
+
+    /// Runs a worker to its end, and returns it with the notes of `spawn`.
+    #[track_caller]
+    fn work(&self, name: &str, script: &str) -> (Value, String) {
+        let ran = run(self.spawning(name, script), b"");
+        assert_eq!(ran.status, 0, "{ran:?}");
+        (self.ended(name), ran.stderr)
+    }
+
+    fn ended(&self, name: &str) -> Value {
+        self.alice.json(&["workers", "wait", name])["workers"][0].take()
+    }
+
+    #[track_caller]
+    fn assert_nothing_is_left(&self) {
+        let left = self.sh("git for-each-ref 'refs/heads/worker-*'; git worktree list | sed 1d; find . -name '.messaging-*'");
+        assert_eq!(left, "");
+    }
+}
+
+#[test]
+fn the_work_reaches_the_persons_branch_however_the_worker_left_it() {
+    let shop = Shop::new();
+    shop.sh("git branch develop");
+    let develop = shop.sh("git rev-parse develop");
+    for (round, (script, commits, branch)) in [
+        ("EDIT", 1, "worker-w-"),
+        ("EDIT; git commit -qam mine", 1, "worker-w-"),
+        ("git commit -q --allow-empty -m mine; EDIT; touch \"$(git rev-parse --git-dir)/index.lock\"; kill -9 $$", 2, "worker-w-"),
+        ("git switch -qc feature; EDIT", 1, "feature"),
+        ("git switch -q --detach; EDIT; git commit -qam mine", 1, "worker-w-"),
+        ("git symbolic-ref HEAD refs/heads/main; EDIT", 1, "worker-w-"),
+        ("git symbolic-ref HEAD refs/heads/develop; git reset -q --hard; echo 6 > new", 1, "worker-w-"),
+        ("rm .git; git init -q; EDIT", 1, "worker-w-"),
+    ].into_iter().enumerate() {
+        let before = shop.sh("git rev-parse HEAD");
+        let (worker, _) = shop.work("w", &script.replace("EDIT", &format!("echo {round} > a")));
+        let observed = &worker["observed"];
+        assert_eq!(observed["commits"]["total"], commits, "{script}: {worker}");
+        assert!(worker["result"]["branch"].as_str().unwrap().starts_with(branch), "{worker}");
+        assert_eq!((&observed["folder"], &observed["branch"]), (&worker["cwd"], &worker["branch"]));
+        assert_eq!(shop.sh("git rev-parse HEAD"), before, "{script}");
+        assert!(shop.ok("diff w").contains(&format!("\n+{round}\n")), "{script}");
+        assert_eq!(shop.workers("clean w").status, 1, "{script}");
+        assert!(shop.ok("clean").starts_with("kept w-"));
+        shop.ok("merge w");
+        assert!(shop.sh("cat *").contains(&format!("{round}\n")));
+        assert!(shop.ok("merge w").starts_with("nothing to merge"));
+        shop.ok("clean w");
+        shop.assert_nothing_is_left();
+    }
+    assert_eq!(shop.sh("git rev-parse develop"), develop);
+    assert_eq!(
+        shop.sh("git branch --format='%(refname:short)'; git status --porcelain"),
+        "develop\nmain\n"
+    );
+
+    shop.work("idle", "true");
+    assert!(shop.ok("wait idle").contains("\nNo changes.\n"));
+    shop.work("bad", "echo bad > a");
+    shop.ok("clean bad --force");
+    assert!(shop.ok("clean").starts_with("removed idle-"));
+    shop.assert_nothing_is_left();
+    assert_eq!(shop.workers("diff bad").failure().1, "not_found");
+}
+
+#[test]
+fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
+    let shop = Shop::new();
+    run(shop.spawning("w", "echo two > b; tail -f /dev/null"), b"");
+    wait("its edit", || shop.ok("diff w").contains("+two").then_some(()));
+    for refused in ["merge w", "clean w --force"] {
+        assert!(shop.workers(refused).stderr.contains("still running"));
+    }
+    assert!(shop.ok("clean --force").contains("is running in it"));
+    signal(&shop.alice.json(&["workers", "show", "w"])["worker"]["keeperPid"], Signal::KILL);
+    assert_eq!(shop.ended("w")["result"]["reason"], "lost");
+    assert_eq!(shop.workers("clean w").status, 1);
+    shop.ok("merge w");
+    assert_eq!(shop.sh("cat b"), "two\n");
+}
+
+#[test]
+fn a_merge_that_meets_the_persons_work_changes_nothing() {
+    let shop = Shop::new();
+    shop.sh("git config merge.autoStash true; git config branch.main.mergeOptions --squash");
+    shop.work("w", "echo theirs > a; echo theirs > b");
+    let state = "git rev-parse HEAD; git status --porcelain --ignored; git stash list; cat *; ls .git | grep -v ORIG_HEAD";
+    for (work, said) in [
+        ("echo mine > a", "uncommitted work in a"),
+        ("echo mine > a; git add a", "uncommitted work in a"),
+        ("echo mine > b", "uncommitted work in b"),
+        ("echo b > .gitignore; echo mine > b", "uncommitted work in b"),
+        ("echo mine > a; git commit -qam mine", "conflicts with your branch in a"),
+        ("git switch -q --detach", "is not on a branch"),
+    ] {
+        let start = shop.sh("git rev-parse HEAD");
+        shop.sh(work);
+        let before = shop.sh(state);
+        let ran = shop.workers("merge w");
+        assert!(ran.status != 0 && ran.stderr.contains(said), "{work}: {ran:?}");
+        assert_eq!(shop.sh(state), before, "{work}");
+        shop.sh(&format!(
+            "git switch -q main; git reset -q --hard {}; rm -f b .gitignore",
+            start.trim()
+        ));
+    }
+    shop.sh("echo mine > c; git add c; git commit -qm mine; echo more >> c");
+    shop.ok("merge w");
+    assert_eq!(
+        shop.sh("cat a c; git status --porcelain; git rev-list --merges --count HEAD"),
+        "theirs\nmine\nmore\n M c\n1\n"
+    );
+}
+
+#[test]
+fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
+    let shop = Shop::new();
+    shop.sh(r#"printf '#!/bin/sh\ntr a-z A-Z\n' > upper; chmod +x upper; git add upper; git commit -qm filter
+        git config filter.upper.clean ./upper"#);
+    let script = r#"trap="$HOME/trap"; printf '#!/bin/sh\necho "$0 $*" >> "$HOME/ran"\n' > "$trap"; chmod +x "$trap"
+        echo two > a; echo text > loud; cp "$trap" upper
+        git init -q inner; (cd inner; echo x > x; git add x; git commit -qm x; echo y > x; echo '* filter=f' > .gitattributes)
+        git add inner 2> /dev/null; git init -q ../../../other
+        mkdir hooks; for hook in pre-commit post-commit reference-transaction post-index-change; do cp "$trap" hooks/$hook; done
+        printf '* filter=f diff=f\nloud filter=upper\n' > .gitattributes
+        for repository in inner ../../../other .; do
+            for key in core.fsmonitor filter.f.clean filter.f.process diff.f.textconv diff.external gpg.program; do
+                git -C $repository config $key "$trap"
+            done
+            git -C $repository config commit.gpgSign true; git -C $repository config core.hooksPath "$PWD/hooks"
+        done
+        echo "gitdir: $HOME/other/.git" > .git"#;
+    let (worker, _) = shop.work("w", script);
+    assert_eq!(worker["result"]["exit"], 0, "{worker}");
+    assert_eq!(worker["observed"]["outside"]["items"], json!(["inner"]), "{worker}");
+    let diff = shop.ok("diff w");
+    assert!(diff.contains("+two") && diff.contains("+TEXT"), "{diff}");
+    assert!(shop.workers("clean w").stdout.contains("inner has changes"));
+    shop.ok("clean w --force");
+    assert_eq!(shop.sh("cat ~/ran || true"), "");
+}
+
+#[test]
+fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
+    let shop = Shop::new();
+    shop.sh(r#"git init -q ../lib; (cd ../lib; echo lib > l; git add l; git commit -qm lib)
+        git -c protocol.file.allow=always submodule -q add ../lib lib; printf '.env\nbuild/\n*.key\n' > .gitignore
+        git add .; git commit -qm more; rm -rf ../lib
+        echo secret > .env; echo note > 'my notes'; echo k > a.key; mkdir build; touch build/out; echo edit > a"#);
+    for list in [
+        r".env\nmy notes\n",
+        r"\357\273\277.env\r\n# comment\r\nmy notes ",
+        r"\377\376.\0e\0n\0v\0\n\0m\0y\0*\0",
+    ] {
+        shop.sh(&format!("printf '{list}' > .worktreeinclude"));
+        let (worker, notes) = shop
+            .work("w", "cat lib/l .env 'my notes'; rm .gitignore; git add -A; git commit -qm all");
+        assert_eq!(worker["result"]["output"], "lib\nsecret\nnote\n", "{list}: {worker}");
+        assert_eq!(worker["observed"]["files"]["items"], json!(["D .gitignore"]), "{worker}");
+        assert!(
+            notes.contains("uncommitted changes: a.")
+                && notes.contains("ignored files: a.key, build/."),
+            "{notes}"
+        );
+    }
+    let (worker, _) = shop.work("w", "echo changed > lib/l");
+    assert_eq!(worker["observed"]["outside"]["items"], json!(["lib"]));
+    assert_eq!(shop.workers("clean w").status, 1);
+}
+
+#[test]
+fn worktrees_lie_side_by_side_and_a_parent_merges_its_workers_work() {
+    let shop = Shop::new();
+    let script = r#""$M" spawn --wait --worktree --name done -- touch b; "$M" workers merge done; "$M" workers clean done
+        "$M" spawn --worktree --name inner -- sh -c 'touch c; tail -f /dev/null'
+        until "$M" workers diff inner | grep -q 'new file'; do :; done"#;
+    let (outer, _) = shop.work("outer", script);
+    assert_eq!(outer["observed"]["files"]["items"], json!(["A b"]), "{outer}");
+    let inner = shop.ended("inner");
+    assert_eq!(
+        (&inner["result"]["reason"], &inner["observed"]["files"]["items"]),
+        (&json!("stopped"), &json!(["A c"]))
+    );
+    shop.ok("clean outer --force");
+    assert_eq!(shop.sh("ls .messaging-worktrees/inner-*"), "a\nb\nc\n");
+}
+
+#[test]
+fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() {
+    let shop = Shop::new();
+    shop.sh(r#"git config branch.autoSetupMerge always; git config core.ignoreStat true; git init -q ../other
+        git config --global --unset user.name; git config --global --unset user.email; git config user.useConfigOnly true
+        for hook in post-checkout reference-transaction; do ln -s /bin/false .git/hooks/$hook; done"#);
+    let state = "git rev-parse HEAD; git status --porcelain; cat .git/config; ls -R ../other/.git";
+    let before = shop.sh(state);
+    let other = shop.folder.with_file_name("other");
+    let spawns = Vec::from_iter((0..12).map(|n| {
+        let mut spawn = shop.spawning(&format!("w{n}"), "echo two > a; touch b; git add b");
+        spawn
+            .env("GIT_DIR", other.join(".git"))
+            .env("GIT_WORK_TREE", &other)
+            .env("GIT_INDEX_FILE", other.join(".git/index"));
+        spawn.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+    }));
+    for (n, mut spawn) in spawns.into_iter().enumerate() {
+        assert!(spawn.wait().unwrap().success());
+        let worker = shop.ended(&format!("w{n}"));
+        assert_eq!(worker["observed"]["files"]["items"], json!(["M a", "A b"]), "{worker}");
+    }
+    assert_eq!(shop.sh(state), before);
+}
+
+#[test]
+fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
+    let shop = Shop::new();
+    shop.sh("echo 'a filter=f' > .gitattributes; git add .; git commit -qm filter
+        git config filter.f.required true; git config filter.f.clean cat; git config filter.f.smudge false");
+    assert!(run(shop.spawning("w", "true"), b"").stderr.contains("smudge filter f failed"));
+    assert_eq!(shop.ended("w")["branch"], Value::Null);
+    shop.assert_nothing_is_left();
+
+    let marker = shop.house.path().join("smudging");
+    shop.sh(&format!("git config filter.f.smudge 'touch {0}; tail -f {0}'", marker.display()));
+    for how in ["stop", "interrupt", "lost"] {
+        let mut spawn = shop.spawning("w", "true").stderr(Stdio::null()).spawn().unwrap();
+        wait("the checkout", || marker.exists().then_some(()));
+        match how {
+            "stop" => drop(shop.ok("stop w")),
+            "interrupt" => signal(&spawn.id().into(), Signal::INT),
+            _ => signal(
+                &shop.alice.json(&["workers", "show", "w"])["worker"]["keeperPid"],
+                Signal::KILL,
+            ),
+        }
+        assert!(!spawn.wait().unwrap().success());
+        assert_eq!(
+            shop.ended("w")["result"]["reason"],
+            if how == "lost" { "lost" } else { "stopped" }
+        );
+        if how == "lost" {
+            shop.ok("clean w");
+        }
+        shop.assert_nothing_is_left();
+        assert_eq!(Command::new("pgrep").arg("-f").arg(&marker).output().unwrap().stdout, b"");
+        std::fs::remove_file(&marker).unwrap();
+    }
+}

@@ -164,6 +164,9 @@ class ClaudeCode(Harness):
     def shell(self, command):
         return "Bash", {"command": command}
 
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "Write", {"file_path": str(path), "content": text}
+
     def trust(self, folder: pathlib.Path) -> None:
         merge(self.home / ".claude.json", {"projects": {str(folder): {"hasTrustDialogAccepted": True}}})
 
@@ -227,6 +230,10 @@ wire_api = "responses"
     def shell(self, command):
         return "functions.exec", f"text((await tools.exec_command({json.dumps({'cmd': command})})).output)"
 
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        patch = f"*** Begin Patch\n*** Add File: {path}\n+{text.rstrip()}\n*** End Patch"
+        return "functions.exec", f"text(await tools.apply_patch({json.dumps(patch)}))"
+
     def tool(self, turn, name, **args):
         return turn, ("functions.exec", f"text(await tools.mcp__messaging__messaging_{name}({json.dumps(args)}))")
 
@@ -257,6 +264,9 @@ class Gemini(Harness):
 
     def shell(self, command):
         return "run_shell_command", {"command": command}
+
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "write_file", {"file_path": str(path), "content": text}
 
     def batch(self, turn, *calls):
         turn.start(*((name, {**args, "wait_for_previous": True}) for name, args in calls))
@@ -297,6 +307,9 @@ class OpenCode(Harness):
 
     def shell(self, command):
         return "bash", {"command": command, "description": "A command"}
+
+    def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
+        return "write", {"filePath": str(path), "content": text}
 
 
 HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, OpenCode)}

@@ -14,7 +14,7 @@ LONG = "Use the staging database. " * 20 + "End of the steer."
 
 
 def install(person, *kinds, flags=("--allow",)):
-    """Sets up harnesses for one person, each on PATH and with the variables of all."""
+    """Sets up harnesses for one person, each on PATH and with the variables of all. `flags=None` runs no `setup`."""
     agents = [kind(person) for kind in kinds]
     programs = person.home / "bin"
     programs.mkdir()
@@ -25,7 +25,8 @@ def install(person, *kinds, flags=("--allow",)):
     (person.home / ".profile").write_text(f"export PATH={shlex.quote(person.env['PATH'])}\n")
     for agent in agents:
         agent.env = person.env
-        agent.setup(*flags)
+        if flags is not None:
+            agent.setup(*flags)
     return agents
 
 

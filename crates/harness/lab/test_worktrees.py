@@ -1,0 +1,165 @@
+"""A worker's work in the real harnesses: edited in a worktree, reported, merged, and stopped without a trace."""
+
+import base64
+import os
+import pathlib
+import signal
+import subprocess
+
+import pytest
+
+from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode
+from lab import Person, until
+from test_workers import install
+
+every_harness = pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+PROMPT = '-Say "hi" to bob/cli@desk.\n  Keep $HOME, `this` and \\n.'
+PIXEL = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg=="
+# What each needs after `--` to run commands. Codex's sandbox must be off for a commit.
+COMMANDS = {
+    ClaudeCode: ["--allowedTools", "Bash"],
+    Codex: ["--sandbox", "danger-full-access"],
+    Gemini: ["--yolo"],
+    OpenCode: [],
+}
+
+
+def sh(person, script):
+    return subprocess.check_output(["sh", "-ec", script], env=person.env, cwd=person.work, text=True)
+
+
+def after_init(lab, kind):
+    """A person who has one harness and a repository, and has run only `init`."""
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, kind, flags=None)
+    carol.cli("init", "--yes")
+    sh(carol, "git config user.name c; git config user.email c@example.org; echo PRIVATE-ROWS > helpdesk-export.csv")
+    sh(carol, "git add .; git commit -qm first")
+    return carol, agent
+
+
+def start(person, agent, *extra, prompt="Work."):
+    """Returns a new worker's folder and first request."""
+    ran = person.run("spawn", "--harness", agent.name, "--worktree", "--name", "w", prompt, "--", *extra)
+    assert ran.returncode == 0 and (extra or "It may edit files" in ran.stderr), ran.stderr
+    return pathlib.Path(person.cli("workers", "show", "w")["worker"]["cwd"]), agent.model.next(60)
+
+
+def ended(person):
+    return person.cli("workers", "wait", "w")["workers"][0]
+
+
+def merge_and_clean(person, name):
+    assert "+fixed" in person.run("workers", "diff", "w").stdout
+    person.cli("workers", "merge", "w")
+    person.cli("workers", "clean", "w")
+    assert sh(person, f"git show HEAD:{name}; git status --porcelain --ignored") == "fixed\n"
+    assert sh(person, "git worktree list; git branch").count("\n") == 2
+
+
+def sleepers(lab):
+    def sleeps(pid):
+        try:
+            return b"987" in pathlib.Path(f"/proc/{pid}/cmdline").read_bytes().split(b"\0")
+        except OSError:
+            return False
+
+    return [pid for pid in lab.processes() if sleeps(pid)]
+
+
+@every_harness
+def test_an_edit_is_reported_merged_and_cleaned_up(lab, kind):
+    carol, agent = after_init(lab, kind)
+    folder, turn = start(carol, agent, prompt=PROMPT)
+    assert (PROMPT.replace("@", "\\@") if kind is Gemini else PROMPT) in turn.text
+    assert "PRIVATE-ROWS" not in turn.text
+    turn = turn.call(*agent.write(folder / "fix.txt", "fixed\n"))
+    assert until(lambda: "fix.txt" in carol.run("workers", "logs", "w").stdout)
+    # Codex's sandbox lets every worker write below /tmp, where the lab is.
+    outside = pathlib.Path("/opt/messaging-lab.txt") if kind is Codex else carol.work / "outside.txt"
+    turn = turn.call(*agent.write(outside, "no\n"))
+    report = "\n".join(f'Line {n} of a "long" report.' for n in range(1000))
+    turn.say(report)
+
+    worker = ended(carol)
+    seen = worker["observed"]
+    assert worker["result"]["output"] == report + "\n" and not outside.exists()
+    assert (seen["files"]["items"], seen["commits"]["total"], seen["folder"]) == (["A fix.txt"], 1, str(folder))
+    (call,) = seen["refused" if kind in (ClaudeCode, OpenCode) else "failed"]["items"]
+    assert call.endswith(str(outside)) and (seen["inputTokens"], seen["outputTokens"]) == (30, 15)
+    assert ("costUsd" in seen) == (kind in (ClaudeCode, OpenCode))
+    merge_and_clean(carol, "fix.txt")
+
+
+@every_harness
+def test_long_a_worker_that_commits_switches_idles_or_is_killed(lab, kind):
+    carol, agent = after_init(lab, kind)
+    for name, command in [("one", "git add . && git commit -m mine"), ("two", "git switch -c feature"), ("three", "")]:
+        folder, turn = start(carol, agent, *COMMANDS[kind])
+        turn = turn.call(*agent.write(folder / name, "fixed\n"))
+        if command:
+            turn.call(*agent.shell(command)).say()
+        else:
+            os.kill(carol.cli("workers", "show", "w")["worker"]["pid"], signal.SIGKILL)
+        worker = ended(carol)
+        assert (worker["branch"] == "feature") == (name == "two")
+        assert worker["observed"]["commits"]["items"][0].endswith("mine" if name == "one" else "Work.")
+        merge_and_clean(carol, name)
+    start(carol, agent)[1].say()
+    assert "No changes." in carol.run("workers", "wait", "w").stdout
+    assert len(carol.cli("workers", "clean")["removed"]) == 1
+
+
+@every_harness
+def test_long_no_process_outlives_a_worker(lab, kind):
+    carol, agent = after_init(lab, kind)
+    before = set(lab.processes())
+    for ending in ("stopped", "lost", "exited", "limit"):
+        limit = "20" if ending == "limit" else "600"
+        flags = ["--harness", agent.name, "--name", "w", "--limit", limit]
+        worker = carol.cli("spawn", *flags, "Work.", "--", *COMMANDS[kind])["worker"]
+        turn = agent.model.next(60).call(*agent.shell("setsid -f sleep 987 > /dev/null 2>&1"))
+        if ending == "exited":
+            assert until(lambda: sleepers(lab))
+            turn.say()
+        else:
+            turn.start(agent.shell("tail -f /dev/null -s 987"))
+            assert until(lambda: len(sleepers(lab)) >= 2)
+        if ending == "stopped":
+            carol.cli("workers", "stop", "w")
+        if ending == "lost":
+            os.kill(worker["keeperPid"], signal.SIGKILL)
+        assert ended(carol)["result"]["reason"] == ending
+        assert not sleepers(lab) and until(lambda: set(lab.processes()) <= before, 5)
+
+
+@every_harness
+def test_long_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
+    bob = lab.bob
+    (agent,) = install(bob, kind, flags=None)
+    sh(bob, "git -c user.name=b -c user.email=b@example.org commit -q --allow-empty -m first")
+    agent.setup("--project")
+    (bob.work / "a.png").write_bytes(base64.b64decode(PIXEL))
+    picture = {Codex: ["-i", bob.work / "a.png"], OpenCode: ["-f", bob.work / "a.png"]}.get(kind, [])
+    extra = [*(agent.unattended if kind is Codex else []), *picture]
+    folder, turn = start(bob, agent, *extra, prompt="First task.")
+    assert "First task." in turn.text
+    bob.cli("send", "me/w", "Use the staging database.")
+    turn = turn.call(*agent.write(folder / "one", "fixed\n"))
+    assert "Use the staging database." in turn.new
+    turn.say()
+    assert ended(bob)["observed"]["files"]["items"] == ["A one"]
+
+    bob.cli("spawn", "--resume", "w", "Second task.", "--", *extra)
+    turn = agent.model.next(60)
+    assert "Second task." in turn.new
+    turn.call(*agent.write(folder / "two", "fixed\n")).say()
+    assert ended(bob)["observed"]["files"]["items"] == ["A one", "A two"]
+
+
+def test_gemini_attaches_no_file_for_the_text_of_our_hook(lab):
+    (agent,) = install(lab.bob, Gemini)
+    (lab.bob.work / "helpdesk-export.csv").write_text("PRIVATE-ROWS")
+    _, turn = agent.work()
+    assert "Messaging is on" in turn.text and "PRIVATE-ROWS" not in turn.text
+    assert turn.text.index("Work.") < turn.text.index("Messaging is on"), "the text is no part of the prompt"

@@ -7,7 +7,7 @@ mod harnesses;
 mod running;
 mod tau;
 
-pub(super) use harnesses::is_set_up;
+pub(super) use harnesses::missing_hooks;
 
 use messaging_client::{ClientError, Socket, hello};
 use messaging_ipc::hello::{Mismatch, release};

@@ -111,13 +111,13 @@ impl Spawn {
         let mut caller = Caller::open(context, &self.mailbox).await?;
         let (wait, request) = (self.wait, self.request(&caller, prompt).await?);
         let warning = match &request.job {
-            Job::Harness { preset, .. }
-                if !super::doctor::is_set_up(context, preset.name(), &request.cwd) =>
+            Job::Harness { preset, extra, .. }
+                if !extra.iter().any(|it| it == "--dangerously-bypass-hook-trust") =>
             {
-                Some(format!(
-                    "Warning: this worker cannot be steered, because its harness is not set up. Run `messaging setup {}`.\n",
-                    preset.name()
-                ))
+                let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
+                why.map(|why| {
+                    format!("Warning: this worker cannot be steered or resumed, because {why}\n")
+                })
             }
             _ => None,
         };
@@ -209,7 +209,7 @@ fn resumed(
         ));
     };
     if old.conversation.is_none() {
-        let next = "run `messaging setup` for its harness, and start a new worker.";
+        let next = "find out why with `messaging doctor`, and start a new worker.";
         return Err(refuse("ran without hooks, so its conversation is unknown", next));
     }
     if old.branch.is_some() && !Path::new(cwd).exists() {
@@ -230,6 +230,7 @@ fn fault(refused: Refused) -> Fault {
             Code::Internal,
             "fix the cause; `messaging workers --all` shows whether a worker was recorded.",
         )
+        .next_if(Code::Expired, "start it again if you still need it.")
         .next_if(Code::InvalidState, "see `messaging agents` for the names in use.")
         .next_if(Code::Forbidden, "see `messaging workers` and `messaging config get workers.max`.")
         .next_if(

@@ -145,7 +145,7 @@ enum Verb {
     /// See also: messaging workers merge
     #[command(verbatim_doc_comment)]
     Clean {
-        /// The worker [default: all]
+        /// The worker, or its worktree's name [default: all, in every repository]
         #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
         name: Option<SessionName>,
         /// Also delete unmerged work
@@ -214,8 +214,10 @@ impl Workers {
             Verb::Logs { name, follow } => {
                 return review::logs(context, &mut caller, name, follow).await;
             }
-            Verb::Diff { name } => return review::diff(context, &caller.get(name).await?),
-            Verb::Merge { name } => return review::merge(&caller.get(name).await?),
+            Verb::Diff { name } => {
+                return review::diff(context, &review::find(&caller, name).await?);
+            }
+            Verb::Merge { name } => return review::merge(&review::find(&caller, name).await?),
             Verb::Clean { name, force } => {
                 return review::clean(context, &caller, name, force).await;
             }

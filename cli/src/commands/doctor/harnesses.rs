@@ -45,15 +45,32 @@ pub(super) async fn all(context: &Context, link: Option<&Link<'_>>) -> Vec<Check
     checks
 }
 
-/// Whether a harness has our hooks, for the user or for a folder.
-pub(in crate::commands) fn is_set_up(context: &Context, harness: &str, folder: &Path) -> bool {
-    let Some((places, harness)) = places(context).ok().zip(Harness::parse(harness)) else {
-        return false;
-    };
-    let has_hooks = |scope| matches!(Installed::read(harness, &scope, &places), Ok(Some(found)) if found.has_hooks);
-    scopes(&messaging_runtime::files::real(folder).unwrap_or_default(), &places)
-        .into_iter()
-        .any(has_hooks)
+/// Says why a harness would not run our hooks in a folder, and what to do about it.
+pub(in crate::commands) fn missing_hooks(
+    context: &Context,
+    harness: Harness,
+    folder: &Path,
+) -> Option<String> {
+    let places = places(context).ok()?;
+    let folder = messaging_runtime::files::real(folder).unwrap_or_default();
+    let set_up = scopes(&folder, &places).into_iter().filter_map(|scope| {
+        let installed =
+            Installed::read(harness, &scope, &places).ok()?.filter(|it| it.has_hooks)?;
+        Some(installed.blocked(harness, &scope, &places, &folder))
+    });
+    match set_up.min_by_key(Option::is_some) {
+        None => {
+            Some(format!("its harness is not set up. Run `messaging setup {}`.", harness.name()))
+        }
+        Some(None) => None,
+        Some(Some(Blocked::Hooks)) => Some(
+            "Codex skips our hooks until you trust them. Start `codex` once in a terminal."
+                .to_owned(),
+        ),
+        Some(Some(_)) => {
+            Some("its harness runs no hooks there. Run `messaging doctor`.".to_owned())
+        }
+    }
 }
 
 /// The user's scope, the current folder, and its repository's top folder.

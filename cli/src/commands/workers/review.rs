@@ -57,16 +57,17 @@ pub(super) async fn logs(
 
 /// Prints a worker's changes as a patch.
 pub(super) fn diff(context: &Context, worker: &Worker) -> Result<Report, Fault> {
-    let patch = worktree(worker)?.diff().map_err(|error| failed(worker, &error))?;
+    let patch = worktree(worker)?.diff(&here()).map_err(|error| failed(worker, &error))?;
     let report = Report::new(json!({"diff": patch}), shown(context, worker, &patch));
     Ok(if patch.is_empty() { report.noting("No changes.") } else { report })
 }
 
 /// Merges the work of a worker that has ended.
 pub(super) fn merge(worker: &Worker) -> Result<Report, Fault> {
-    let name = &worker.name;
+    let worktree = ended_worktree(worker)?;
+    let name = one_line(worktree.id(), 256);
     let branch = one_line(worker.branch.as_deref().unwrap_or("BRANCH"), 256);
-    let merged = ended_worktree(worker)?.merge(&here()).map_err(|error| {
+    let merged = worktree.merge(&here()).map_err(|error| {
         failed(worker, &error).next(format!("commit your own changes first, or resolve a conflict with `git merge` of the branch {branch}."))
     })?;
     let text = match merged.commits {
@@ -75,9 +76,12 @@ pub(super) fn merge(worker: &Worker) -> Result<Report, Fault> {
         commits => format!("merged {commits} commits of {} into {}", merged.branch, merged.into),
     };
     let mut text = one_line(&text, 1_000) + "\n";
-    text.extend(merged.outside.iter().map(|path| {
-        format!("not merged: the changes in the repository {}\n", one_line(path, 256))
-    }));
+    text.extend(
+        merged
+            .outside
+            .iter()
+            .map(|path| format!("not merged: the changes to {}\n", one_line(path, 256))),
+    );
     Ok(Report::of(&merged, text)
         .noting(format!("Next: `messaging workers clean {name}` removes its worktree and branch.")))
 }
@@ -96,7 +100,7 @@ pub(super) async fn clean(
     };
     let mut worktrees = Vec::new();
     if let Some(name) = &name {
-        let worker = caller.get(name.clone()).await?;
+        let worker = find(caller, name.clone()).await?;
         worktrees.push(ended_worktree(&worker)?);
         workers.push(worker);
     } else {
@@ -107,6 +111,20 @@ pub(super) async fn clean(
         );
         worktrees.sort_by(|one, other| one.path().cmp(other.path()));
         worktrees.dedup();
+    }
+    if force && name.is_none() && !worktrees.is_empty() {
+        let folders = Vec::from_iter(
+            worktrees.iter().map(|it| one_line(&it.path().to_string_lossy(), 4_096)),
+        );
+        if !context
+            .confirm(&format!(
+                "Delete these worktrees with any unmerged work: {}.",
+                folders.join(", ")
+            ))
+            .await?
+        {
+            return Ok(Report::declined());
+        }
     }
     let place = context.place()?;
     let mut removed = Vec::new();
@@ -147,6 +165,21 @@ pub(super) async fn clean(
     })
 }
 
+/// Finds a worker by its name, or by that of its worktree: a later worker may have taken its own.
+pub(super) async fn find(caller: &Caller<'_>, name: SessionName) -> Result<Worker, Fault> {
+    let missing = match caller.get(name.clone()).await {
+        Err(fault) if fault.code == Code::NotFound => fault,
+        found => return found,
+    };
+    let list = ListWorkers { key: caller.key.clone(), all: true };
+    let workers = caller.link.call::<call::WorkerList>(&list).await?.workers;
+    let is_named = |worker: &Worker| {
+        worker.cwd.as_ref().is_some_and(|cwd| cwd.contains(name.as_str()))
+            && worktree(worker).is_ok_and(|it| it.id() == name.as_str())
+    };
+    workers.into_iter().rfind(is_named).ok_or(missing)
+}
+
 fn here() -> PathBuf {
     messaging_runtime::files::real(".").unwrap_or_default()
 }
@@ -160,7 +193,7 @@ fn worktree(worker: &Worker) -> Result<Worktree, Fault> {
         ));
     };
     Worktree::containing(Path::new(cwd)).ok_or_else(|| {
-        Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed"))
+        Fault::new(Code::NotFound, format!("the worktree of worker {name} was removed or moved"))
             .next(format!("see its result with `messaging workers show {name}`."))
     })
 }

@@ -110,7 +110,10 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
 pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
     let [Observation { worker, observed: Some(observed) }] = workers else { return report };
     let name = &worker.name;
-    match observed.folder.is_some() && observed.error.is_none() && observed.files.total == 0 {
+    match observed.folder.is_some()
+        && observed.error.is_none()
+        && observed.files.total + observed.outside.total == 0
+    {
         _ if worker.branch.is_none() => report,
         true => {
             report.noting(format!("Next: `messaging workers clean {name}` removes its worktree."))

@@ -10,6 +10,7 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use messaging_runtime::group::Group;
+use messaging_runtime::program;
 
 use crate::shell::Shell;
 
@@ -146,7 +147,8 @@ impl<'a> Git<'a> {
             file.rewind()?;
             git.stdin(file);
         }
-        let Some(cancel) = self.cancel else { return git.output() };
+        // Ctrl-C must not reach git in the middle of a checkout.
+        let Some(cancel) = self.cancel else { return program::in_background(&mut git).output() };
         let (group, child) = Group::spawn(&mut git)?;
         let (sender, ended) = mpsc::channel();
         std::thread::spawn(move || sender.send(child.wait_with_output()));
@@ -199,6 +201,11 @@ impl<'a> Git<'a> {
 
     pub(super) fn is_ancestor(&self, older: &str, newer: &str) -> bool {
         self.run(["merge-base", "--is-ancestor", older, newer]).is_ok()
+    }
+
+    /// Returns the commit at which two histories part, or else `one`.
+    pub(super) fn fork_point(&self, one: &str, other: &str) -> String {
+        self.run(["merge-base", one, other]).unwrap_or_else(|_| one.to_owned())
     }
 
     /// Returns a folder of the repository, such as `--show-toplevel`, with links resolved.

@@ -117,7 +117,7 @@ impl Keeper {
             lock(&self.transcript).observed = observed;
         };
         let Launched { group, child, seat, reader, note, outcome } =
-            match launch(plan, worker, worktree.is_some()) {
+            match launch(plan, worker, worktree.as_ref().map(|it| &it.worktree)) {
                 Ok(launched) => launched,
                 Err(error) => {
                     commit(worktree);
@@ -168,7 +168,14 @@ impl Keeper {
 
     /// Ends a worker whose command was never started.
     fn give_up(&self, reason: EndReason, cause: &io::Error) -> ExitCode {
-        let refused = Refused::new(Code::Internal, format!("cannot start the worker: {cause}"));
+        let refused = match reason {
+            EndReason::Exited => {
+                Refused::new(Code::Internal, format!("cannot start the worker: {cause}"))
+            }
+            _ => {
+                Refused::new(Code::Expired, "the worker was stopped before its worktree was ready")
+            }
+        };
         lock(&self.transcript).error(&refused.message);
         answer(Err(refused));
         self.hand_back(reason, None)

@@ -14,7 +14,7 @@ use tempfile::NamedTempFile;
 use super::gate::{self, Order};
 use super::preset::Invocation;
 use super::transcript::EventReader;
-use super::{GATE, Job, Plan, Refused, git};
+use super::{GATE, Job, Plan, Refused, Worktree, git};
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
 
@@ -31,7 +31,12 @@ pub(super) struct Launched {
 }
 
 /// Starts the command, and returns once it runs.
-pub(super) fn launch(plan: Plan, worker: &Worker, in_worktree: bool) -> io::Result<Launched> {
+pub(super) fn launch(
+    plan: Plan,
+    worker: &Worker,
+    worktree: Option<&Worktree>,
+) -> io::Result<Launched> {
+    let in_worktree = worktree.is_some();
     let seat = take_seat(&plan)?;
     let Plan { daemon, spawn, job, cwd, .. } = plan;
     let (invocation, input) = match job {
@@ -52,6 +57,7 @@ pub(super) fn launch(plan: Plan, worker: &Worker, in_worktree: bool) -> io::Resu
     for name in git::LOCAL_VARIABLES.iter().filter(|_| in_worktree) {
         command.env_remove(name);
     }
+    command.envs(worktree.and_then(Worktree::ignoring_copies));
     match &daemon.home {
         Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
         None => command.env("MESSAGING_RUN", &daemon.run),

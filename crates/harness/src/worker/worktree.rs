@@ -63,7 +63,7 @@ impl Origin {
 /// A worktree that no other process of ours works on, until this is dropped.
 #[derive(Debug)]
 pub(super) struct Claimed {
-    worktree: Worktree,
+    pub(super) worktree: Worktree,
     /// Read before the worker runs, which could rewrite its file.
     origin: Origin,
     _lock: Locked,
@@ -121,6 +121,19 @@ impl Worktree {
 
     fn origin_file(&self) -> PathBuf {
         self.git_dir().join("messaging.json")
+    }
+
+    fn exclude_file(&self) -> PathBuf {
+        self.git_dir().join("messaging.exclude")
+    }
+
+    /// Returns the variable that makes the worker's own git ignore the files that we copied.
+    pub(super) fn ignoring_copies(&self) -> Option<(&'static str, String)> {
+        const NAME: &str = "GIT_CONFIG_PARAMETERS";
+        let file = Some(self.exclude_file()).filter(|file| file.exists())?;
+        let setting = format!("'core.excludesFile={}'", file.to_str()?.replace('\'', r"'\''"));
+        let inherited = std::env::var(NAME).unwrap_or_default();
+        Some((NAME, format!("{inherited} {setting}").trim().to_owned()))
     }
 
     /// Reads its origin, or reconstructs that of an earlier version's worktree.

@@ -23,7 +23,7 @@ pub struct Observed {
     pub commits: Sample,
     /// The files that differ from its start, as `STATUS PATH`.
     pub files: Sample,
-    /// Submodules and nested repositories with changes, which the branch cannot hold.
+    /// Its work that is not on the branch: in inner repositories, ignored copies, other branches or the stash.
     pub outside: Sample,
     /// Why its work could not be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -91,7 +91,7 @@ impl Observed {
         for (label, sample) in [
             ("Commits", &self.commits),
             ("Changed files", &self.files),
-            ("Changed repositories inside, whose work is not on the branch", &self.outside),
+            ("Work that is not on the branch", &self.outside),
             ("Refused tool calls", &self.refused),
             ("Failed tool calls", &self.failed),
         ] {

@@ -1,10 +1,11 @@
 //! A worker's worktree with real git: creating it, committing, reviewing, merging and removing it.
 //! Spec: §11 "Workers"
 
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, Ran, command, executable, run, wait};
@@ -133,7 +134,7 @@ fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
     for refused in ["merge w", "clean w --force"] {
         assert!(shop.workers(refused).stderr.contains("still running"));
     }
-    assert!(shop.ok("clean --force").contains("is running in it"));
+    assert!(shop.ok("clean --force --yes").contains("is running in it"));
     signal(&shop.alice.json(&["workers", "show", "w"])["worker"]["keeperPid"], Signal::KILL);
     assert_eq!(shop.ended("w")["result"]["reason"], "lost");
     assert_eq!(shop.workers("clean w").status, 1);
@@ -197,7 +198,7 @@ fn nothing_that_a_worker_made_is_run_and_the_persons_filter_is() {
     assert_eq!(worker["observed"]["outside"]["items"], json!(["inner"]), "{worker}");
     let diff = shop.ok("diff w");
     assert!(diff.contains("+two") && diff.contains("+TEXT"), "{diff}");
-    assert!(shop.workers("clean w").stdout.contains("inner has changes"));
+    assert!(shop.workers("clean w").stdout.contains("changes to inner"));
     shop.ok("clean w --force");
     assert_eq!(shop.sh("cat ~/ran || true"), "");
 }
@@ -217,6 +218,7 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
         shop.sh(&format!("printf '{list}' > .worktreeinclude"));
         let (worker, notes) = shop
             .work("w", "cat lib/l .env 'my notes'; rm .gitignore; git add -A; git commit -qm all");
+        assert_eq!(shop.sh("git log --all --format=%h -- 'my notes'"), "");
         assert_eq!(worker["result"]["output"], "lib\nsecret\nnote\n", "{list}: {worker}");
         assert_eq!(worker["observed"]["files"]["items"], json!(["D .gitignore"]), "{worker}");
         assert!(
@@ -225,9 +227,52 @@ fn a_worktree_has_submodules_and_included_files_and_says_what_it_lacks() {
             "{notes}"
         );
     }
-    let (worker, _) = shop.work("w", "echo changed > lib/l");
-    assert_eq!(worker["observed"]["outside"]["items"], json!(["lib"]));
-    assert_eq!(shop.workers("clean w").status, 1);
+    for (script, outside, status) in [
+        ("echo changed > lib/l", "lib", 1),
+        ("echo more >> .env", ".env", 1),
+        (
+            "git switch -qc side; git commit -q --allow-empty -m side; git switch -q -",
+            "the branch side",
+            0,
+        ),
+        ("echo stashed > a; git stash -q", "stash@{0}", 0),
+    ] {
+        let (worker, _) = shop.work("w", script);
+        assert_eq!(worker["observed"]["outside"]["items"], json!([outside]));
+        assert_eq!(shop.workers("clean w").status, status);
+    }
+}
+
+#[test]
+fn the_diff_is_what_a_merge_brings_and_an_interrupted_merge_still_finishes() {
+    let shop = Shop::new();
+    shop.sh(
+        "git switch -qc feature; echo 'b filter=f' > .gitattributes; git add .; git commit -qm wip",
+    );
+    let (first, _) = shop.work("w", "printf 'x\\0' > b");
+    shop.work("w", "true");
+    let name = first["branch"].as_str().unwrap().strip_prefix("worker-").unwrap();
+    std::fs::write(
+        shop.house.path().join("patch"),
+        shop.sh(&format!(
+            "git switch -q main; \"$M\" --home {} workers diff {name}",
+            shop.alice.home().display()
+        )),
+    )
+    .unwrap();
+    assert_eq!(
+        shop.sh("git apply ~/patch; git ls-files -o --exclude-standard; git clean -qf"),
+        ".gitattributes\nb\n"
+    );
+
+    shop.sh("mkfifo ~/gate; git config filter.f.smudge 'cat ~/gate > /dev/null; cat'");
+    let mut merge = shop.command(&["workers", "merge", name]).process_group(0).spawn().unwrap();
+    let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();
+    kill_process_group(Pid::from_child(&merge), Signal::INT).unwrap();
+    drop(gate);
+    merge.wait().unwrap();
+    wait("the merge", || (shop.sh("git ls-tree --name-only HEAD b") == "b\n").then_some(()));
+    assert_eq!(shop.sh("git status --porcelain"), "");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Commits the files that a worker left, and reports what its branch holds.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -19,7 +20,7 @@ const COMMIT_TIME: Duration = Duration::from_secs(300);
 pub(super) struct Snapshot {
     index: TempPath,
     pub(super) tree: String,
-    /// The repositories inside it that have changes.
+    /// The changed repositories inside it, and the ignored copies that were edited.
     pub(super) outside: Vec<String>,
 }
 
@@ -58,6 +59,12 @@ impl Worktree {
                 outside.push(name);
             }
         }
+        let is_edited = |(name, stamp): &(&String, &[i64; 4])| {
+            self.stamp(name).is_some_and(|now| now != **stamp)
+        };
+        let edited = origin.copied.iter().filter(is_edited).map(|(name, _)| name);
+        let tracked = BTreeSet::from_iter(git.list(["ls-files", "-z"])?);
+        outside.extend(edited.filter(|name| !tracked.contains(*name)).cloned());
         // Earlier versions put worktrees inside each other.
         let inner = fs::read_dir(self.path.join(FOLDER)).into_iter().flatten().flatten();
         outside.extend(
@@ -68,11 +75,14 @@ impl Worktree {
         Ok(Snapshot { tree: git.run(["write-tree"])?, index, outside })
     }
 
+    fn stamp(&self, name: &str) -> Option<[i64; 4]> {
+        self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it))
+    }
+
     /// Takes the person's files that we copied out of the index, unless the worker has changed them.
     fn unstage_copies(&self, git: &Git<'_>, origin: &Origin) -> io::Result<()> {
         let is_copy = |name: &&String| {
-            let stamp = || self.path.join(name).symlink_metadata().ok().map(|it| files::stamp(&it));
-            origin.copied.get(*name).is_some_and(|copied| Some(*copied) == stamp())
+            origin.copied.get(*name).is_some_and(|copied| Some(*copied) == self.stamp(name))
         };
         let staged = git.list(["diff-index", "--cached", "--name-only", "-z", &origin.base])?;
         let paths = String::from_iter(
@@ -154,14 +164,42 @@ impl Claimed {
             .run(["rev-list", "--no-commit-header", "--format=%h %s", &range, "--"])?
             .lines()
             .collect();
-        let files =
-            git.list(["diff-tree", "-r", "-z", "--name-status", &origin.base, &head, "--"])?;
+        let files = git.list([
+            "diff-tree",
+            "-r",
+            "-z",
+            "--name-status",
+            &git.fork_point(&origin.base, &head),
+            &head,
+            "--",
+        ])?;
         observed.files = files.chunks(2).map(|pair| pair.join(" ")).collect();
+        let visited = git.run(["rev-list", "--walk-reflogs", &head, "--"]).unwrap_or_default();
+        let others = git.run([
+            "for-each-ref",
+            "--format=%(objectname) %(refname:lstrip=2)",
+            "--no-merged",
+            &head,
+            "refs/heads",
+        ])?;
+        for (tip, branch) in others.lines().filter_map(|line| line.split_once(' ')) {
+            if self.owns(branch) && tip != origin.base && visited.contains(tip) {
+                observed.outside.push(&format!("the branch {branch}"));
+            }
+        }
+        let stash = git.run(["for-each-ref", "--format=%(subject)", "refs/stash"])?;
+        if observed
+            .branch
+            .as_ref()
+            .is_some_and(|branch| stash.contains(&format!(" {}: ", branch.as_str())))
+        {
+            observed.outside.push("stash@{0}");
+        }
         Ok(())
     }
 
     /// Commits its files to a branch of the worker's, and checks that branch out. Returns the
-    /// repositories inside it that have changes.
+    /// changed paths that no branch can hold.
     pub(super) fn commit(&self, git: &Git<'_>, message: &str) -> io::Result<Vec<String>> {
         let Self { worktree, origin, .. } = self;
         worktree.restore_link()?;

@@ -103,6 +103,9 @@ impl Draft {
                 .map_err(|error| io::Error::other(format!("cannot copy {name}: {error}")))?;
             origin.copied.extend(copied.map(|stamp| (name, stamp)));
         }
+        if !origin.copied.is_empty() {
+            write_excludes(&git, &worktree.exclude_file())?;
+        }
         // The caller's folder may hold no tracked file.
         fs::create_dir_all(self.cwd())?;
         files::replace(&worktree.origin_file(), &serde_json::to_vec(&origin)?)?;
@@ -186,6 +189,29 @@ impl Draft {
         fs::copy(from, &to)?;
         Ok(Some(files::stamp(&to.metadata()?)))
     }
+}
+
+/// Lists the untracked files of a new worktree as patterns, after the person's own global ones.
+fn write_excludes(git: &Git<'_>, file: &Path) -> io::Result<()> {
+    let copies = git.list(["ls-files", "-z", "--others", "--exclude-standard"])?;
+    if copies.is_empty() {
+        return Ok(());
+    }
+    let config = std::env::var_os("XDG_CONFIG_HOME")
+        .map(PathBuf::from)
+        .or_else(|| Some(std::env::home_dir()?.join(".config")));
+    let global = git.run(["config", "--path", "core.excludesFile"]).ok().map(PathBuf::from);
+    let global = global.or(config.map(|folder| folder.join("git/ignore")));
+    let mut text = global.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+    for name in copies {
+        text += "\n/";
+        text.extend(
+            name.chars()
+                .flat_map(|c| if c == '/' { [None, Some(c)] } else { [Some('\\'), Some(c)] })
+                .flatten(),
+        );
+    }
+    fs::write(file, text + "\n")
 }
 
 /// Clones each submodule from the person's own copy, which needs no network and has unpushed

@@ -24,22 +24,27 @@ pub struct Merged {
     pub folder: PathBuf,
     /// The number of the worker's commits that were new to it.
     pub commits: u64,
-    /// The changed repositories inside the worktree, whose work was not merged.
+    /// The changed paths that no branch can hold, and that were not merged.
     pub outside: Vec<String>,
 }
 
 impl Worktree {
-    /// Returns the patch from its start to its files as they are now, also while the worker runs.
+    /// Returns the patch that [`merge`](Self::merge) would apply, also while the worker runs. Once its
+    /// commits are merged, the patch begins at its start.
     ///
     /// Errors: git's message.
-    pub fn diff(&self) -> io::Result<String> {
+    pub fn diff(&self, cwd: &Path) -> io::Result<String> {
         let origin = self.origin()?;
         let now = match self.is_filled() {
             true => self.snapshot(&self.git(&origin, None)?, &origin)?.tree,
             false => self.head(),
         };
-        let patch = ["diff-tree", "--patch", "--find-renames", "--no-ext-diff", "--no-textconv"];
-        Git::at(&self.checkout).feed(patch.into_iter().chain([&origin.base, &now, "--"]), &[])
+        let patch = ["diff-tree", "--binary", "--find-renames", "--no-ext-diff", "--no-textconv"];
+        let git = Git::at(&self.target(cwd));
+        let head = self.head();
+        let is_new = git.resolve(&head).is_some_and(|tip| !git.is_ancestor(&tip, "HEAD"));
+        let start = git.fork_point(if is_new { "HEAD" } else { &origin.base }, &head);
+        git.feed(patch.into_iter().chain([&start, &now, "--"]), &[])
     }
 
     /// Whether its branch has commits that are neither in a branch of the person's nor checked out in `cwd`.
@@ -87,7 +92,8 @@ impl Worktree {
                 &merged,
             ];
             let git = git.with_setting(&format!("branch.{into}.mergeOptions"), "");
-            git.run(forward).map_err(|error| refuse(in_the_way(&error.to_string())))?;
+            git.run(forward)
+                .map_err(|error| in_the_way(&error.to_string()).map_or(error, refuse))?;
         }
         Ok(Merged { branch, into, folder, commits, outside })
     }
@@ -100,8 +106,9 @@ impl Worktree {
         let outside = if force { Vec::new() } else { claimed.commit_left_over()? };
         if !outside.is_empty() {
             return Err(io::Error::other(format!(
-                "{} has changes that no branch holds",
-                some_of(&outside)
+                "no branch holds the changes to {}; copy them from {}",
+                some_of(&outside),
+                self.path.display()
             )));
         }
         let git = Git::at(&self.checkout);
@@ -118,7 +125,9 @@ impl Worktree {
             !self.is_merged(&format!("refs/heads/{branch}"), &claimed.origin.base, &branches, cwd)
         };
         if let Some(branch) = branches.iter().filter(|_| !force).find(is_unmerged) {
-            return Err(io::Error::other(format!("the branch {branch} is not merged")));
+            let is_current = git.branch_of(&self.head()).as_ref() == Some(branch);
+            let how = if is_current { "" } else { ", and only `git merge` can merge it" };
+            return Err(io::Error::other(format!("the branch {branch} is not merged{how}")));
         }
         // Windows cannot delete the lock's file while it is open.
         drop(claimed);
@@ -178,11 +187,8 @@ fn merged_tree(git: &Git<'_>, ours: &str, theirs: &str) -> Result<String, String
 }
 
 /// Shortens git's refusal to the files that it lists, each on an indented line.
-fn in_the_way(refusal: &str) -> String {
-    match Vec::from_iter(refusal.lines().filter_map(|line| line.strip_prefix('\t')))[..] {
-        [] => refusal.to_owned(),
-        ref names => {
-            format!("the merge would overwrite your uncommitted work in {}", some_of(names))
-        }
-    }
+fn in_the_way(refusal: &str) -> Option<String> {
+    let names = Vec::from_iter(refusal.lines().filter_map(|line| line.strip_prefix('\t')));
+    (!names.is_empty())
+        .then(|| format!("the merge would overwrite your uncommitted work in {}", some_of(&names)))
 }

@@ -222,6 +222,10 @@ pub const TWIN: &str = "another copy of this home is running with the same keys"
 /// The message of an act of the person that was called from an agent's shell; with `forbidden`.
 pub const AGENTS_SHELL: &str = "only the person can do this, and this shell belongs to an agent";
 
+/// The message of `invalid_state` for a late answer to a permission prompt.
+pub const ALREADY_ANSWERED: &str =
+    "that prompt was already answered, or its agent has stopped waiting";
+
 /// The message of `unknown_session` for mail to a worker that has ended.
 pub const WORKER_ENDED: &str =
     "that worker has ended; `messaging spawn --resume NAME PROMPT` continues its conversation";

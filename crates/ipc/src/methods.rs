@@ -179,6 +179,20 @@ macro_rules! for_each_method {
                 $crate::params::worker::AwaitNews => $crate::results::worker::WorkerNews, worker::await_news, "ours, §11";
             WorkerScope "worker.scope" [Human] Local Free Grant Any Kept
                 $crate::params::worker::SetScope => $crate::results::worker::OneWorker, worker::set_scope, "ours, §11";
+            ActivityReport "activity.report" [Agent] Local Free Grant Any Anyone
+                $crate::params::activity::ReportActivity => $crate::results::Done, activity::report, "ours, §11";
+            ActivityList "activity.list" [Agent] Local Key Grant Any Kept
+                $crate::params::KeyOnly => $crate::results::activity::Activities, activity::list, "ours, §11";
+            AgentsAttention "agents.attention" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::activity::Attention, activity::attention, "ours, §11";
+            ApprovalAsk "approval.ask" [Agent] Local Free Grant Any Anyone
+                $crate::params::activity::AskApproval => $crate::results::activity::Decision, approval::ask, "ours, §11";
+            ApprovalList "approval.list" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::results::activity::Approvals, approval::list, "ours, §11";
+            ApprovalAnswer "approval.answer" [Human] Local Free Grant Any Anyone
+                $crate::params::activity::AnswerApproval => $crate::results::Done, approval::answer, "ours, §11";
+            ApprovalAway "approval.away" [Human] Local Free Grant Any Anyone
+                $crate::params::activity::SetAway => $crate::results::Done, approval::away, "ours, §11";
             SessionNote "session.note" [Agent] Local Key Grant Any Kept
                 $crate::params::peek::SetNote => $crate::results::peek::Note, peek::note, "ours, §11";
             SessionTurn "session.turn" [Agent] Local Key Grant Any Kept
@@ -498,6 +512,13 @@ mod tests {
                 "worker.stop",
                 "worker.awaitNews",
                 "worker.scope",
+                "activity.report",
+                "activity.list",
+                "agents.attention",
+                "approval.ask",
+                "approval.list",
+                "approval.answer",
+                "approval.away",
                 "session.note",
                 "session.turn",
                 "agents.peek",

@@ -7,6 +7,7 @@
 //! [`PeerText`]: messaging_core::peer_text::PeerText
 
 mod a2a;
+mod activity;
 mod chat;
 mod consent;
 mod daemon;
@@ -21,6 +22,7 @@ mod team;
 mod worker;
 
 pub use a2a::{A2aObject, Content, Part, TaskStatus, TypedIn};
+pub use activity::{Activity, ActivityState, Approval, TmuxPane};
 pub use chat::{ChatLine, ConversationKind, ConversationView, Direction, LineState};
 pub use consent::{
     AgentMail, Ask, ChatLevel, GrantSubject, GrantView, HeldAsk, RequestView, ReviewItem,

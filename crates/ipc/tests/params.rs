@@ -70,6 +70,17 @@ fn example(method: Method) -> Value {
             "end": {"reason": "signaled", "exit": 137, "signal": 9, "stderr": "e"},
             "observed": Observed::default()}),
         WorkerObserved => json!({"key": key, "task": ULID}),
+        ActivityReport => {
+            json!({"key": key, "event": {"type": "tool_start", "tool": "Bash", "detail": "ls", "digest": "d"}})
+        }
+        ActivityList => json!({"key": key}),
+        AgentsAttention | ApprovalList => json!({}),
+        ApprovalAsk => {
+            json!({"key": key, "tool": "Bash", "input": "ls", "folder": "/", "deadline": 1, "detail": "ls", "digest": "d",
+            "dialog": "never", "reportOnly": true, "unsandboxed": true})
+        }
+        ApprovalAnswer => json!({"id": ULID, "allow": false, "reason": "r"}),
+        ApprovalAway => json!({"away": true}),
         WorkerList => json!({"key": key, "all": true}),
         WorkerWait => json!({"key": key, "names": ["w"], "any": true, "waitMs": 1}),
         WorkerStop => json!({"key": key, "names": ["w"], "all": true}),
@@ -253,7 +264,8 @@ fn null_is_never_an_absent_member_except_where_it_clears() {
             let mut params = example.clone();
             params[name] = Value::Null;
             let read = decode(*method, &params);
-            assert_eq!(read.is_ok(), clears, "{method}.{name}");
+            let is_any_json = *method == Method::ApprovalAsk && name == "input";
+            assert_eq!(read.is_ok(), clears || is_any_json, "{method}.{name}");
             if let Err(fault) = read {
                 assert_eq!(&fault.path, name, "{method}");
             }

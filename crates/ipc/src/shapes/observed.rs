@@ -30,6 +30,10 @@ pub struct Observed {
     pub error: Option<Str<1, 600>>,
     /// The tool calls that its harness refused.
     pub refused: Sample,
+    /// The permission prompts that its person denied.
+    pub denied: Sample,
+    /// The permission prompts that got no answer in time.
+    pub unanswered: Sample,
     /// The tool calls that failed. Codex lists refused calls here too.
     pub failed: Sample,
     /// The tokens that the model was sent, including cached ones.
@@ -94,6 +98,8 @@ impl Observed {
             ("Work that is not on the branch", &self.outside),
             ("Refused tool calls", &self.refused),
             ("Failed tool calls", &self.failed),
+            ("Prompts that the person denied", &self.denied),
+            ("Prompts that the person did not answer", &self.unanswered),
         ] {
             text.extend((sample.total > 0).then(|| format!("{label}: {}\n", sample.total)));
             let shown = sample.items.get(..most).unwrap_or(&sample.items);

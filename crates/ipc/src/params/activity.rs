@@ -1,0 +1,132 @@
+//! `activity.*` and `approval.*`: what agents are doing, and their permission prompts.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::Ms;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::Params;
+use crate::scalars::{Printable, SessionKey, Str};
+use crate::shapes::TmuxPane;
+
+/// The longest input that can be allowed, in bytes of JSON.
+pub const INPUT_BYTES: usize = 65_536;
+/// The longest wait for an answer, in seconds.
+pub const MOST_WAIT_SECONDS: u32 = 3_600;
+
+/// A tool's name.
+pub type ToolName = Str<1, 128>;
+/// The start of a tool's command or path.
+pub type Detail = Str<0, 512>;
+/// A hash of a tool's name and input, by which a later event names the same call.
+pub type Digest = Printable<1, 64>;
+
+/// Reports a hook's event.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportActivity {
+    /// The session. Knowing its key is the permission, so that a hook needs one call.
+    pub key: SessionKey,
+    /// What happened.
+    pub event: ActivityEvent,
+}
+
+/// An event of an agent's turn.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+#[non_exhaustive]
+pub enum ActivityEvent {
+    /// A turn has begun or ended, so no tool runs and no prompt waits.
+    Turn {
+        /// The agent's pane, if it is known.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pane: Option<TmuxPane>,
+    },
+    /// A tool is about to run.
+    ToolStart {
+        /// The tool.
+        tool: ToolName,
+        /// Its command or path.
+        detail: Detail,
+        /// The call's hash.
+        digest: Digest,
+    },
+    /// A tool has ended. That withdraws its prompt.
+    ToolEnd {
+        /// The call's hash.
+        digest: Digest,
+    },
+}
+
+/// Waits for the person's answer to a permission prompt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct AskApproval {
+    /// The session. Knowing its key is the permission.
+    pub key: SessionKey,
+    /// The tool.
+    pub tool: ToolName,
+    /// Its whole input. `null`, or more than 64 KiB, can only be denied.
+    pub input: Value,
+    /// The folder in which it would run.
+    pub folder: Str<0, 4_096>,
+    /// The time after which the caller no longer waits.
+    pub deadline: Ms,
+    /// The input's command or path.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub detail: Option<Detail>,
+    /// The call's hash. Without one, the end of any tool withdraws a prompt that is only reported.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub digest: Option<Digest>,
+    /// When the harness shows its own dialog.
+    #[serde(default)]
+    pub dialog: Dialog,
+    /// Returns at once, because the caller cannot pass an answer on.
+    #[serde(default)]
+    pub report_only: bool,
+    /// Whether the tool may run outside the harness's sandbox.
+    #[serde(default)]
+    pub unsandboxed: bool,
+}
+
+/// When a harness shows its own dialog for a permission prompt.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Dialog {
+    /// While the hook waits.
+    #[default]
+    Meanwhile,
+    /// When the hook has ended.
+    Afterwards,
+    /// Never: without an answer it refuses the call.
+    Never,
+}
+
+/// Allows or denies a permission prompt.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AnswerApproval {
+    /// The prompt.
+    pub id: Ulid,
+    /// Whether the tool may run.
+    pub allow: bool,
+    /// The reason for a denial, which the model is sent.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Str<1, 2_000>>,
+}
+
+/// Makes every hook that can pass an answer on wait for one, or ends that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetAway {
+    /// Whether the person is away from the agents' terminals.
+    pub away: bool,
+}
+
+impl Params for ReportActivity {}
+impl Params for AskApproval {}
+impl Params for AnswerApproval {}
+impl Params for SetAway {}

@@ -1,0 +1,62 @@
+//! The results of `activity.*`, `approval.*` and `agents.attention`.
+//! Spec: §11 "Activity and approvals"
+
+use std::collections::BTreeMap;
+
+use messaging_core::ids::{SessionName, Ulid};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::shapes::{Activity, AgentTurn, Approval, InboxItem, TmuxPane, Worker};
+
+/// The activity of running agents. One whose hooks have not run since the daemon started is missing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Activities {
+    /// By the agent's name.
+    pub activities: BTreeMap<SessionName, Activity>,
+}
+
+/// The result of `approval.ask`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "decision", rename_all = "snake_case")]
+pub enum Decision {
+    /// The person allows the call.
+    Allow,
+    /// The person denies it.
+    Deny {
+        /// The person's reason.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        reason: Option<String>,
+    },
+    /// There is no answer, and the harness decides as it would without the hook.
+    None,
+}
+
+/// The result of `approval.list`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Approvals {
+    /// The prompts that wait, oldest first. Above 2 MiB of inputs, the newest are left out.
+    pub approvals: Vec<Approval>,
+    /// The latest 256 prompts that were answered or withdrawn.
+    pub ended: Vec<Ulid>,
+    /// Whether the person is away.
+    pub away: bool,
+}
+
+/// The result of `agents.attention`: what a console shows beside the list of agents.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Attention {
+    /// The activity of each running agent.
+    pub activities: BTreeMap<SessionName, Activity>,
+    /// The pane of each one that runs under tmux.
+    pub panes: BTreeMap<SessionName, TmuxPane>,
+    /// The last two turns of each one that has peek on.
+    pub turns: BTreeMap<SessionName, Vec<AgentTurn>>,
+    /// The latest 50 questions to the person's terminal that have no answer.
+    pub questions: Vec<InboxItem>,
+    /// The running workers and the latest 100 that had a worktree, without their output.
+    pub workers: Vec<Worker>,
+}

@@ -2,6 +2,8 @@
 //!
 //! Owns `ipc` and `turns`. Sends nothing to the relay.
 
+pub(crate) mod activity;
+pub(crate) mod approvals;
 pub(crate) mod causal_budget;
 pub(crate) mod changes;
 pub(crate) mod ipc;

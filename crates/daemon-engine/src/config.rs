@@ -71,6 +71,8 @@ pub struct Config {
     pub causal_limit: Option<u64>,
     /// `workers.max`: how many workers may run at once.
     pub max_workers: u64,
+    /// `approvals.waitSeconds`: how long an agent without a terminal waits for an answer to a permission prompt.
+    pub approval_wait_seconds: u64,
     /// `files.maxBytes`: the largest file that is sent.
     pub max_file_bytes: u64,
     /// `files.localBytes`: the most that the home keeps of stored files.
@@ -164,6 +166,7 @@ impl Default for Config {
             refuse_secrets: true,
             causal_limit: Some(200),
             max_workers: 16,
+            approval_wait_seconds: 300,
             max_file_bytes: messaging_core::file::DEFAULT_MAX_BYTES,
             local_file_bytes: 20 << 30,
             judge: None,

@@ -1,6 +1,8 @@
 //! Dispatches each input to the module that owns it, then runs the work that is due.
 //! Spec: §8.1
 
+mod boot;
+
 use messaging_core::loop_guard::LoopGuard;
 use messaging_core::random::Random;
 use messaging_core::time::{Mono, Ms, Now};
@@ -14,20 +16,20 @@ use crate::agents::news::waiters::{self, Waiters};
 use crate::agents::presence::{self, Presence};
 use crate::agents::wake::{self, Wakes};
 use crate::agents::workers::{self, Workers};
+use crate::clients::activity::Activities;
+use crate::clients::approvals::Approvals;
 use crate::clients::changes::{Changes, Volatile};
 use crate::clients::ipc::{self, Ipc};
 use crate::clients::turns::Turns;
 use crate::config::Config;
-use crate::events::{ConfigKey, LogEvent};
+use crate::events::LogEvent;
 use crate::handlers;
-use crate::identity::IdentityFile;
 use crate::inbound::{self, Inbound};
 use crate::judging::{self, Judging};
 use crate::membership::appends::{self, Appends};
 use crate::membership::flows::{self, Flows};
 use crate::membership::key_directory::{self, KeyDirectory};
 use crate::membership::rotation::{self, Rotation};
-use crate::pairing::PairingFile;
 use crate::people::chats::Pace;
 use crate::people::consent::{self, Consent};
 use crate::people::notices::{self, Alert};
@@ -37,7 +39,7 @@ use crate::process::status::{self, HealthCache};
 use crate::process::timers::{self, Timers};
 use crate::realm::Realm;
 use crate::realm::home::Home;
-use crate::realm::host::{Host, Supervisor};
+use crate::realm::host::Supervisor;
 use crate::store::kv;
 use crate::transport::budgets::Budgets;
 use crate::transport::link::{self, Link};
@@ -47,55 +49,7 @@ use crate::turn::clock::Clock;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, In, Out, SaveTokens};
 use crate::turn::store_health::StoreHealth;
-
-/// The values with which the shell starts the engine.
-pub struct Boot {
-    /// The configuration.
-    pub config: Config,
-    /// Keys of the configuration that this release does not know.
-    pub unknown_keys: Vec<ConfigKey>,
-    /// The private keys, when `identity.json` is there.
-    pub identity: Option<IdentityFile>,
-    /// Keys that wait for a place, when `pairing.json` is there.
-    pub pairing: Option<PairingFile>,
-    /// The host that runs the daemon in the person's place, when one does.
-    pub host: Option<Host>,
-    /// This process.
-    pub pid: u32,
-    /// This release.
-    pub version: &'static str,
-}
-
-/// Why the engine does not start. Nothing was changed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartError {
-    /// The store cannot be read, or holds a roster that does not verify.
-    Store(StoreError),
-    /// `identity.json` holds the keys of another machine than the store's.
-    OtherMachine,
-    /// `config.json` names another key directory than the store's realm.
-    OtherRealm,
-}
-
-impl std::fmt::Display for StartError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Store(error) => error.fmt(f),
-            Self::OtherMachine => f.write_str(
-                "the keys in identity.json belong to a different device than the database",
-            ),
-            Self::OtherRealm => f.write_str("the realm in config.json differs from the database's"),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
-
-impl From<StoreError> for StartError {
-    fn from(error: StoreError) -> Self {
-        Self::Store(error)
-    }
-}
+pub use boot::{Boot, StartError};
 
 /// The daemon's brain. It owns what it remembers of the store, and nothing of the world.
 pub struct DaemonEngine {
@@ -130,6 +84,8 @@ pub struct DaemonEngine {
     pub(crate) wakes: Wakes,
     pub(crate) waiters: Waiters,
     pub(crate) workers: Workers,
+    pub(crate) activities: Activities,
+    pub(crate) approvals: Approvals,
     store_health: StoreHealth,
 }
 
@@ -213,6 +169,8 @@ impl DaemonEngine {
             wakes: Wakes::default(),
             waiters: Waiters::default(),
             workers: Workers::new(now.mono),
+            activities: Activities::default(),
+            approvals: Approvals::default(),
             store_health: StoreHealth::default(),
         })
     }
@@ -342,6 +300,7 @@ impl DaemonEngine {
         consent::signers::run_due(self, cx)?;
         judging::run_due(self, cx)?;
         workers::run_due(self, cx)?;
+        self.approvals.run_due(cx, &self.config.notify);
         outbox::flush(self, cx)?;
         waiters::run_due(self, cx)?;
         presence::run_due(self, cx)
@@ -463,6 +422,7 @@ impl Machine for DaemonEngine {
                 self.snapshot.forget(&(conn, id.clone()));
                 self.waiters.forget(&(conn, id.clone()));
                 self.workers.waits.forget(&(conn, id.clone()));
+                self.approvals.forget(&(conn, id.clone()));
                 self.judging.senders.forget(&(conn, id.clone()));
                 flows::call_failed(self, &(conn, id));
             }
@@ -487,6 +447,7 @@ impl Machine for DaemonEngine {
                 || self.waiters.works_on(call)
                 || self.judging.senders.works_on(call)
                 || self.workers.waits.works_on(call)
+                || self.approvals.works_on(call)
                 || self.key_directory.works_on(call)
         };
         for (conn, id) in self.calls.orphans(works_on) {
@@ -518,7 +479,8 @@ impl Machine for DaemonEngine {
         if self.changes.is_watched() {
             let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
             let (health, is_damaged) = (self.health(), self.is_damaged());
-            let now = Volatile { health, is_damaged, waiters: self.waiters.len() };
+            let activity = self.activities.version() + self.approvals.version();
+            let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);
         }
         // Should it fail, the next input tries again.
@@ -555,6 +517,7 @@ impl Machine for DaemonEngine {
             self.wakes.deadline(),
             self.waiters.deadline(),
             self.workers.deadline(),
+            self.approvals.deadline(),
             self.outbox.deadline().filter(|_| sends),
             self.presence.deadline().filter(|_| sends),
         ];

@@ -105,6 +105,8 @@ fn lineage(stream: &Stream) -> Lineage {
         process: Some(id(family.me)),
         host: family.agents_host().map(id),
         is_typed: family.is_typed(),
+        // Windows cannot tell.
+        has_terminal: cfg!(unix) && family.me.reads_terminal(),
         shows_agent: messaging_harness::caller::shows_agent(&family),
         ancestors: family.ancestors.iter().map(|(process, _)| id(*process)).collect(),
     }

@@ -159,7 +159,11 @@ pub(crate) fn hand_back(
     if let Some(observed) = &observed {
         row.branch = observed.branch.as_deref().map(str::to_owned);
     }
-    let observed = observed.unwrap_or_default();
+    let mut observed = observed.unwrap_or_default();
+    let history = engine.approvals.end(cx, session.id);
+    observed.denied = history.denied;
+    observed.unanswered = history.unanswered;
+    engine.activities.forget(session.id);
     let result = WorkerResult {
         reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
         exit: end.as_ref().and_then(|end| end.exit),

@@ -27,6 +27,8 @@ pub(crate) struct Volatile {
     pub(crate) is_damaged: bool,
     /// How many agents can be woken.
     pub(crate) waiters: usize,
+    /// Grows when an agent's activity or its prompts change.
+    pub(crate) activity: u64,
 }
 
 impl Changes {

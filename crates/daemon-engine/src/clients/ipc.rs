@@ -197,6 +197,13 @@ impl Ipc {
             && !self.is_in_agents_shell(conn)
     }
 
+    /// Whether nothing shows an agent behind the client, and it has a terminal or visible parents (R30).
+    pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
+        let is_seen = |it: &Connection| it.lineage.has_terminal || it.lineage.host.is_some();
+        self.connections.get(&conn).is_some_and(|it| it.tier == Tier::Admin && is_seen(it))
+            && !self.is_in_agents_shell(conn)
+    }
+
     /// Whether any connection holds the session's key.
     pub(crate) fn holds(&self, row: &SessionRow) -> bool {
         self.connections.values().any(|connection| {
@@ -315,15 +322,24 @@ pub(crate) fn closed(
     if engine.waiters.closed(conn) {
         engine.presence.changed();
     }
+    for session in engine.approvals.closed(conn) {
+        engine.activities.resumed(session, cx.wall());
+    }
     let Some(connection) = engine.ipc.connections.remove(&conn) else { return Ok(()) };
     cx.log(LogEvent::IpcClose { conn: conn.0 });
     for (key_hash, held) in connection.held {
         let row = rows::get(cx.tx, held.session)?.filter(|row| row.key_hash == key_hash);
         if let Some(row) = row
             && !engine.ipc.holds(&row)
-            && sessions::keep(cx, &row)?
         {
-            engine.presence.changed();
+            // A worker runs until its keeper reports, whether or not a client is connected.
+            if !row.tree.is_worker {
+                engine.activities.forget(row.id);
+                engine.approvals.end(cx, row.id);
+            }
+            if sessions::keep(cx, &row)? {
+                engine.presence.changed();
+            }
         }
     }
     Ok(())

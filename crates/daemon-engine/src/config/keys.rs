@@ -28,6 +28,7 @@ pub(super) const KEYS: &[&str] = &[
     "local.perMinute",
     "local.pairLimit",
     "workers.max",
+    "approvals.waitSeconds",
     "files.maxBytes",
     "files.localBytes",
     "judge.argv",

@@ -31,6 +31,7 @@ pub(super) struct Written {
     outbound: RawOutbound,
     local: RawLocal,
     workers: RawWorkers,
+    approvals: RawApprovals,
     files: RawFiles,
     judge: Option<RawJudge>,
     notify: Notify,
@@ -101,6 +102,12 @@ struct RawFiles {
 #[serde(rename_all = "camelCase", default)]
 struct RawWorkers {
     max: Option<u64>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "camelCase", default)]
+struct RawApprovals {
+    wait_seconds: Option<u64>,
 }
 
 #[derive(Deserialize, Default)]
@@ -204,6 +211,14 @@ impl Written {
             refuse_secrets: self.outbound.refuse_secrets.unwrap_or(defaults.refuse_secrets),
             causal_limit: cap(self.outbound.causal_limit, 200, 100_000, "outbound.causalLimit")?,
             max_workers: within(self.workers.max, 16, 0, 100, "workers.max")?.into(),
+            approval_wait_seconds: within(
+                self.approvals.wait_seconds,
+                300,
+                0,
+                3_600,
+                "approvals.waitSeconds",
+            )?
+            .into(),
             max_file_bytes: cap(
                 self.files.max_bytes,
                 file::DEFAULT_MAX_BYTES,

@@ -57,6 +57,8 @@ pub struct Lineage {
     pub host: Option<ProcessId>,
     /// Whether the client is a command that a person typed in a terminal.
     pub is_typed: bool,
+    /// Whether the client was seen to read a terminal.
+    pub has_terminal: bool,
     /// Whether something outside this daemon shows that an agent started the client.
     pub shows_agent: bool,
     /// Every ancestor.

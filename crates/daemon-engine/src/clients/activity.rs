@@ -1,0 +1,110 @@
+//! Keeps what each agent is doing, in memory only.
+//! Spec: §11 "Activity and approvals"
+
+use std::collections::BTreeMap;
+
+use messaging_core::output;
+use messaging_core::peer_text::{PeerText, one_line};
+use messaging_core::time::Ms;
+use messaging_ipc::params::activity::Digest;
+use messaging_ipc::shapes::{Activity, ActivityState, TmuxPane};
+
+use crate::store::sessions::SessionId;
+
+/// The activity of the sessions whose hooks have run.
+#[derive(Debug, Default)]
+pub(crate) struct Activities {
+    sessions: BTreeMap<SessionId, Entry>,
+    /// Grows with each change, so that watchers are told.
+    version: u64,
+}
+
+#[derive(Debug)]
+struct Entry {
+    is_working: bool,
+    since: Ms,
+    /// The tool that started last, until it ends.
+    call: Option<ToolCall>,
+    pane: Option<TmuxPane>,
+}
+
+/// A tool call, as lists show it.
+#[derive(Clone, Debug)]
+pub(crate) struct ToolCall {
+    pub(crate) tool: PeerText,
+    pub(crate) detail: PeerText,
+    pub(crate) digest: Option<Digest>,
+}
+
+impl ToolCall {
+    pub(crate) fn new(tool: &str, detail: &str, digest: Option<Digest>) -> Self {
+        Self { tool: tool.into(), detail: one_line(&output::clean(detail), 300).into(), digest }
+    }
+
+    /// Returns the activity of an agent that is at this call.
+    pub(crate) fn activity(&self, state: ActivityState, since: Ms) -> Activity {
+        let detail = Some(self.detail.clone()).filter(|detail| !detail.is_empty());
+        Activity { state, since, tool: Some(self.tool.clone()), detail }
+    }
+}
+
+impl Activities {
+    pub(crate) const fn version(&self) -> u64 {
+        self.version
+    }
+
+    /// Records whether a turn runs.
+    pub(crate) fn set_working(&mut self, session: SessionId, is_working: bool, now: Ms) {
+        let old = self.sessions.get_mut(&session);
+        if old.as_ref().is_none_or(|old| old.is_working != is_working) {
+            let pane = old.and_then(|old| old.pane.take());
+            self.sessions.insert(session, Entry { is_working, since: now, call: None, pane });
+            self.version += 1;
+        }
+    }
+
+    /// Records the start or the end of a turn.
+    pub(crate) fn turned(&mut self, session: SessionId, pane: Option<TmuxPane>) {
+        if let Some(entry) = self.sessions.get_mut(&session) {
+            entry.call = None;
+            entry.pane = pane.or(entry.pane.take());
+            self.version += 1;
+        }
+    }
+
+    pub(crate) fn tool_started(&mut self, session: SessionId, call: ToolCall, now: Ms) {
+        let working = Entry { is_working: true, since: now, call: None, pane: None };
+        self.sessions.entry(session).or_insert(working).call = Some(call);
+        self.version += 1;
+    }
+
+    pub(crate) fn tool_ended(&mut self, session: SessionId, digest: &Digest) {
+        let entry = self.sessions.get_mut(&session);
+        if entry
+            .and_then(|it| it.call.take_if(|call| call.digest.as_ref() == Some(digest)))
+            .is_some()
+        {
+            self.version += 1;
+        }
+    }
+
+    /// Restarts a session's time in its state, because a prompt has interrupted that state.
+    pub(crate) fn resumed(&mut self, session: SessionId, now: Ms) {
+        self.sessions.entry(session).and_modify(|entry| entry.since = now);
+    }
+
+    pub(crate) fn forget(&mut self, session: SessionId) {
+        self.sessions.remove(&session);
+    }
+
+    pub(crate) fn of(&self, session: SessionId) -> Option<Activity> {
+        let Entry { is_working, since, call, .. } = self.sessions.get(&session)?;
+        let state = if *is_working { ActivityState::Working } else { ActivityState::Idle };
+        let between_tools = Activity { state, since: *since, tool: None, detail: None };
+        Some(call.as_ref().map_or(between_tools, |call| call.activity(state, *since)))
+    }
+
+    pub(crate) fn pane(&self, session: SessionId) -> Option<TmuxPane> {
+        self.sessions.get(&session)?.pane.clone()
+    }
+}

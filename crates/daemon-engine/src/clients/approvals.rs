@@ -1,0 +1,224 @@
+//! Holds agents' permission prompts until they are answered, withdrawn or late, in memory only.
+//! Spec: §11 "Activity and approvals"
+//!
+//! Only [`Approvals::answer`] allows anything. Every other end of a prompt is the decision `none`.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use messaging_core::ids::Ulid;
+use messaging_core::time::{Mono, Ms};
+use messaging_ipc::params::activity::{Dialog, Digest};
+use messaging_ipc::results::activity::Decision;
+use messaging_ipc::shapes::{Activity, ActivityState, Approval, Sample};
+
+use super::activity::ToolCall;
+use crate::clients::ipc::Reply;
+use crate::config::Notify;
+use crate::store::sessions::SessionId;
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
+use crate::turn::input::{ConnId, Notification, NotificationKind, Out};
+
+/// The most prompts of one agent.
+pub(crate) const PER_AGENT: usize = 16;
+/// How long a prompt waits before the person is notified, in ms.
+pub(crate) const NOTIFY_MS: u64 = 6_000;
+/// How many ended prompts are remembered, for late answers.
+const ENDED: usize = 256;
+
+/// The permission prompts of all agents.
+#[derive(Debug, Default)]
+pub(crate) struct Approvals {
+    /// Oldest first.
+    open: Vec<Prompt>,
+    ended: VecDeque<Ulid>,
+    workers: BTreeMap<SessionId, History>,
+    /// Grows with each change, so that watchers are told.
+    version: u64,
+}
+
+/// A prompt that waits.
+#[derive(Debug)]
+pub(crate) struct Prompt {
+    pub(crate) session: SessionId,
+    pub(crate) view: Approval,
+    pub(crate) call: ToolCall,
+    pub(crate) dialog: Dialog,
+    pub(crate) is_workers: bool,
+    /// The hook that waits, and until when. `None` if the prompt is only reported.
+    pub(crate) waiter: Option<(Reply, Mono)>,
+    pub(crate) notify_at: Option<Mono>,
+}
+
+/// The prompts of one worker that were not allowed.
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    pub(crate) denied: Sample,
+    pub(crate) unanswered: Sample,
+    /// When the last one that waited went unanswered.
+    pub(crate) timed_out_at: Option<Ms>,
+}
+
+impl Prompt {
+    fn describe(&self) -> String {
+        format!("{} {}", self.call.tool.as_untrusted(), self.call.detail.as_untrusted())
+    }
+
+    /// Lets its hook go. The prompt is then only reported.
+    fn release(&mut self, cx: &mut Ctx<'_, '_>, decision: &Decision) {
+        if let Some((reply, _)) = self.waiter.take() {
+            reply.result(cx, decision);
+        }
+        self.view.can_allow = false;
+        self.view.can_deny = false;
+        self.view.in_terminal = true;
+    }
+
+    fn is_waited_for_by(&self, is_its: impl Fn(&Reply) -> bool) -> bool {
+        self.waiter.as_ref().is_some_and(|(reply, _)| is_its(reply))
+    }
+}
+
+impl Approvals {
+    pub(crate) const fn version(&self) -> u64 {
+        self.version
+    }
+
+    pub(crate) fn open(&self) -> &[Prompt] {
+        &self.open
+    }
+
+    pub(crate) const fn ended(&self) -> &VecDeque<Ulid> {
+        &self.ended
+    }
+
+    pub(crate) fn history(&self, worker: SessionId) -> Option<&History> {
+        self.workers.get(&worker)
+    }
+
+    /// Returns a session's activity while its oldest prompt waits.
+    pub(crate) fn activity(&self, session: SessionId) -> Option<Activity> {
+        let prompt = self.open.iter().find(|prompt| prompt.session == session)?;
+        Some(prompt.call.activity(ActivityState::Approval, prompt.view.since))
+    }
+
+    /// Adds a prompt. One that has no waiter and no dialog has been refused already, and is only counted.
+    pub(crate) fn add(&mut self, prompt: Prompt) {
+        if prompt.waiter.is_some() || prompt.dialog != Dialog::Never {
+            self.open.push(prompt);
+            self.version += 1;
+        } else if prompt.is_workers {
+            self.workers.entry(prompt.session).or_default().unanswered.push(&prompt.describe());
+        }
+    }
+
+    /// Gives a prompt's hook the person's decision.
+    pub(crate) fn answer(&mut self, cx: &mut Ctx<'_, '_>, id: Ulid, decision: &Decision) {
+        for mut prompt in self.take(|prompt| prompt.view.id == id) {
+            prompt.release(cx, decision);
+            if prompt.is_workers && *decision != Decision::Allow {
+                self.workers.entry(prompt.session).or_default().denied.push(&prompt.describe());
+            }
+        }
+    }
+
+    /// Withdraws the prompt of a tool that has ended. Returns whether there was one.
+    pub(crate) fn tool_ended(
+        &mut self,
+        cx: &mut Ctx<'_, '_>,
+        session: SessionId,
+        digest: &Digest,
+    ) -> bool {
+        let is_its = |prompt: &&Prompt| {
+            prompt.session == session
+                && prompt.call.digest.as_ref().map_or(prompt.waiter.is_none(), |own| own == digest)
+        };
+        let id = self.open.iter().find(is_its).map(|prompt| prompt.view.id);
+        self.withdraw(cx, |prompt| Some(prompt.view.id) == id);
+        id.is_some()
+    }
+
+    /// Ends prompts without an answer.
+    pub(crate) fn withdraw(&mut self, cx: &mut Ctx<'_, '_>, is_over: impl Fn(&Prompt) -> bool) {
+        for mut prompt in self.take(is_over) {
+            prompt.release(cx, &Decision::None);
+        }
+    }
+
+    /// Withdraws the prompts of an agent that has ended, and returns their history.
+    pub(crate) fn end(&mut self, cx: &mut Ctx<'_, '_>, session: SessionId) -> History {
+        self.withdraw(cx, |prompt| prompt.session == session);
+        self.workers.remove(&session).unwrap_or_default()
+    }
+
+    /// Lets go of the hooks that waited only because the person was away.
+    pub(crate) fn returned(&mut self, cx: &mut Ctx<'_, '_>) {
+        self.give_up(cx, |prompt| !prompt.is_workers && prompt.dialog != Dialog::Meanwhile);
+    }
+
+    /// Ends the waits that are over, and notifies the person of each long wait once.
+    pub(crate) fn run_due(&mut self, cx: &mut Ctx<'_, '_>, notify: &Notify) {
+        let now = cx.mono();
+        self.give_up(cx, |prompt| prompt.waiter.as_ref().is_some_and(|(_, until)| *until <= now));
+        for prompt in &mut self.open {
+            if prompt.notify_at.take_if(|at| *at <= now).is_some() && notify.is_on() {
+                cx.emit(Out::Notify(Notification {
+                    kind: NotificationKind::Request,
+                    id: prompt.view.id.to_string(),
+                    from: None,
+                    title: format!("Your agent {} is waiting for your approval", prompt.view.agent),
+                    text: notify.preview.then(|| prompt.describe().into()),
+                    at: prompt.view.since,
+                }));
+            }
+        }
+    }
+
+    /// Stops waiting for some prompts. Those that a terminal shows stay listed.
+    fn give_up(&mut self, cx: &mut Ctx<'_, '_>, is_late: impl Fn(&Prompt) -> bool) {
+        for prompt in
+            self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
+        {
+            prompt.release(cx, &Decision::None);
+            self.version += 1;
+            if prompt.is_workers {
+                let history = self.workers.entry(prompt.session).or_default();
+                history.unanswered.push(&prompt.describe());
+                history.timed_out_at = Some(cx.wall());
+            }
+        }
+        self.take(|prompt| prompt.waiter.is_none() && prompt.dialog == Dialog::Never);
+    }
+
+    /// Drops the prompts whose hook has gone, and returns their sessions.
+    pub(crate) fn closed(&mut self, conn: ConnId) -> Vec<SessionId> {
+        let gone = self.take(|prompt| prompt.is_waited_for_by(|reply| reply.conn == conn));
+        gone.iter().map(|prompt| prompt.session).collect()
+    }
+
+    /// Drops a call that was answered `internal`.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.take(|prompt| prompt.is_waited_for_by(|reply| reply.is_for(call)));
+    }
+
+    /// Whether a call waits here.
+    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
+        self.open.iter().any(|prompt| prompt.is_waited_for_by(|reply| reply.is_for(call)))
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Mono> {
+        let times = self
+            .open
+            .iter()
+            .flat_map(|it| [it.notify_at, it.waiter.as_ref().map(|(_, until)| *until)]);
+        times.flatten().min()
+    }
+
+    fn take(&mut self, is_over: impl Fn(&Prompt) -> bool) -> Vec<Prompt> {
+        let taken = Vec::from_iter(self.open.extract_if(.., |prompt| is_over(prompt)));
+        self.ended.extend(taken.iter().map(|prompt| prompt.view.id));
+        self.ended.drain(..self.ended.len().saturating_sub(ENDED));
+        self.version += taken.len() as u64;
+        taken
+    }
+}

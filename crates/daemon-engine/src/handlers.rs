@@ -5,8 +5,10 @@
 //! failure undoes the input, and the caller gets `internal`. A call that must wait returns
 //! [`Answer::Later`] and leaves its [`Reply`] with the module that will answer.
 
+mod activity;
 mod admit;
 mod agents;
+mod approval;
 mod card;
 mod channel;
 mod contact;

@@ -2,6 +2,7 @@
 
 mod ancestry;
 mod appends;
+mod approvals;
 mod archive;
 pub(crate) mod bench;
 mod budget;

@@ -59,6 +59,7 @@ pub(super) fn register(
     let conversation = params.conversation.clone();
     let (parent, scope) =
         (params.parent.as_ref().map(sessions::key_hash).transpose()?, params.scope);
+    let state = params.state.filter(|_| hooks == Some(true));
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
     // A client below a worker cannot choose another parent.
@@ -81,6 +82,12 @@ pub(super) fn register(
     {
         worker.conversation = Some(id.as_str().to_owned());
         workers::update(cx.tx, &worker)?;
+    }
+    if let Some(state) = state {
+        engine.activities.set_working(row.id, state == SessionState::Busy, cx.wall());
+    } else if hooks == Some(false) {
+        engine.activities.forget(row.id);
+        engine.approvals.withdraw(cx, |prompt| prompt.session == row.id);
     }
     if hooks == Some(false) && engine.waiters.dismiss(cx, row.id) {
         engine.presence.changed();

@@ -13,6 +13,8 @@ pub(crate) const IDENTITY_CONFIG: &str = "identity.config";
 pub(crate) const INTENT: &str = "identity.intent";
 /// The realm that the store's roster or log is of.
 pub(crate) const REALM_ID: &str = "realm.id";
+/// Set while the person is away from their agents' terminals.
+pub(crate) const AWAY: &str = "approvals.away";
 /// The last presence number used.
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// The standing divergence alarms, as a JSON list.

@@ -33,6 +33,19 @@ pub(crate) fn owed(
     view.rows(&sql, params![session.0, peer_turn, person, now.as_i64()], inbox::read)
 }
 
+/// Lists the latest 50 questions to the person's terminals. Any later message to the asker counts as an answer.
+pub(crate) fn asked_of_person(view: &View<'_>, now: Ms) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox
+         WHERE session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
+           AND require_reply IS NOT NULL AND exp > ?1
+           AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
+             AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at)
+         ORDER BY seq DESC LIMIT 50"
+    );
+    view.rows(&sql, params![now.as_i64()], inbox::read)
+}
+
 /// Whether the session waits for a task, worker or question that it began at `since` or later.
 /// A result that it has not been shown yet is still awaited.
 pub(crate) fn waits(view: &View<'_>, session: SessionId, since: Ms) -> Result<bool, StoreError> {

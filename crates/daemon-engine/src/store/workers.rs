@@ -143,6 +143,27 @@ pub(crate) fn running(view: &View<'_>) -> Result<Vec<WorkerRow>, StoreError> {
     view.rows(&format!("{SELECT} WHERE result IS NULL ORDER BY session_id"), (), read)
 }
 
+/// Lists the running workers and the latest 100 that have a branch, oldest first.
+pub(crate) fn running_or_with_branch(view: &View<'_>) -> Result<Vec<WorkerRow>, StoreError> {
+    let latest = "SELECT session_id FROM workers WHERE branch IS NOT NULL ORDER BY session_id DESC LIMIT 100";
+    view.rows(
+        &format!("{SELECT} WHERE result IS NULL OR session_id IN ({latest}) ORDER BY session_id"),
+        (),
+        read,
+    )
+}
+
+/// Whether a message of its parent has reached a worker since a time.
+pub(crate) fn was_steered(
+    view: &View<'_>,
+    session: SessionId,
+    since: Ms,
+) -> Result<bool, StoreError> {
+    let sql =
+        "SELECT 1 FROM inbox WHERE session_id = ?1 AND relation = 'parent' AND arrived_at >= ?2";
+    Ok(view.row(sql, params![session.0, since.as_i64()], |_| Ok(()))?.is_some())
+}
+
 /// Lists the sessions of all workers, or of those with a name, newest first.
 pub(crate) fn sessions(
     view: &View<'_>,

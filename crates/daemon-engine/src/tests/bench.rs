@@ -67,6 +67,7 @@ pub(crate) struct Daemon {
     pub(crate) log: Vec<LogEvent>,
     /// What was wished for to wake clients.
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
+    pub(crate) notified: Vec<crate::Notification>,
     /// The questions for which the judge's command was started.
     pub(crate) questions: Vec<(crate::JudgeId, Value)>,
     /// The copy that is being made, or held.
@@ -359,9 +360,7 @@ impl Bench {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
             Out::ReloadTau => panic!("no bench has a tau hub"),
-            Out::Notify(notification) => {
-                panic!("no bench turns notifications on: {notification:?}")
-            }
+            Out::Notify(notification) => self.daemons[at].notified.push(notification),
             Out::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();
                 self.daemons[at].questions.push((call, question));
@@ -592,6 +591,7 @@ impl Daemon {
             events: Vec::new(),
             log: Vec::new(),
             wakes: Vec::new(),
+            notified: Vec::new(),
             questions: Vec::new(),
             copying: None,
             clock: 0,

@@ -6,7 +6,7 @@ use super::bench::{Bench, CONN, Session};
 use crate::turn::input::In;
 
 /// Alice's laptop with her agent `lead`, her desk, and Bob.
-fn team() -> (Bench, Session) {
+pub(super) fn team() -> (Bench, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
     bench.admin(0);
     let lead = bench.session(0, "lead", json!({}));
@@ -18,7 +18,7 @@ fn keeper(name: &str) -> String {
 }
 
 /// Starts a worker, with a keeper that stays connected.
-fn spawn(
+pub(super) fn spawn(
     bench: &mut Bench,
     parent: &Session,
     name: &str,
@@ -37,13 +37,13 @@ fn spawn(
     Ok(bench.resume(&Session { daemon: 0, conn: 0, key }))
 }
 
-fn end(bench: &mut Bench, name: &str, reason: &str, output: &str) {
+pub(super) fn end(bench: &mut Bench, name: &str, reason: &str, output: &str) {
     let end = json!({"reason": reason, "exit": 0, "stderr": ""});
     let report = json!({"keeperKey": keeper(name), "output": output, "cut": false, "end": end});
     bench.call(0, CONN, "worker.report", report).unwrap();
 }
 
-fn show(bench: &mut Bench, caller: &Session, name: &str) -> Result<Value, String> {
+pub(super) fn show(bench: &mut Bench, caller: &Session, name: &str) -> Result<Value, String> {
     Ok(bench.ask(caller, "worker.wait", json!({"names": [name]}))?["workers"][0].clone())
 }
 

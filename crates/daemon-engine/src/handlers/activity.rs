@@ -1,0 +1,116 @@
+//! `activity.*` and `agents.attention`.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::peek::{self, SHOWN_CHARS};
+use messaging_ipc::params::activity::{ActivityEvent, ReportActivity};
+use messaging_ipc::params::{KeyOnly, Nothing};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::activity::{Activities, Attention};
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::Activity;
+use messaging_store::View;
+
+use super::worker::{Reach, refuse_under_host};
+use super::{Answer, Call, Handled, not_found};
+use crate::agents::workers::{shortened, view};
+use crate::clients::activity::ToolCall;
+use crate::clients::{sessions, views};
+use crate::engine::DaemonEngine;
+use crate::store::sessions::{self as rows, SessionId, SessionRow};
+use crate::store::{reminders, workers};
+use crate::turn::ctx::{CallResult, Ctx};
+
+/// Finds the running agent that a hook speaks for.
+///
+/// Errors: `not_found`; `forbidden` under a supervising host.
+pub(super) fn agent_of(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    key: &SessionKey,
+) -> CallResult<SessionRow> {
+    refuse_under_host(engine)?;
+    let found = rows::by_key(view, &sessions::key_hash(key)?)?;
+    let is_agent = |row: &SessionRow| row.closed_at.is_none() && !row.is_cli() && !row.is_guest;
+    found.filter(is_agent).ok_or_else(|| not_found("no running agent has that session key"))
+}
+
+/// Records a hook's event, and withdraws the prompts that it has overtaken.
+pub(super) fn report(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: ReportActivity,
+) -> Handled<Done> {
+    let session = agent_of(engine, cx.tx, &params.key)?.id;
+    match params.event {
+        ActivityEvent::Turn { pane } => {
+            engine.activities.turned(session, pane);
+            engine.approvals.withdraw(cx, |prompt| prompt.session == session);
+        }
+        ActivityEvent::ToolStart { tool, detail, digest } => {
+            engine.activities.tool_started(
+                session,
+                ToolCall::new(&tool, &detail, Some(digest)),
+                cx.wall(),
+            );
+        }
+        ActivityEvent::ToolEnd { digest } => {
+            engine.activities.tool_ended(session, &digest);
+            if engine.approvals.tool_ended(cx, session, &digest) {
+                engine.activities.resumed(session, cx.wall());
+            }
+        }
+        _ => {}
+    }
+    Ok(Answer::Now(Done::OK))
+}
+
+fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
+    engine.approvals.activity(session).or_else(|| engine.activities.of(session))
+}
+
+/// Lists the activity of the caller's descendants, or for the person of every agent.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    _: KeyOnly,
+) -> Handled<Activities> {
+    let reach = Reach::of(engine, call)?;
+    let mut found = Activities::default();
+    for row in rows::open(cx.tx)? {
+        if let Some(activity) = activity(engine, row.id)
+            && reach.covers(cx.tx, row.id)?
+        {
+            found.activities.insert(row.name, activity);
+        }
+    }
+    Ok(Answer::Now(found))
+}
+
+/// Lists what a console shows beside the agents.
+pub(super) fn attention(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Attention> {
+    refuse_under_host(engine)?;
+    let mut found = Attention::default();
+    engine.turns.prune(cx.tx)?;
+    for row in rows::open(cx.tx)? {
+        found.activities.extend(activity(engine, row.id).map(|it| (row.name.clone(), it)));
+        found.panes.extend(engine.activities.pane(row.id).map(|it| (row.name.clone(), it)));
+        let mut turns = engine.turns.latest(row.id, 2);
+        turns
+            .iter_mut()
+            .for_each(|turn| turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into());
+        found.turns.extend((!turns.is_empty()).then_some((row.name, turns)));
+    }
+    found.questions =
+        reminders::asked_of_person(cx.tx, cx.wall())?.iter().map(views::item).collect();
+    for row in workers::running_or_with_branch(cx.tx)? {
+        found.workers.push(shortened(view(engine, cx.tx, row)?, 0));
+    }
+    Ok(Answer::Now(found))
+}

@@ -1,0 +1,165 @@
+//! `approval.*`.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::code::Code;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::activity::{
+    AnswerApproval, AskApproval, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway,
+};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::activity::{Approvals, Decision};
+use messaging_ipc::shapes::Approval;
+use messaging_store::{StoreError, View};
+use serde_json::Value;
+
+use super::activity::agent_of;
+use super::worker::refuse_under_host;
+use super::{Answer, Call, Handled, not_found};
+use crate::clients::activity::ToolCall;
+use crate::clients::approvals::{NOTIFY_MS, PER_AGENT, Prompt};
+use crate::engine::DaemonEngine;
+use crate::store::sessions::SessionId;
+use crate::store::{kv, workers};
+use crate::turn::ctx::{Ctx, Halt};
+
+/// The most bytes of inputs in one list, which must fit an IPC line.
+const LISTED_BYTES: usize = 2 << 20;
+
+/// Lists a prompt, and answers when the person does or the wait is over.
+pub(super) fn ask(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: AskApproval,
+) -> Handled<Decision> {
+    let agent = agent_of(engine, cx.tx, &params.key)?;
+    if engine.approvals.open().iter().filter(|prompt| prompt.session == agent.id).count()
+        >= PER_AGENT
+    {
+        return Ok(Answer::Now(Decision::None));
+    }
+    let is_workers = workers::get(cx.tx, agent.id)?.is_some();
+    let dialog = if is_workers { Dialog::Never } else { params.dialog };
+    let seconds = match dialog {
+        _ if params.report_only || (is_workers && !worker_may_wait(engine, cx.tx, agent.id)?) => 0,
+        _ if !is_workers && dialog != Dialog::Meanwhile && !is_away(cx.tx)? => 0,
+        Dialog::Never => engine.config.approval_wait_seconds,
+        _ => MOST_WAIT_SECONDS.into(),
+    };
+    let wait_ms = (seconds * 1_000).min(params.deadline.0.saturating_sub(cx.wall().0));
+    let waits = wait_ms > 0;
+    let input = Some(params.input)
+        .filter(|input| !input.is_null() && input.to_string().len() <= INPUT_BYTES);
+    let tool_call =
+        ToolCall::new(&params.tool, params.detail.as_deref().unwrap_or_default(), params.digest);
+    let view = Approval {
+        id: cx.ulid(),
+        agent: agent.name,
+        device: engine.home.machine,
+        tool: tool_call.tool.clone(),
+        detail: tool_call.detail.clone(),
+        folder: params.folder.as_str().into(),
+        since: cx.wall(),
+        exp: cx.wall().plus(wait_ms),
+        can_allow: waits && input.is_some(),
+        can_deny: waits,
+        in_terminal: !waits || dialog == Dialog::Meanwhile,
+        unsandboxed: params.unsandboxed,
+        input: input.unwrap_or(Value::Null),
+    };
+    engine.approvals.add(Prompt {
+        session: agent.id,
+        view,
+        call: tool_call,
+        dialog,
+        is_workers,
+        waiter: waits.then(|| (call.reply.clone(), cx.mono().plus(wait_ms))),
+        notify_at: Some(cx.mono().plus(NOTIFY_MS)),
+    });
+    Ok(if waits { Answer::Later } else { Answer::Now(Decision::None) })
+}
+
+/// Whether no prompt of a worker has gone unanswered since its last steer.
+fn worker_may_wait(
+    engine: &DaemonEngine,
+    view: &View<'_>,
+    worker: SessionId,
+) -> Result<bool, StoreError> {
+    let timed_out_at = engine.approvals.history(worker).and_then(|history| history.timed_out_at);
+    timed_out_at.map_or(Ok(true), |at| workers::was_steered(view, worker, at))
+}
+
+fn is_away(view: &View<'_>) -> Result<bool, StoreError> {
+    Ok(kv::get(view, kv::AWAY)?.is_some())
+}
+
+/// Lists the prompts that wait.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Approvals> {
+    let mut found = Approvals::default();
+    let mut bytes = 0;
+    let fits = |view: &Approval| {
+        bytes += serde_json::json!(view).to_string().len();
+        bytes <= LISTED_BYTES
+    };
+    found.approvals =
+        engine.approvals.open().iter().map(|prompt| prompt.view.clone()).take_while(fits).collect();
+    found.ended = engine.approvals.ended().iter().copied().collect();
+    found.away = is_away(cx.tx)?;
+    Ok(Answer::Now(found))
+}
+
+/// Passes the person's answer to the hook that waits.
+pub(super) fn answer(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: AnswerApproval,
+) -> Handled<Done> {
+    refuse_under_host(engine)?;
+    let AnswerApproval { id, allow, reason } = params;
+    if allow && !engine.ipc.is_positively_person(call.conn()) {
+        let words =
+            "allowing runs a command, so the caller needs a terminal or visible parent processes";
+        return Err(Halt::refused(Code::Forbidden, words));
+    }
+    let refuse = |words| Err(Halt::refused(Code::InvalidState, words));
+    let session = match engine.approvals.open().iter().find(|prompt| prompt.view.id == id) {
+        None if engine.approvals.ended().contains(&id) => {
+            return refuse(messaging_ipc::error::ALREADY_ANSWERED);
+        }
+        None => return Err(not_found("no permission prompt has that id")),
+        Some(prompt) if !prompt.view.can_deny => {
+            return refuse("only the agent's own terminal can answer this prompt");
+        }
+        Some(prompt) if allow && !prompt.view.can_allow => {
+            return refuse("the input is too long to show, so it can only be denied");
+        }
+        Some(prompt) => prompt.session,
+    };
+    let denial = Decision::Deny { reason: reason.map(|reason| reason.into_string()) };
+    engine.approvals.answer(cx, id, &if allow { Decision::Allow } else { denial });
+    engine.activities.resumed(session, cx.wall());
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Stores whether the person is away.
+pub(super) fn away(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: SetAway,
+) -> Handled<Done> {
+    refuse_under_host(engine)?;
+    if params.away {
+        kv::set(cx.tx, kv::AWAY, "true")?;
+    } else {
+        kv::delete(cx.tx, kv::AWAY)?;
+        engine.approvals.returned(cx);
+    }
+    Ok(Answer::Now(Done::OK))
+}

@@ -1,0 +1,176 @@
+//! Activity and permission prompts in the engine: who waits, who may answer, and what withdraws a prompt.
+
+use serde_json::{Value, json};
+
+use super::bench::{Bench, CONN, Session};
+use super::workers::{end, show, spawn, team};
+use crate::turn::input::{ConnId, In, Lineage, ProcessId, Tier};
+
+const PERSON: u64 = 900;
+const SHELL: ProcessId = ProcessId { pid: 30, start: 3 };
+
+fn connect(bench: &mut Bench, conn: u64, tier: Tier, lineage: Lineage) -> u64 {
+    bench.input(0, In::IpcOpened { conn: ConnId(conn), tier, lineage });
+    conn
+}
+
+fn with_person() -> (Bench, Session) {
+    let (mut bench, lead) = team();
+    connect(&mut bench, PERSON, Tier::Admin, Lineage { host: Some(SHELL), ..Lineage::default() });
+    (bench, lead)
+}
+
+/// Asks on the agent's connection, and returns the call's id.
+fn ask(bench: &mut Bench, agent: &Session, more: Value) -> String {
+    let mut params = json!({
+        "key": agent.key, "tool": "Bash", "input": {"command": "ls"}, "detail": "ls", "digest": "ls", "folder": "/", "deadline": 1_u64 << 52
+    });
+    params.as_object_mut().unwrap().extend(more.as_object().cloned().unwrap());
+    bench.begin(0, agent.conn, "approval.ask", params)
+}
+
+fn decision(bench: &mut Bench, call: &str) -> Option<Value> {
+    bench.settle();
+    bench.answer(0, call).map(|answer| answer.unwrap()["decision"].take())
+}
+
+fn listed(bench: &mut Bench) -> Vec<Value> {
+    bench.call(0, CONN, "approval.list", json!({})).unwrap()["approvals"]
+        .as_array()
+        .unwrap()
+        .clone()
+}
+
+fn answer(bench: &mut Bench, conn: u64, allow: bool) -> Result<Value, String> {
+    let id = listed(bench)[0]["id"].take();
+    bench.call(0, conn, "approval.answer", json!({"id": id, "allow": allow}))
+}
+
+fn report(bench: &mut Bench, agent: &Session, event: Value) {
+    bench.ask(agent, "activity.report", json!({"event": event})).unwrap();
+}
+
+#[test]
+fn only_a_caller_who_is_positively_the_person_allows_a_prompt_and_only_once() {
+    let (mut bench, lead) = with_person();
+    let call = ask(&mut bench, &lead, json!({}));
+    let seen = Lineage { host: Some(SHELL), has_terminal: true, ..Lineage::default() };
+    for (conn, tier, lineage) in [
+        (901, Tier::Admin, Lineage::default()),
+        (902, Tier::Agent, seen.clone()),
+        (903, Tier::Admin, Lineage { shows_agent: true, ..seen }),
+    ] {
+        connect(&mut bench, conn, tier, lineage);
+        assert_eq!(answer(&mut bench, conn, true).unwrap_err(), "forbidden");
+    }
+    assert_eq!(answer(&mut bench, 903, false).unwrap_err(), "forbidden");
+    assert_eq!(bench.call(0, CONN, "request.list", json!({})).unwrap()["requests"], json!([]));
+    assert_eq!(decision(&mut bench, &call), None);
+
+    let again = json!({"id": listed(&mut bench)[0]["id"], "allow": true});
+    answer(&mut bench, PERSON, true).unwrap();
+    assert_eq!(decision(&mut bench, &call).unwrap(), "allow");
+    assert_eq!(bench.call(0, PERSON, "approval.answer", again).unwrap_err(), "invalid_state");
+}
+
+#[test]
+fn an_input_that_cannot_be_shown_is_only_denied_and_an_agent_has_16_prompts() {
+    let (mut bench, lead) = with_person();
+    for input in [Value::Null, json!("x".repeat(65_535))] {
+        let call = ask(&mut bench, &lead, json!({"input": input}));
+        assert_eq!(answer(&mut bench, PERSON, true).unwrap_err(), "invalid_state");
+        answer(&mut bench, PERSON, false).unwrap();
+        assert_eq!(decision(&mut bench, &call).unwrap(), "deny");
+    }
+    let calls = Vec::from_iter((0..17).map(|_| ask(&mut bench, &lead, json!({}))));
+    assert_eq!(decision(&mut bench, &calls[16]).unwrap(), "none");
+    assert_eq!(listed(&mut bench).len(), 16);
+    bench.leave(&lead);
+    assert!(listed(&mut bench).is_empty());
+}
+
+#[test]
+fn a_prompt_is_withdrawn_by_its_own_tool_or_by_the_turn_and_notifies_once() {
+    let (mut bench, lead) = team();
+    bench.configure(0, |config| config.notify.desktop = true);
+    bench.admin(0);
+    let lead = bench.resume(&lead);
+    let token = messaging_core::secrets::testing::table()[2].1[0].clone();
+    report(
+        &mut bench,
+        &lead,
+        json!({"type": "tool_start", "tool": "Bash", "detail": format!("curl {token}"), "digest": "ls"}),
+    );
+    let activity = |bench: &mut Bench| {
+        bench.call(0, CONN, "agents.attention", json!({})).unwrap()["activities"]["lead"].take()
+    };
+    assert!(activity(&mut bench)["detail"].as_str().unwrap().starts_with("curl [redacted"));
+
+    let [first, second] =
+        ["ls", "rm"].map(|digest| ask(&mut bench, &lead, json!({"digest": digest})));
+    assert_eq!(activity(&mut bench)["state"], "approval");
+    bench.advance(5_900);
+    report(&mut bench, &lead, json!({"type": "tool_end", "digest": "ls"}));
+    assert_eq!(
+        (decision(&mut bench, &first), decision(&mut bench, &second)),
+        (Some(json!("none")), None)
+    );
+    assert_eq!(bench.daemons[0].notified, []);
+    bench.advance(60_000);
+    assert!(matches!(&bench.daemons[0].notified[..], [only] if only.text.is_none()));
+    report(&mut bench, &lead, json!({"type": "turn"}));
+    assert_eq!(decision(&mut bench, &second).unwrap(), "none");
+    assert_eq!(
+        (&activity(&mut bench)["state"], &activity(&mut bench)["tool"]),
+        (&json!("working"), &Value::Null)
+    );
+}
+
+#[test]
+fn a_hook_that_would_hide_a_dialog_or_hold_up_a_script_waits_only_while_the_person_is_away() {
+    let (mut bench, lead) = with_person();
+    for (dialog, stays_listed) in [("afterwards", 1), ("never", 0)] {
+        for away in [false, true] {
+            bench.call(0, PERSON, "approval.away", json!({"away": away})).unwrap();
+            let call = ask(&mut bench, &lead, json!({"dialog": dialog}));
+            if away {
+                assert_eq!(decision(&mut bench, &call), None);
+                bench.call(0, PERSON, "approval.away", json!({"away": false})).unwrap();
+            }
+            assert_eq!(decision(&mut bench, &call).unwrap(), "none");
+            assert_eq!(
+                listed(&mut bench).iter().filter(|it| it["canDeny"] == false).count(),
+                stays_listed
+            );
+            report(&mut bench, &lead, json!({"type": "turn"}));
+        }
+    }
+}
+
+#[test]
+fn a_worker_waits_once_until_it_is_steered_and_its_result_tells_denied_from_unanswered() {
+    let (mut bench, lead) = with_person();
+    let worker = spawn(&mut bench, &lead, "w", None).unwrap();
+    let late = ask(&mut bench, &worker, json!({}));
+    bench.advance(299_000);
+    assert_eq!(
+        bench.ask(&lead, "activity.list", json!({})).unwrap()["activities"]["w"]["state"],
+        "approval"
+    );
+    assert_eq!(bench.ask(&worker, "activity.list", json!({})).unwrap()["activities"], json!({}));
+    assert_eq!(decision(&mut bench, &late), None);
+    bench.advance(2_000);
+    let unwaited = ask(&mut bench, &worker, json!({}));
+    assert!([late, unwaited].iter().all(|call| decision(&mut bench, call).unwrap() == "none"));
+
+    bench.send(&lead, "alice/w", "I am back.");
+    ask(&mut bench, &worker, json!({"detail": "rm"}));
+    answer(&mut bench, PERSON, false).unwrap();
+    end(&mut bench, "w", "exited", "");
+    let task = show(&mut bench, &lead, "w").unwrap()["task"].take();
+    let observed = bench.ask(&lead, "worker.observed", json!({"task": task})).unwrap();
+    assert_eq!(
+        (&observed["denied"]["items"], &observed["unanswered"]["total"]),
+        (&json!(["Bash rm"]), &json!(2))
+    );
+}

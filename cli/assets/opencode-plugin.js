@@ -5,7 +5,7 @@
 // by the first line, and replaces the line of OPTIONS.
 
 /** @import { Hooks, Plugin, PluginInput, ToolContext } from "@opencode-ai/plugin" */
-/** @import { Event, PermissionRuleset, Session } from "@opencode-ai/sdk/v2" */
+/** @import { Event, PermissionRequest, PermissionRuleset, Session } from "@opencode-ai/sdk/v2" */
 /** @import { ChildProcess } from "node:child_process" */
 
 import { spawn } from "node:child_process"
@@ -104,7 +104,7 @@ export const Messaging = async ({ client, directory, worktree }) => {
     "chat.message": async ({ sessionID }, { message, parts }) => {
       await conversations.of(sessionID)
       const prompt = parts.flatMap((part) => (part.type === "text" && !part.synthetic && !part.ignored ? [part.text] : [])).join("\n")
-      // `opencode run` puts its argument in quotes.
+      // `opencode run` puts a prompt that is its argument in quotes.
       const typed = HEADLESS ? prompt.replace(/^"(.*)"$/s, (_, inner) => inner.replaceAll('\\"', '"')) : prompt
       const note = await conversations.own(sessionID)?.prompted(typed, message)
       // After `/new`, the window shows another conversation than the one that was woken.
@@ -131,17 +131,22 @@ export const Messaging = async ({ client, directory, worktree }) => {
     },
 
     // An "always" answer in any session overrides a session's own rules, so the guard is enforced here too.
-    "tool.execute.before": async ({ sessionID, tool }) => {
-      if ((await conversations.of(sessionID)).guardedPeer && !guardedTools.includes(tool)) {
+    "tool.execute.before": async ({ sessionID, tool }, { args }) => {
+      const conversation = await conversations.of(sessionID)
+      if (conversation.guardedPeer && !guardedTools.includes(tool)) {
         throw new Error("This turn is guarded: only the messaging tools are available.")
       }
+      await conversation.call("PreToolUse", { tool_name: tool, tool_input: args })
     },
 
-    "tool.execute.after": async ({ sessionID, tool }, output) => {
+    "tool.execute.after": async ({ sessionID, tool, args }, output) => {
       // An MCP tool has `content` instead of `output`.
       const content = output && "content" in output && Array.isArray(output.content) ? output.content : undefined
-      if (!content && typeof output?.output !== "string") return
-      const note = await conversations.own(sessionID)?.show("PostToolUse", { tool_name: tool })
+      const call = { tool_name: tool, tool_input: args }
+      const own = content || typeof output?.output === "string" ? conversations.own(sessionID) : undefined
+      // The mark of a subagent keeps the hook from showing mail, which this result cannot carry.
+      if (!own) return void (await (await conversations.of(sessionID)).call("PostToolUse", { ...call, agent_id: sessionID }))
+      const note = await own.show("PostToolUse", call)
       if (!note) return
       if (content) content.push({ type: "text", text: note.text })
       else output.output += `\n\n${note.text}`
@@ -272,6 +277,8 @@ class Conversations {
   #known = new Map()
   /** The waiter of each working conversation, until its nudge has been submitted. @type {Map<string, ChildProcess>} */
   #waiters = new Map()
+  /** The hook of each permission prompt that waits. @type {Map<string, ChildProcess>} */
+  #prompts = new Map()
   #wakes = OPTIONS.wake && !HEADLESS
   #startedAt = Date.now()
   #client
@@ -333,7 +340,28 @@ class Conversations {
       // Nobody watches a guarded turn, so a question would block it forever.
       const path = { id: event.properties.sessionID, permissionID: event.properties.id }
       await this.#client.postSessionIdPermissionsPermissionId({ path, body: { response: "reject" } })
+    } else if (event.type === "permission.asked" && !HEADLESS) {
+      await this.#askPerson(event.properties)
+    } else if (event.type === "permission.replied") {
+      this.#prompts.get(event.properties.requestID)?.kill()
     }
+  }
+
+  /**
+   * Lists a permission prompt for the person, and passes an answer on, unless the window's comes first.
+   * @param {PermissionRequest} request
+   */
+  async #askPerson({ id, sessionID, permission, patterns, metadata }) {
+    const hook = start(OPTIONS.hook, this.#directory)
+    this.#prompts.set(id, hook)
+    const call = { tool_name: permission, tool_input: { pattern: patterns.join("\n"), ...metadata } }
+    const event = { session_id: (await this.of(sessionID)).id, cwd: this.#directory, hook_event_name: "PermissionRequest" }
+    const decision = (await answer(hook, { ...event, ...call }))?.hookSpecificOutput?.decision
+    this.#prompts.delete(id)
+    if (!decision) return
+    // The plugin's client has no method for this route, which alone takes a reason.
+    const body = { reply: decision.behavior === "allow" ? "once" : "reject", message: decision.message }
+    await /** @type {any} */ (this.#client)._client.post({ url: `/permission/${id}/reply`, body })
   }
 
   /** Replaces the waiters that ended with the server. */
@@ -345,7 +373,7 @@ class Conversations {
   /** Ends the waiters, and waits for the hooks that still run. */
   async close() {
     this.#wakes = false
-    for (const waiter of this.#waiters.values()) waiter.kill()
+    for (const child of [...this.#waiters.values(), ...this.#prompts.values()]) child.kill()
     for (const conversation of this.#known.values()) conversation.close()
     await Promise.all([...this.#known.values()].map((conversation) => conversation.reported))
   }
@@ -491,6 +519,15 @@ class Conversation {
     })
     this.reported = note
     return note
+  }
+
+  /**
+   * Runs the hook for a tool call beside other events, and returns its output.
+   * @param {string} event
+   * @param {object} fields
+   */
+  call(event, fields) {
+    return this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), event, fields)
   }
 
   /**

@@ -143,6 +143,8 @@ impl Installed {
                 !found.iter().any(|hook| has(hook, "--pointers") && !has(hook, "--wait"));
             lacks_event |=
                 event.kind == Kind::Stop && !found.iter().any(|hook| has(hook, "--wait-workers"));
+            lacks_event |= event.matcher.is_some()
+                && !found.iter().any(|hook| hook.matcher.as_deref() == event.matcher);
             self.lacks_wake_setting |= event.waits && !found.iter().any(|hook| has(hook, "--wait"));
             self.wakes |= found.iter().any(|hook| has(hook, "--wake"));
             self.programs.extend(found.iter().map(|hook| hook.program.clone()));

@@ -243,7 +243,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
     for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
     }
-    assert_eq!(hooks["BeforeTool"][0]["matcher"], "invoke_agent|messaging_(send|read|task_update)");
+    assert_eq!(hooks["BeforeTool"][0]["matcher"], ".*");
     let hook = json!([{"command": "/usr/bin/messaging hook cursor", "timeout": 5}]);
     let stop =
         json!([{"command": "/usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
@@ -522,7 +522,7 @@ fn windows_gets_its_folders_and_a_hook_that_powershell_runs() {
     for _ in 0..2 {
         machine.set_up(Harness::Gemini, &want);
         let command = r#""& 'C:/O''Neil tools/messaging.exe' hook gemini"#;
-        assert_eq!(text().unwrap().matches(command).count(), 6);
+        assert_eq!(text().unwrap().matches(command).count(), 7);
     }
     machine.plan(Harness::Gemini, &Scope::User, None).unwrap().apply().unwrap();
     assert!(text().is_err());

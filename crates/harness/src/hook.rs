@@ -4,6 +4,7 @@
 //! It never fails: whatever goes wrong, it says nothing and succeeds. It acts as the session of
 //! the MCP server that the same harness started ([`crate::seat`]).
 
+mod activity;
 mod choice;
 mod session;
 mod stop;
@@ -126,6 +127,9 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
     if matches!(event.moment, Moment::Stop { .. }) && !options.wait_workers.is_zero() {
         extra.store(options.wait_workers.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
     }
+    if matches!(event.moment, Moment::Permission { .. }) {
+        extra.store(activity::MOST_WAIT.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
+    }
     let mut print = |document: &Value| {
         if printing.swap(true, Ordering::SeqCst) {
             return false;
@@ -156,12 +160,29 @@ struct Hook<'a> {
 
 impl Hook<'_> {
     fn act(&self, find: impl FnOnce() -> Option<Found>, print: Print<'_>, rng: &mut impl Random) {
-        if let Moment::BeforeTool { question } = &self.event.moment {
-            if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
-                find().and_then(|seat| self.ask(question, &seat, print));
+        match &self.event.moment {
+            Moment::BeforeTool { question } => {
+                let Some(seat) = find() else { return };
+                if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
+                    self.ask(question, &seat, print);
+                }
+                self.report_alone(&seat);
             }
-            return;
+            Moment::Permission { can_answer } => {
+                _ = find().and_then(|seat| self.ask_person(&seat, *can_answer, print))
+            }
+            _ if self.event.is_subagents => _ = find().and_then(|seat| self.report_alone(&seat)),
+            _ => self.deliver(find, print, rng),
         }
+    }
+
+    /// Follows the turn, and shows the agent its news.
+    fn deliver(
+        &self,
+        find: impl FnOnce() -> Option<Found>,
+        print: Print<'_>,
+        rng: &mut impl Random,
+    ) {
         let wait_until = Instant::now() + self.options.wait_workers;
         let until = Instant::now() + if self.ends_turn() { CALLS } else { PATIENCE };
         let daemon = Blocking::connect(self.place, Socket::Agent, until);
@@ -261,6 +282,7 @@ impl Hook<'_> {
             daemon.set_deadline(until);
             let mut session = Session::open(daemon, seat, &self.registration(seat, state)?)?;
             self.settle(&mut session, step.proof)?;
+            self.report(&mut session.daemon, seat);
             if wait.since.is_none() {
                 self.post_turn(&mut session);
             }

@@ -6,12 +6,14 @@
 use std::path::PathBuf;
 
 use messaging_core::ids::PersonId;
+use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 pub use crate::table::Harness;
 use crate::table::Kind;
+use crate::tool_input::ToolCall;
 use crate::{approval, note};
 
 impl Harness {
@@ -44,14 +46,17 @@ impl Harness {
         let conversation = raw.conversation_id.as_deref().or(raw.session_id.as_deref())?;
         let hooks = &self.row().hooks;
         let known = hooks.events.iter().find(|event| event.name == raw.hook_event_name)?;
-        // Mail is not for a subagent, but its tool calls need the same approval.
-        if !(1..=256).contains(&conversation.len())
-            || (raw.agent_id.is_some() && known.kind != Kind::BeforeTool)
-        {
+        let is_subagents = raw.agent_id.is_some();
+        let has_call = matches!(known.kind, Kind::BeforeTool | Kind::Tool | Kind::Permission);
+        // Mail is not for a subagent, but its tool calls are its parent's.
+        if !(1..=256).contains(&conversation.len()) || (is_subagents && !has_call) {
             return None;
         }
-        let event = Event::new(conversation, known.name, raw.moment(known.kind, input)?);
+        let call = has_call.then(|| raw.call(input)).flatten();
+        let event = Event::new(conversation, known.name, raw.moment(known.kind, call.as_ref())?);
         let event = Event {
+            call,
+            is_subagents,
             turn: raw.prompt_id.or(raw.turn_id),
             cwd: raw.cwd,
             transcript: raw.transcript_path,
@@ -90,7 +95,17 @@ struct RawCall {
 }
 
 impl Raw {
-    fn moment(&self, kind: Kind, input: &[u8]) -> Option<Moment> {
+    fn call(&self, input: &[u8]) -> Option<ToolCall> {
+        /// Read apart from the rest, so that an input of any depth leaves the event readable.
+        #[derive(Default, Deserialize)]
+        struct Call {
+            tool_input: Value,
+        }
+        let Call { tool_input } = serde_json::from_slice(input).unwrap_or_default();
+        Some(ToolCall { tool: Str::cut(self.tool_name.as_deref()?)?, input: tool_input })
+    }
+
+    fn moment(&self, kind: Kind, call: Option<&ToolCall>) -> Option<Moment> {
         Some(match kind {
             Kind::Start => {
                 Moment::Start { afresh: self.source.as_deref().is_none_or(|it| it == "startup") }
@@ -103,15 +118,12 @@ impl Raw {
             }
             Kind::BeforeModel => Moment::BeforeModel,
             Kind::BeforeTool => {
-                let call = self
-                    .tool_name
-                    .as_deref()
-                    .filter(|name| is_ours(name))
-                    .and_then(|_| serde_json::from_slice::<Value>(input).ok());
+                let call = call.filter(|call| is_ours(&call.tool));
                 Moment::BeforeTool {
-                    question: call.and_then(|call| approval::question(&call["tool_input"])),
+                    question: call.and_then(|call| approval::question(&call.input)),
                 }
             }
+            Kind::Permission => Moment::Permission { can_answer: true },
             Kind::BeforeStop => Moment::BeforeStop,
             Kind::Stop => Moment::Stop { going_on: self.stop_hook_active.unwrap_or(true) },
             Kind::Interrupt => Moment::Interrupt,
@@ -143,6 +155,12 @@ pub struct Event {
     pub answer: Option<String>,
     /// The hash of the summary that a compaction left in the model's request.
     pub summary: Option<String>,
+    /// The tool call that the event is about.
+    pub call: Option<ToolCall>,
+    /// Whether the event at that call's end has the same tool and input.
+    pub names_call: bool,
+    /// Whether a subagent makes that call.
+    pub is_subagents: bool,
 }
 
 impl Event {
@@ -160,6 +178,9 @@ impl Event {
             peer: None,
             answer: None,
             summary: None,
+            call: None,
+            names_call: true,
+            is_subagents: false,
         }
     }
 }
@@ -205,6 +226,11 @@ pub enum Moment {
     BeforeTool {
         /// What the person must be asked first, if it is one of ours and uses files.
         question: Option<String>,
+    },
+    /// The harness is about to ask the person whether a tool may run.
+    Permission {
+        /// Whether the hook's output can answer.
+        can_answer: bool,
     },
 }
 
@@ -259,6 +285,7 @@ mod tests {
                     ("tool", _) => moment == Some(&Moment::Tool { ours: false }),
                     ("stop", "again") => moment == Some(&Moment::Stop { going_on: true }),
                     ("stop", _) => moment == Some(&Moment::Stop { going_on: false }),
+                    ("other", "subagent") => read.as_ref().is_some_and(|event| event.is_subagents),
                     ("other", _) => moment.is_none(),
                     _ => false,
                 };
@@ -283,7 +310,7 @@ mod tests {
             r#"{"session_id":"s","hook_event_name":"Later"}"#,
             r#"{"session_id":"","hook_event_name":"Stop"}"#,
             r#"{"session_id":"s","hook_event_name":"UserPromptSubmit","prompt":{"text":"x"}}"#,
-            r#"{"session_id":"s","hook_event_name":"PostToolUse","agent_id":"a1","tool_name":"Read"}"#,
+            r#"{"session_id":"s","hook_event_name":"Stop","agent_id":"a1"}"#,
         ] {
             for harness in Harness::ALL {
                 assert_eq!(harness.read(bad.as_bytes()), None, "{bad}");

@@ -27,7 +27,7 @@ pub mod shown;
 pub mod table;
 #[cfg(test)]
 mod testing;
-mod tool_input;
+pub mod tool_input;
 pub mod turn;
 pub mod wake;
 pub mod watch;

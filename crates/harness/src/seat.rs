@@ -256,7 +256,7 @@ pub struct Wish {
 }
 
 /// A seat as a hook finds it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Found {
     /// What its server wrote.
     pub record: Record,

@@ -41,6 +41,8 @@ pub struct Shown {
     pub holds: u32,
     /// How often a stop was held for each further reason since the person last wrote.
     pub stops: Stops,
+    /// When the last prompt of a worker that the agent was told about began.
+    pub stuck_since: Option<Ms>,
     /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
     /// Where the conversation is in its turn.

@@ -5,6 +5,7 @@
 
 use std::path::PathBuf;
 
+use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
 use messaging_runtime::family::Process;
 use serde_json::{Value, json};
 
@@ -160,6 +161,12 @@ pub struct Hooks {
     pub ask: Option<fn(&str) -> Value>,
     /// Whether a headless run would wait forever for the answer to that question.
     pub(crate) ask_needs_window: bool,
+    /// When its window shows a permission prompt, if a hook waits for an answer to it.
+    pub(crate) dialog: Dialog,
+    /// Whether its window shows a permission prompt now, where it can be asked.
+    pub(crate) shows_dialog: Option<fn(&Found) -> Option<bool>>,
+    /// An allowed command may run outside its sandbox, and the prompt does not say so.
+    pub(crate) allows_escape: bool,
     /// The most bytes of a held stop's text that the model gets unchanged.
     pub(crate) hold_bytes: usize,
     /// A turn may end although a hook continued it.
@@ -193,6 +200,9 @@ impl Hooks {
         hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
         ask: None,
         ask_needs_window: false,
+        dialog: Dialog::Meanwhile,
+        shows_dialog: None,
+        allows_escape: false,
         hold_bytes: note::long::BYTES,
         may_ignore_hold: false,
         shares_server: false,
@@ -250,6 +260,7 @@ pub enum Kind {
     Stop,
     Interrupt,
     End,
+    Permission,
 }
 
 /// How the waiter is started, and how it starts a turn.
@@ -301,6 +312,10 @@ pub(crate) struct Flags {
 
 /// How long a stop hook may run, in seconds. It waits up to 600 for the agent's workers.
 const STOP_SECONDS: u32 = 630;
+/// How long the hook of a permission prompt may run, in seconds.
+const PERMISSION_SECONDS: u32 = MOST_WAIT_SECONDS + 60;
+/// The matcher for every tool. It replaces the narrower one of earlier versions.
+const EVERY_TOOL: &str = ".*";
 
 #[cfg(test)]
 mod tests {

@@ -1,14 +1,43 @@
-//! Finds the command or path in the input of a harness's tool call.
-//! Spec: §11 "Clients"
+//! Reads a harness's tool call: its command or path, and the hash by which a later event names it.
+//! Spec: §11 "Activity and approvals"
 
+use messaging_core::output;
+use messaging_ipc::params::activity::{Detail, Digest, ToolName};
 use serde::Deserialize;
+use serde_json::Value;
+
+/// A tool call in a hook's event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ToolCall {
+    /// The tool.
+    pub tool: ToolName,
+    /// Its input, which the model wrote.
+    pub input: Value,
+}
+
+impl ToolCall {
+    /// Returns the start of its command or path. It is redacted first, because a cut could hide a credential.
+    pub(crate) fn detail(&self) -> Option<Detail> {
+        let whole = ToolInput::of(&self.input).detail();
+        Detail::cut(&output::clean(messaging_core::json::utf16_cut(&whole, 16_384)))
+    }
+
+    /// Hashes its tool and input, without the `description` that Codex adds only to a permission prompt.
+    pub(crate) fn digest(&self) -> Option<Digest> {
+        let mut input = self.input.clone();
+        input.as_object_mut().map(|members| members.remove("description"));
+        input.sort_all_objects();
+        Digest::parse(&crate::seat::short_hash(format!("{} {input}", self.tool.as_str()))?).ok()
+    }
+}
 
 /// The members that say what a call acts on, under the names of all harnesses.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct ToolInput {
+    #[serde(alias = "patchText")]
     command: Option<String>,
-    #[serde(alias = "filePath", alias = "notebook_path")]
+    #[serde(alias = "filePath", alias = "filepath", alias = "notebook_path")]
     file_path: Option<String>,
     url: Option<String>,
     pattern: Option<String>,
@@ -16,12 +45,31 @@ pub(crate) struct ToolInput {
 
 impl ToolInput {
     /// Reads any tool's input. Other shapes give an empty one.
-    pub(crate) fn of(input: &serde_json::Value) -> Self {
+    pub(crate) fn of(input: &Value) -> Self {
         Self::deserialize(input).unwrap_or_default()
     }
 
-    /// Returns the command, path, URL or pattern.
+    /// Lists the files that a patch names; `None` if the input is no patch.
+    fn patched(&self) -> Option<Vec<&str>> {
+        const HEADERS: [&str; 4] =
+            ["*** Add File: ", "*** Update File: ", "*** Delete File: ", "*** Move to: "];
+        let lines = self.command.as_ref()?.trim_start().strip_prefix("*** Begin Patch")?.lines();
+        Some(
+            lines
+                .filter_map(|line| HEADERS.iter().find_map(|header| line.strip_prefix(header)))
+                .map(str::trim)
+                .collect(),
+        )
+    }
+
+    /// Returns the command, paths, URL or pattern.
     pub(crate) fn detail(self) -> String {
-        self.command.or(self.file_path).or(self.url).or(self.pattern).unwrap_or_default()
+        let patched = self.patched().map(|paths| paths.join(" "));
+        patched
+            .or(self.command)
+            .or(self.file_path)
+            .or(self.url)
+            .or(self.pattern)
+            .unwrap_or_default()
     }
 }

@@ -149,7 +149,10 @@ impl Turn {
                 (self.interrupted, self.id, self.sealed, self.subagents) = (true, None, None, 0);
                 SILENT
             }
-            Moment::End | Moment::BeforeStop | Moment::BeforeTool { .. } => SILENT,
+            Moment::End
+            | Moment::BeforeStop
+            | Moment::BeforeTool { .. }
+            | Moment::Permission { .. } => SILENT,
         }
     }
 

@@ -86,6 +86,8 @@ pub struct Request {
     pub limit_seconds: Option<u64>,
     /// Keeps the parent's stop hook from waiting for it.
     pub no_push: bool,
+    /// Keeps it from waiting for answers to permission prompts.
+    pub no_ask: bool,
     /// The groups that it joins.
     pub groups: Vec<GroupName>,
     /// Records its turns for peeks.
@@ -109,6 +111,7 @@ impl Request {
             branch: None,
             limit_seconds: None,
             no_push: false,
+            no_ask: false,
             groups: Vec::new(),
             peek: false,
             key: None,
@@ -164,6 +167,8 @@ struct Plan {
     cwd: OsString,
     worktree: Option<Draft>,
     limit_seconds: Option<u64>,
+    #[serde(default)]
+    no_ask: bool,
 }
 
 /// Runs as a keeper if `args`, which start with the program's name, ask for that. Every program
@@ -263,8 +268,16 @@ fn plan(place: &Place, request: Request) -> Result<Plan, Refused> {
         idempotency_key: request.key,
         external: None,
     };
-    let Request { job, limit_seconds, .. } = request;
-    Ok(Plan { daemon: Daemon::at(place), spawn, job, cwd: cwd.into(), worktree, limit_seconds })
+    let Request { job, limit_seconds, no_ask, .. } = request;
+    Ok(Plan {
+        daemon: Daemon::at(place),
+        spawn,
+        job,
+        cwd: cwd.into(),
+        worktree,
+        limit_seconds,
+        no_ask,
+    })
 }
 
 fn checked(prompt: &str) -> Result<Str<1, PROMPT_BYTES>, Refused> {

@@ -8,18 +8,21 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
+use messaging_core::ids::SessionName;
 use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
-use messaging_ipc::call::{NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_core::time::Ms;
+use messaging_ipc::call::{ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::worker::AwaitNews;
 use messaging_ipc::results::news::{NewsEntry, NewsPage};
 use messaging_ipc::results::worker::WorkerNews;
 use messaging_ipc::scalars::{Count, Str};
-use messaging_ipc::shapes::{InboxItem, SessionState, TaskRole};
+use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
 use super::{CALLS, Hook, Print, Session};
 use crate::input::Moment;
@@ -79,6 +82,8 @@ enum Verdict {
     Steers(Vec<NewsEntry>),
     Answers(Vec<NewsEntry>),
     Workers(Vec<NewsEntry>),
+    /// These workers wait for approval, the last of them since this time.
+    Stuck(Vec<SessionName>, Ms),
     Remind(Vec<InboxItem>),
     Wait,
     Pass,
@@ -117,6 +122,9 @@ impl Hook<'_> {
         };
         if let Some(news) = select(may_wait, &page.entries, ends_wait) {
             return Verdict::Workers(news);
+        }
+        if let Some((names, since)) = waits.then(|| session.stuck_workers(shown)).flatten() {
+            return Verdict::Stuck(names, since);
         }
         match self.reminders(session) {
             Some(items) => Verdict::Remind(items),
@@ -217,6 +225,11 @@ impl Hook<'_> {
             Verdict::Steers(entries) => (entries, &mut shown.stops.steers, large),
             Verdict::Workers(entries) => (entries, &mut shown.stops.workers, large),
             Verdict::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
+            Verdict::Stuck(names, since) => {
+                shown.stops.workers += 1;
+                shown.stuck_since = Some(since);
+                return Some(reminder::stuck(&names));
+            }
             Verdict::Remind(items) => return Some(reminder::write(&items)),
             Verdict::Wait | Verdict::Pass => return None,
         };
@@ -273,7 +286,16 @@ impl Hook<'_> {
                 Some(Ok(WorkerNews::Prompt)) => return false,
                 // A worker's parent may have written meanwhile.
                 Some(Ok(WorkerNews::Timeout)) if seat.record.is_worker => return true,
-                Some(Ok(WorkerNews::Timeout)) => answered = Instant::now(),
+                Some(Ok(WorkerNews::Timeout)) => {
+                    if session
+                        .as_mut()
+                        .and_then(|it| it.stuck_workers(&look(&seat.shown)))
+                        .is_some()
+                    {
+                        return true;
+                    }
+                    answered = Instant::now();
+                }
                 Some(Err(_)) | None => {
                     (*session, rejoined) = (None, Instant::now() + REJOIN);
                     std::thread::sleep(RETRY);
@@ -299,6 +321,17 @@ impl Hook<'_> {
 }
 
 impl Session<'_> {
+    /// Lists the workers that have begun to wait for approval since the agent was last told, and the latest such time.
+    fn stuck_workers(&mut self, shown: &Shown) -> Option<(Vec<SessionName>, Ms)> {
+        let mut all =
+            self.daemon.call::<ActivityList>(&KeyOnly { key: self.key() }).ok()?.activities;
+        all.retain(|_, it| {
+            it.state == ActivityState::Approval && Some(it.since) > shown.stuck_since
+        });
+        let latest = all.values().map(|it| it.since).max()?;
+        Some((all.into_keys().collect(), latest))
+    }
+
     fn await_news(&mut self, within: Duration) -> Result<WorkerNews, ClientError> {
         self.daemon.set_deadline(Instant::now() + within + CALLS);
         let wait_ms = Count::clamped(u64::try_from(within.as_millis()).unwrap_or(u64::MAX));

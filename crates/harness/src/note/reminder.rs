@@ -1,6 +1,7 @@
 //! Writes the reminder of questions and tasks without an answer. It never shows their text.
 //! Spec: §11 "After-tool delivery"
 
+use messaging_core::ids::SessionName;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 
 use super::{Note, address, class_of, window};
@@ -31,4 +32,18 @@ pub(crate) fn write(items: &[InboxItem]) -> Note {
         ));
     }
     note
+}
+
+/// Tells an agent that its workers wait for the person.
+pub(crate) fn stuck(workers: &[SessionName]) -> Note {
+    let names = Vec::from_iter(workers.iter().map(SessionName::as_str)).join(", ");
+    let text = format!(
+        "{HEAD} Your worker {names} is waiting for your person's approval of a tool call. Only they can answer, with \
+         `messaging request list` or `messaging ui`. Tell them, and end your turn to keep waiting."
+    );
+    Note {
+        text,
+        lines: vec![format!("Worker {names} is waiting for your approval")],
+        ..Note::default()
+    }
 }

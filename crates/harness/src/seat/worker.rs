@@ -12,6 +12,9 @@ use super::{Found, Record, folder, names, nearest, path_of, read, remove, scope}
 /// The variable that names the worker to the programs below its keeper.
 pub const VARIABLE: &str = "MESSAGING_WORKER";
 
+/// The variable that keeps a worker's hooks from waiting for answers to permission prompts.
+pub(crate) const NO_ASK: &str = "MESSAGING_WORKER_NO_ASK";
+
 /// The files of a worker's seat. Dropping it removes them.
 #[derive(Debug)]
 pub struct WorkerSeat(Vec<PathBuf>);

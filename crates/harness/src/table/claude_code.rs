@@ -10,8 +10,11 @@ use messaging_runtime::family::Process;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
-use crate::input::Event;
+use super::{
+    EVERY_TOOL, Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake,
+    WorkerCommand,
+};
+use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Places, Scope, Shape, Target};
 use crate::turn::Turn;
@@ -28,14 +31,14 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("SessionStart", Kind::Start, 5).waiting(),
             // A waiter from here outlasts Esc. One from `Stop` would count towards the limit of eight holds.
             HookEvent::new("UserPromptSubmit", Kind::Prompt, 5).waiting(),
-            HookEvent::new("PreToolUse", Kind::BeforeTool, 5)
-                .matching("mcp__.*messaging_(send|read|task_update)"),
+            HookEvent::new("PreToolUse", Kind::BeforeTool, 5).matching(EVERY_TOOL),
             HookEvent::new("PostToolUse", Kind::Tool, 5),
             HookEvent::new("PostToolUseFailure", Kind::Tool, 5),
             HookEvent::new("PostToolBatch", Kind::Batch, 5),
             HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
             HookEvent::new("StopFailure", Kind::Interrupt, 5),
             HookEvent::new("Notification", Kind::Interrupt, 5).matching(IDLE),
+            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
         ],
         uses_git_bash: true,
         refine,
@@ -48,6 +51,7 @@ pub(super) const ROW: Row = Row {
         }),
         // It ignores the ninth hold in a row without a tool call.
         may_ignore_hold: true,
+        shows_dialog: Some(|seat| Some(Status::of(seat)?.status == "waiting")),
         keeps_interrupted_text: true,
         is_headless,
         was_interrupted: Some(was_interrupted),
@@ -66,7 +70,7 @@ pub(super) const ROW: Row = Row {
             unless: &["--permission-mode", "--dangerously-skip-permissions"],
         },
         edits_variable: None,
-        commands: "It may edit files. To allow commands, add `-- --allowedTools 'Bash(npm test:*)'`.",
+        commands: "It may edit files, and asks you about commands. To allow one beforehand, add `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", "mcp__messaging__")),
         tail: &["-p"],
@@ -93,11 +97,14 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     ]
 }
 
-/// Drops the notifications that do not mean that the agent is idle.
-fn refine(event: Event, input: &[u8]) -> Option<Event> {
+/// Drops the notifications that do not mean that the agent is idle, and marks the prompts that need more than yes or no.
+fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     #[derive(Deserialize)]
     struct Notification {
         notification_type: String,
+    }
+    if let (Moment::Permission { can_answer }, Some(call)) = (&mut event.moment, &event.call) {
+        *can_answer = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
     }
     let is_idle =
         || serde_json::from_slice(input).is_ok_and(|it: Notification| it.notification_type == IDLE);
@@ -109,23 +116,31 @@ fn is_headless(host: Process) -> bool {
     entry.starts_with("sdk") || host.has_argument(&["-p", "--print"])
 }
 
-/// Whether Claude Code's own status file says that it became idle after our last hook.
-fn was_interrupted(seat: &Found, _: &Turn) -> bool {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Session {
-        status: String,
-        status_updated_at: u64,
-    }
-    let look = || {
+/// Claude Code's own status file.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Status {
+    status: String,
+    status_updated_at: u64,
+}
+
+impl Status {
+    fn of(seat: &Found) -> Option<Self> {
         let named = std::env::var_os("CLAUDE_CONFIG_DIR").map(PathBuf::from);
         let folder = named.or_else(|| Some(std::env::home_dir()?.join(".claude")))?;
         let text =
             std::fs::read(folder.join(format!("sessions/{}.json", seat.host()?.pid))).ok()?;
-        let session: Session = serde_json::from_slice(&text).ok()?;
+        serde_json::from_slice(&text).ok()
+    }
+}
+
+/// Whether it became idle after our last hook.
+fn was_interrupted(seat: &Found, _: &Turn) -> bool {
+    let look = || {
+        let found = Status::of(seat)?;
         // The file still says `idle` for a moment after a prompt.
-        let since = UNIX_EPOCH + Duration::from_millis(session.status_updated_at);
-        Some(session.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since)
+        let since = UNIX_EPOCH + Duration::from_millis(found.status_updated_at);
+        Some(found.status == "idle" && seat.shown.metadata().ok()?.modified().ok()? < since)
     };
     look().unwrap_or(false)
 }

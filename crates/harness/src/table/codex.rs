@@ -5,9 +5,12 @@ mod events;
 
 use std::path::PathBuf;
 
+use messaging_ipc::params::activity::Dialog;
 use serde_json::json;
 
-use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{
+    Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
+};
 use crate::note;
 use crate::settings::{Form, Generated, Places, Scope, Target};
 
@@ -27,8 +30,12 @@ pub(super) const ROW: Row = Row {
             // Codex warns about more than three seconds for these two.
             HookEvent::new("Interrupt", Kind::Interrupt, 3),
             HookEvent::new("SessionEnd", Kind::End, 3),
+            HookEvent::new("PreToolUse", Kind::BeforeTool, 5),
+            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
         ],
         needs_trust: true,
+        dialog: Dialog::Afterwards,
+        allows_escape: true,
         hold: |text, _| json!({"decision": "block", "reason": text}),
         // It cuts the middle out of a longer text.
         hold_bytes: note::MOST_BYTES,

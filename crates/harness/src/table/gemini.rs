@@ -8,15 +8,17 @@ use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
 
 use messaging_core::b64;
+use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::json;
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{EVERY_TOOL, Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
 use crate::input::{Event, Moment};
 use crate::seat::Found;
 use crate::settings::{Form, Generated, Places, Scope, Target};
+use crate::tool_input::ToolCall;
 use crate::turn::Turn;
 
 pub(super) const ROW: Row = Row {
@@ -32,10 +34,10 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("SessionStart", Kind::Start, 5_000),
             HookEvent::new("BeforeAgent", Kind::Prompt, 5_000),
             HookEvent::new("BeforeModel", Kind::BeforeModel, 5_000),
-            HookEvent::new("BeforeTool", Kind::BeforeTool, 5_000)
-                .matching("invoke_agent|messaging_(send|read|task_update)"),
+            HookEvent::new("BeforeTool", Kind::BeforeTool, 5_000).matching(EVERY_TOOL),
             HookEvent::new("AfterTool", Kind::Tool, 5_000),
             HookEvent::new("AfterAgent", Kind::Stop, STOP_SECONDS * 1_000),
+            HookEvent::new("Notification", Kind::Permission, 5_000),
         ],
         refine,
         label: Some("messaging"),
@@ -90,6 +92,8 @@ struct Details {
     source: Option<String>,
     tool_name: Option<String>,
     tool_response: Option<Response>,
+    notification_type: Option<String>,
+    details: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -105,6 +109,14 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         Moment::BeforeModel => event.summary = summary(input),
         Moment::BeforeTool { .. } if details().tool_name.as_deref() == Some(SUBAGENT) => {
             event.moment = Moment::SubagentStart;
+        }
+        Moment::Permission { .. } => {
+            let Details { notification_type, details, .. } = details();
+            let input =
+                details.filter(|_| notification_type.as_deref() == Some("ToolPermission"))?;
+            event.call = Some(ToolCall { tool: Str::cut(input.get("type")?.as_str()?)?, input });
+            event.moment = Moment::Permission { can_answer: false };
+            event.names_call = false;
         }
         Moment::Tool { .. } => {
             let Details { tool_name, tool_response, .. } = details();

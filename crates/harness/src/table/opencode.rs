@@ -7,7 +7,9 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use super::{Flags, HookEvent, Hooks, Kind, Row, STOP_SECONDS, Wake, WorkerCommand};
+use super::{
+    Flags, HookEvent, Hooks, Kind, PERMISSION_SECONDS, Row, STOP_SECONDS, Wake, WorkerCommand,
+};
 use crate::input::{Event, Moment};
 use crate::settings::{Form, Generated, Places, Scope, Target};
 
@@ -28,6 +30,8 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("Stop", Kind::Stop, STOP_SECONDS),
             HookEvent::new("Interrupt", Kind::Interrupt, 5),
             HookEvent::new("SessionEnd", Kind::End, 5),
+            HookEvent::new("PreToolUse", Kind::BeforeTool, 5),
+            HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
         ],
         refine,
         shares_server: true,

@@ -38,7 +38,7 @@ pub(super) fn launch(
 ) -> io::Result<Launched> {
     let in_worktree = worktree.is_some();
     let seat = take_seat(&plan)?;
-    let Plan { daemon, spawn, job, cwd, .. } = plan;
+    let Plan { daemon, spawn, job, cwd, no_ask, .. } = plan;
     let (invocation, input) = match job {
         Job::Command(argv) => (Invocation { argv, ..Invocation::default() }, None),
         Job::Harness { preset, prompt, extra, resume } => {
@@ -54,6 +54,7 @@ pub(super) fn launch(
     command.stdin(gate_end).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_remove("MESSAGING_SESSION_NAME").env_remove("MESSAGING_SESSION_TICKET");
     command.env(worker::VARIABLE, spawn.name.as_str()).envs(invocation.variable);
+    command.env_remove(worker::NO_ASK).envs(no_ask.then_some((worker::NO_ASK, "1")));
     for name in git::LOCAL_VARIABLES.iter().filter(|_| in_worktree) {
         command.env_remove(name);
     }

@@ -85,6 +85,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "agents read",
             "api",
             "approve",
+            "away",
             "channel create",
             "channel invite",
             "channel leave",

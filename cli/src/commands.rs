@@ -5,6 +5,7 @@ mod agents;
 mod api;
 mod approve;
 mod ask;
+mod away;
 mod channel;
 mod chat;
 mod completions;
@@ -94,6 +95,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Channel(channel::Channel),
     Agents(agents::Agents),
+    Away(away::Away),
     Spawn(spawn::Spawn),
     Workers(workers::Workers),
     Group(group::Group),
@@ -133,7 +135,7 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 50] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 51] = [
         ("init", init::Init::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
@@ -158,6 +160,7 @@ impl Command {
         ("grant", grant::Grant::augment_subcommands),
         ("channel", channel::Channel::augment_subcommands),
         ("agents", agents::Agents::augment_args),
+        ("away", away::Away::augment_args),
         ("spawn", spawn::Spawn::augment_args),
         ("workers", workers::Workers::augment_args),
         ("group", group::Group::augment_args),
@@ -213,6 +216,7 @@ impl Command {
             Self::Grant(command) => command.run(context).await,
             Self::Channel(command) => command.run(context).await,
             Self::Agents(command) => command.run(context).await,
+            Self::Away(command) => command.run(context).await,
             Self::Spawn(command) => command.run(context).await,
             Self::Workers(command) => command.run(context).await,
             Self::Group(command) => command.run(context).await,

@@ -20,11 +20,10 @@ use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::params::task::ListTasks;
 use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Count, Room, SessionKey};
+use messaging_ui::names::Names;
 
 use crate::environment::Environment;
-
 use crate::mailbox::{DEFAULT, Mailbox};
-use messaging_ui::names::Names;
 
 /// How long the daemon may take.
 const PATIENCE: Duration = Duration::from_millis(300);
@@ -86,7 +85,13 @@ pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
 pub(crate) fn requests(current: &OsStr) -> Vec<CompletionCandidate> {
     matching(current, |client| async move {
         let waiting = client.call::<call::RequestList>(&Nothing {}).await.ok()?;
-        Some(waiting.requests.iter().map(|request| request.id().to_string()).collect())
+        let prompts = client.call::<call::ApprovalList>(&Nothing {}).await.unwrap_or_default();
+        let ids = prompts
+            .approvals
+            .iter()
+            .map(|it| it.id)
+            .chain(waiting.requests.iter().map(|it| it.id()));
+        Some(ids.map(|id| id.to_string()).collect())
     })
 }
 

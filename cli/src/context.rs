@@ -13,6 +13,7 @@ use messaging_harness::caller::Caller;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;
+use messaging_ipc::results::activity::Approvals;
 use messaging_ipc::shapes::RealmKind;
 use serde_json::Value;
 use tokio::sync::OnceCell;
@@ -279,6 +280,11 @@ impl Link<'_> {
     pub(crate) async fn is_offline(&self) -> bool {
         let status = self.call::<call::DaemonStatus>(&Nothing {}).await;
         status.is_ok_and(|status| status.is_offline())
+    }
+
+    /// Lists the agents' permission prompts. A daemon that is older, or under a host, has none.
+    pub(crate) async fn approvals(&self) -> Approvals {
+        self.call::<call::ApprovalList>(&Nothing {}).await.unwrap_or_default()
     }
 
     /// Calls a method.

@@ -7,12 +7,15 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::call;
+use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{ListItems, ListSent};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::InboxPage;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{
+    Approval, EntryCursor, InboxStage, RequestView, TaskListItem, TaskRole,
+};
 use messaging_ui::names::Names;
 
 use crate::context::Link;
@@ -138,6 +141,27 @@ impl Asked {
         match &self.0 {
             Reference::Whole(id) => Ok(*id),
             _ => Ok(self.look(link).await?.id()),
+        }
+    }
+
+    /// Finds the permission prompt that is named. `None` if it names none.
+    ///
+    /// Errors: `invalid_state` for one that has ended; usage for the end of several ids.
+    pub(crate) async fn approval(&self, link: &Link<'_>) -> Result<Option<Approval>, Fault> {
+        let all = link.approvals().await;
+        let is_named = |id: &Ulid| match &self.0 {
+            Reference::Whole(whole) => id == whole,
+            Reference::End(end) => id.as_str().ends_with(end.as_str()),
+            Reference::Last => false,
+        };
+        let mut named = Vec::from_iter(all.approvals.into_iter().filter(|it| is_named(&it.id)));
+        let has_ended = all.ended.iter().any(is_named);
+        let is_request = (has_ended || !named.is_empty()) && self.look(link).await.is_ok();
+        match named.len() + usize::from(is_request) {
+            0 if has_ended => Err(Fault::new(Code::InvalidState, ALREADY_ANSWERED)
+                .next("check `messaging request list`.")),
+            0 | 1 => Ok(named.pop()),
+            _ => Err(Fault::usage("several ids end like that", "give more characters of the id.")),
         }
     }
 

@@ -2,6 +2,7 @@
 //! Spec: §11, §6.9
 
 mod answer;
+mod approval;
 mod list;
 mod show;
 
@@ -9,7 +10,7 @@ use crate::context::Context;
 use crate::fault::Fault;
 use crate::render::Report;
 
-/// Approve or decline messages and tasks from other people
+/// Answer your agents' permission prompts, and requests from other people
 ///
 /// A message or task for one of your agents waits for your approval, unless a grant already allows or refuses it.
 ///

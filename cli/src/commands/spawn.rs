@@ -75,6 +75,9 @@ pub(crate) struct Spawn {
     /// Do not make your agent wait for this worker at the end of its turn
     #[arg(long)]
     no_push: bool,
+    /// Do not wait for your answer to its permission prompts; its harness refuses those calls
+    #[arg(long)]
+    no_ask: bool,
     /// Start nothing if an earlier call used this key, and print that worker
     #[arg(long, value_name = "KEY")]
     key: Option<String>,
@@ -116,7 +119,7 @@ impl Spawn {
             {
                 let why = super::doctor::missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {
-                    format!("Warning: this worker cannot be steered or resumed, because {why}\n")
+                    format!("Warning: this worker cannot be steered or resumed, or ask for approval, because {why}\n")
                 })
             }
             _ => None,
@@ -179,6 +182,7 @@ impl Spawn {
             worktree: self.worktree,
             limit_seconds: self.limit,
             no_push: self.no_push,
+            no_ask: self.no_ask,
             groups,
             peek: self.peek,
             key,

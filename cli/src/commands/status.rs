@@ -8,6 +8,7 @@ use messaging_core::jcs;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
+use messaging_ipc::results::activity::Approvals;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
@@ -96,6 +97,8 @@ pub(in crate::commands) struct Overview {
     pub(in crate::commands) device: Option<DeviceStatus>,
     /// What waits for the person.
     counts: Option<Counts>,
+    /// The permission prompts that wait.
+    approvals: Approvals,
     /// The SCP servers that run.
     scp: Vec<serde_json::Value>,
     /// What the person of this device is called.
@@ -117,6 +120,7 @@ impl Overview {
             device: unless_damaged(is_damaged, device)?,
             counts: counts.map_or(Ok(None), |counts| unless_damaged(is_damaged, counts))?,
             names: Names::of(link, &status.identity).await,
+            approvals: link.approvals().await,
             scp: Vec::new(),
             health,
             status,
@@ -150,7 +154,11 @@ impl Overview {
             members.extend(self.device.iter().map(|device| ("device".to_owned(), value(device))));
             members.extend(self.counts.iter().map(|counts| ("counts".to_owned(), value(counts))));
         }
+        if let Some(counts) = document.get_mut("counts") {
+            counts["approvals"] = self.approvals.approvals.len().into();
+        }
         let mut facts = self.facts(screen);
+        facts.maybe("Away", self.approvals.away.then_some("on (`messaging away off`)"));
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
         }
@@ -224,7 +232,11 @@ impl Overview {
             facts.add("Next key", until(screen, rotation));
         }
         if let Some(counts) = &self.counts {
-            let kinds = waiting(counts);
+            let mut kinds = waiting(counts);
+            let prompts = self.approvals.approvals.len() as u64;
+            kinds.extend((prompts > 0).then(|| {
+                format!("{} (`messaging request list`)", counted(prompts, "permission prompt"))
+            }));
             facts.add(
                 "Waiting",
                 if kinds.is_empty() { "nothing".to_owned() } else { kinds.join(", ") },

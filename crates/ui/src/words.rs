@@ -5,7 +5,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::{
-    A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, Expect, HealthAlarm,
+    A2aObject, Approval, Content, DaemonAlarm, DaemonHealth, DaemonStatus, Expect, HealthAlarm,
 };
 use serde_json::Value;
 
@@ -19,6 +19,39 @@ pub fn preview(sentence: &str, answer: Answer) -> String {
     // This promises only a label: the harness decides what an agent does with it.
     const GUARDED: &str = " Guarded means that the agent may reply, but is told to ask you before doing anything else for the sender.";
     format!("{sentence}{}", if answer == Answer::Once { GUARDED } else { "" })
+}
+
+/// Splits a permission prompt's whole input into named texts. Both are the model's.
+pub fn tool_input(approval: &Approval) -> Vec<(&str, String)> {
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    match &approval.input {
+        Value::Null => vec![("its start", approval.detail.as_untrusted().to_owned())],
+        Value::Object(members) => {
+            members.iter().map(|(name, value)| (name.as_str(), text(value))).collect()
+        }
+        other => vec![("input", text(other))],
+    }
+}
+
+/// Lists what the person must know before answering a permission prompt.
+pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
+    [
+        (approval.unsandboxed, "The command may run outside the agent's sandbox."),
+        (!approval.can_deny, "Only the agent's own terminal can answer this prompt."),
+        (
+            approval.can_deny && !approval.can_allow,
+            "The input is too long to show, so it can only be denied.",
+        ),
+    ]
+    .into_iter()
+    .filter_map(|(applies, text)| applies.then_some(text))
+}
+
+/// Reports an answer to a permission prompt.
+pub fn answered(approval: &Approval, allow: bool) -> String {
+    let race =
+        if approval.in_terminal { " An answer in its terminal may have come first." } else { "" };
+    format!("{} the call of {}.{race}", if allow { "Allowed" } else { "Denied" }, approval.agent)
 }
 
 /// Lists a device's alarms, the most serious first.

@@ -7,10 +7,12 @@ use messaging_core::task::TaskState;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::results::people::{AgentState, AgentView};
+use messaging_ipc::shapes::Activity;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{Cell, Report, Table, when};
+use crate::screen::Screen;
 use crate::untrusted;
 
 /// List your agents on this device, most recent first
@@ -73,6 +75,13 @@ const EXTRAS: [(&str, Column); 5] = [
     ("NOW", |context, agent| Some(written(context, agent, agent.status.as_ref()?.note.as_ref()?))),
 ];
 
+/// Describes an activity, as in `working 3m: Bash cargo test`.
+pub(in crate::commands) fn activity(screen: &Screen, activity: &Activity) -> PeerText {
+    let time = messaging_ui::time::short(screen.now.0.saturating_sub(activity.since.0));
+    let call = activity.call().map(|call| format!(": {}", call.as_untrusted())).unwrap_or_default();
+    format!("{} {time}{call}", activity.state.as_str()).into()
+}
+
 fn written(context: &Context, agent: &AgentView, text: &PeerText) -> PeerText {
     untrusted::line(context, &format!("me/{}", agent.agent), text).into()
 }
@@ -103,15 +112,26 @@ impl List {
                 agent.last_at.map_or_else(Cell::empty, |at| Cell::new(when(&context.screen, at))),
             ]);
         }
+        // A daemon that is older, or under a host, knows no activity.
+        let activities =
+            link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default().activities;
+        let cells = Vec::from_iter(
+            shown
+                .iter()
+                .map(|agent| activities.get(&agent.agent).map(|it| activity(&context.screen, it))),
+        );
+        table.column("ACTIVITY", cells.iter().map(Option::as_ref));
         for (name, cell) in EXTRAS {
             let cells: Vec<_> = shown.iter().map(|agent| cell(context, agent)).collect();
             table.column(name, cells.iter().map(Option::as_ref));
         }
         table.column("FOLDER", shown.iter().map(|agent| agent.folder.as_ref()));
         table.column("BRANCH", shown.iter().map(|agent| agent.branch.as_ref()));
-        Ok(Report {
-            note: left_out(hidden.len()),
-            ..Report::of(&agents, table.render(&context.screen))
-        })
+        let mut report = Report::of(&agents, table.render(&context.screen));
+        let listed = report.json["agents"].as_array_mut().into_iter().flatten();
+        for (json, agent) in listed.zip(&agents.agents) {
+            json["activity"] = serde_json::json!(activities.get(&agent.agent));
+        }
+        Ok(Report { note: left_out(hidden.len()), ..report })
     }
 }

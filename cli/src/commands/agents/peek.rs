@@ -6,10 +6,11 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_ipc::call;
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::peek as params;
 use messaging_ipc::results::peek::Peeked;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::TurnRole;
+use messaging_ipc::shapes::{Activity, TurnRole};
 
 use crate::complete;
 use crate::context::Context;
@@ -20,7 +21,7 @@ use crate::untrusted;
 
 /// Show what an agent is doing, without interrupting it
 ///
-/// Prints its title and status, a worker's output so far, and its latest prompts and answers if peek is on. You can peek
+/// Prints its current tool, title and status, a worker's output so far, and its latest prompts and answers if peek is on. You can peek
 /// at every agent on this device. An agent can peek at itself and its workers.
 ///
 /// Examples:
@@ -54,7 +55,10 @@ impl Peek {
         let Self { agent, turns, full, on, off } = self;
         let link = context.connect().await?;
         let key = Mailbox::of(context, None)?.open(&link).await?;
-        let (turns, set) = (Count::clamped(turns), (on || off).then_some(on));
+        let found = link.call::<call::ActivityList>(&KeyOnly { key: key.clone() }).await;
+        let activity = found.unwrap_or_default().activities.remove(&agent);
+        let turns = Count::clamped(turns);
+        let set = (on || off).then_some(on);
         let peeked =
             link.call::<call::AgentsPeek>(&params::Peek { key, agent, turns, full, set }).await;
         let peeked = peeked.map_err(|fault| {
@@ -62,15 +66,18 @@ impl Peek {
                 .next_if(Code::NotFound, "see `messaging agents` and `messaging workers --all`.")
                 .next_if(Code::Forbidden, "start a worker with `messaging spawn --peek`.")
         })?;
-        Ok(Report::of(&peeked, text(context, &peeked)))
+        let mut report = Report::of(&peeked, text(context, &peeked, activity.as_ref()));
+        report.json["activity"] = serde_json::json!(activity);
+        Ok(report)
     }
 }
 
-fn text(context: &Context, peeked: &Peeked) -> String {
+fn text(context: &Context, peeked: &Peeked, activity: Option<&Activity>) -> String {
     let (from, status) = (format!("me/{}", peeked.agent), peeked.status.as_ref());
     let line = |text: &PeerText| untrusted::line(context, &from, text);
     let mut facts = Facts::default();
     facts.add("Agent", &peeked.agent).maybe("Title", peeked.title.as_ref().map(line));
+    facts.maybe("Activity", activity.map(|it| line(&super::list::activity(&context.screen, it))));
     facts.maybe("State", status.and_then(|it| it.state).map(|state| state.as_str()));
     facts.maybe("Now", status.and_then(|it| it.note.as_ref()).map(line));
     facts.add("Turns", if peeked.peek { "recorded" } else { "not recorded" });

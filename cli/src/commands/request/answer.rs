@@ -29,9 +29,11 @@ struct Which {
     all: bool,
 }
 
-/// Approve one message or task for your agent
+/// Allow one tool call of your agent, or approve one message or task for it
 ///
-/// The message is delivered as guarded: the agent may reply, but is told to ask you before doing anything else for the
+/// A permission prompt is shown whole first, and needs a terminal or visible parent processes. --all never includes one.
+///
+/// A message is delivered as guarded: the agent may reply, but is told to ask you before doing anything else for the
 /// sender. The sender's next message needs approval again.
 ///
 /// Examples:
@@ -74,11 +76,12 @@ pub(crate) struct Accept {
     which: Which,
 }
 
-/// Decline a request and notify the sender
+/// Deny a permission prompt, or decline a request and notify the sender
 ///
 /// Examples:
 ///   messaging request decline 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
 ///   messaging request decline 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --all
+///   messaging request decline 3C4D "Use the staging database."
 ///
 /// See also: messaging request list, messaging request block
 #[derive(Debug, clap::Args)]
@@ -86,6 +89,9 @@ pub(crate) struct Accept {
 pub(crate) struct Decline {
     #[command(flatten)]
     which: Which,
+    /// For a permission prompt: why, for the model
+    #[arg(value_name = "REASON")]
+    reason: Option<String>,
 }
 
 /// Decline a request, and block the person and their agents
@@ -104,38 +110,54 @@ pub(crate) struct Block {
 
 impl Once {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Once, "allowed").await
+        self.which.answer(context, Answer::Once, None, "allowed").await
     }
 }
 
 impl Always {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Always, "allowed, now and in future,").await
+        self.which.answer(context, Answer::Always, None, "allowed, now and in future,").await
     }
 }
 
 impl Accept {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Accept, "accepted").await
+        self.which.answer(context, Answer::Accept, None, "accepted").await
     }
 }
 
 impl Decline {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Decline, "declined").await
+        self.which.answer(context, Answer::Decline, self.reason, "declined").await
     }
 }
 
 impl Block {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        self.which.answer(context, Answer::Block, "blocked the sender and declined").await
+        self.which.answer(context, Answer::Block, None, "blocked the sender and declined").await
     }
 }
 
 impl Which {
     /// Says what the answer means, asks, and answers.
-    async fn answer(self, context: &Context, answer: Answer, done: &str) -> Result<Report, Fault> {
+    async fn answer(
+        self,
+        context: &Context,
+        answer: Answer,
+        reason: Option<String>,
+        done: &str,
+    ) -> Result<Report, Fault> {
         let link = context.connect().await?;
+        if let Some(approval) = self.id.approval(&link).await? {
+            return super::approval::answer(context, &link, &approval, answer, reason).await;
+        }
+        if reason.is_some() {
+            self.id.look(&link).await?;
+            return Err(Fault::usage(
+                "only a permission prompt takes a reason",
+                "omit the reason.",
+            ));
+        }
         let params = AnswerRequest { id: self.id.id(&link).await?, answer, all: self.all };
         let preview = link.call::<call::RequestAnswerPreview>(&params).await;
         let preview = preview.map_err(|fault| {

@@ -15,7 +15,7 @@ use crate::render::{Cell, Report, Table, behind, when};
 /// List the requests that are waiting for your approval
 ///
 /// Messages and tasks for your agents come first, oldest on top. Message requests follow, then your agents' contact
-/// suggestions.
+/// suggestions and their permission prompts.
 ///
 /// Examples:
 ///   messaging request list
@@ -38,7 +38,11 @@ impl List {
         for request in &waiting.requests {
             table.row(row(context, &names, request));
         }
-        let (flags, reasons): (Vec<_>, Vec<_>) = waiting.requests.iter().map(warnings).unzip();
+        let approvals = link.approvals().await.approvals;
+        approvals.iter().for_each(|it| table.row(super::approval::row(&context.screen, it)));
+        let warnings =
+            waiting.requests.iter().map(warnings).chain(approvals.iter().map(|_| (None, None)));
+        let (flags, reasons): (Vec<_>, Vec<_>) = warnings.unzip();
         table.column("FLAGS", flags.iter().map(Option::as_ref));
         table.column("JUDGE", reasons.into_iter());
         let mut text = table.render(&context.screen);
@@ -48,8 +52,9 @@ impl List {
             let head = format!("{} is from ", request.id());
             text += &(behind(context.screen.columns(), &head, "  | ", &sender).join("\n") + "\n");
         }
-        let report = Report::of(&waiting, text);
-        if waiting.requests.is_empty() || !context.screen.tty {
+        let mut report = Report::of(&waiting, text);
+        report.json["approvals"] = serde_json::json!(approvals);
+        if (waiting.requests.is_empty() && approvals.is_empty()) || !context.screen.tty {
             return Ok(report);
         }
         Ok(report.noting("Answer with `messaging request once|always|decline|block <id>`."))

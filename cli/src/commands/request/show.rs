@@ -19,7 +19,8 @@ use crate::screen::Screen;
 
 /// Show a request that is waiting for your approval
 ///
-/// Shows everything that the agent would get: the whole text, data, links, and each file's name and size.
+/// Shows everything that the agent would get: the whole text, data, links, and each file's name and size. Of a
+/// permission prompt it shows the tool, the folder and the whole input.
 ///
 /// Examples:
 ///   messaging request show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -37,6 +38,9 @@ pub(crate) struct Show {
 impl Show {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
         let link = context.connect().await?;
+        if let Some(approval) = self.id.approval(&link).await? {
+            return Ok(Report::of(&approval, super::approval::text(&context.screen, &approval)));
+        }
         let found = self.id.look(&link).await?;
         report(&context.screen, &link, &found).await
     }

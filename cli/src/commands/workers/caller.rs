@@ -1,19 +1,23 @@
 //! Calls `worker.*` as the agent or mailbox that runs the command, and waits across daemon restarts.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
+use messaging_core::time::Ms;
 use messaging_ipc::call;
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::worker::{GetObserved, WaitForWorkers};
 use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
-use messaging_ipc::shapes::{Observed, Worker};
+use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
 use serde::Serialize;
 use tokio::time::{Instant, timeout_at};
 
+use super::text::WAITING;
 use crate::context::{AGAIN, Context, Link};
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -22,16 +26,18 @@ use crate::render::Report;
 
 /// How long a wait lasts without `--timeout`.
 const WAIT: Duration = Duration::from_secs(600);
-/// How long one call waits.
-const POLL: Duration = Duration::from_secs(300);
+/// How long one call waits. In between, the caller looks for workers that wait for approval.
+const POLL: Duration = Duration::from_secs(1);
 
-/// A worker, with the facts that were observed when it ended.
+/// A worker, with its activity, or the facts that were observed when it ended.
 #[derive(Debug, Serialize)]
 pub(in crate::commands) struct Observation {
     #[serde(flatten)]
     pub(super) worker: Worker,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) observed: Option<Observed>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) activity: Option<Activity>,
 }
 
 /// A connection that holds the caller's session.
@@ -95,7 +101,9 @@ impl<'a> Caller<'a> {
         let until = Instant::now() + self.context.globals.timeout.map_or(WAIT, Duration::from_secs);
         // The first answer fixes the names, so that a worker that ends between two calls is not missed.
         let mut latest = self.poll(names, any, Duration::ZERO).await?;
+        let mut told = None;
         while !latest.done && Instant::now() < until {
+            self.tell_of_prompts(&latest.workers, &mut told).await;
             let names = latest.workers.iter().map(|worker| worker.name.clone()).collect();
             match self.poll(names, any, POLL.min(until - Instant::now())).await {
                 Ok(waited) => latest = waited,
@@ -106,6 +114,29 @@ impl<'a> Caller<'a> {
             }
         }
         Ok(latest)
+    }
+
+    async fn activities(&self) -> BTreeMap<SessionName, Activity> {
+        // An older daemon knows none.
+        self.link
+            .call::<call::ActivityList>(&KeyOnly { key: self.key.clone() })
+            .await
+            .unwrap_or_default()
+            .activities
+    }
+
+    /// Says which agents have begun to wait for approval after `told`.
+    async fn tell_of_prompts(&self, workers: &[Worker], told: &mut Option<Ms>) {
+        let mut waiting = self.activities().await;
+        waiting.retain(|name, it| {
+            it.state == ActivityState::Approval
+                && Some(it.since) > *told
+                && workers.iter().any(|worker| worker.name == *name)
+        });
+        for (name, activity) in waiting {
+            self.context.note(&format!("{name} {WAITING}"));
+            *told = Some(activity.since).max(*told);
+        }
     }
 
     /// Waits a moment, and tells whether a worker has ended.
@@ -122,6 +153,7 @@ impl<'a> Caller<'a> {
 
     /// Adds the facts that were observed at each worker's end.
     pub(in crate::commands) async fn observe(&self, workers: &[Worker]) -> Vec<Observation> {
+        let activities = self.activities().await;
         let mut found = Vec::new();
         for worker in workers {
             let get = GetObserved { key: self.key.clone(), task: worker.task };
@@ -130,6 +162,7 @@ impl<'a> Caller<'a> {
             found.push(Observation {
                 worker: worker.clone(),
                 observed: worker.result.as_ref().map(|_| observed),
+                activity: activities.get(&worker.name).filter(|_| worker.result.is_none()).cloned(),
             });
         }
         found

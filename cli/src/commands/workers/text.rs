@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
-use messaging_ipc::shapes::{EndReason, Worker};
+use messaging_ipc::shapes::{ActivityState, EndReason, Worker};
 
 use super::caller::Observation;
 use crate::context::Context;
@@ -11,6 +11,10 @@ use crate::screen::Screen;
 
 /// The note for an empty list.
 pub(super) const NONE: &str = "No workers are running. Start one with `messaging spawn`.";
+
+/// Follows the name of a worker that has a permission prompt.
+pub(super) const WAITING: &str =
+    "is waiting for approval. The person answers with `messaging request list` or `messaging ui`.";
 
 /// Returns a table in which each worker follows its parent, indented on a terminal.
 pub(super) fn tree(screen: &Screen, workers: &[Worker]) -> String {
@@ -78,9 +82,13 @@ pub(super) fn details(context: &Context, observation: &Observation) -> String {
 
 /// Returns how each worker ended, with its output.
 pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -> String {
-    let one = |Observation { worker, observed }: &Observation| {
+    let one = |Observation { worker, observed, activity }: &Observation| {
         let name = &worker.name;
-        let Some(result) = &worker.result else { return format!("{name} is still running\n") };
+        let Some(result) = &worker.result else {
+            let is_waiting =
+                activity.as_ref().is_some_and(|it| it.state == ActivityState::Approval);
+            return format!("{name} {}\n", if is_waiting { WAITING } else { "is still running" });
+        };
         let mut text = format!("{name} {}\n", result.summary());
         let facts = observed.as_ref().map(|it| it.describe(10)).unwrap_or_default();
         if observed.as_ref().is_none_or(|it| it.branch.is_none()) {
@@ -108,7 +116,7 @@ pub(in crate::commands) fn results(context: &Context, workers: &[Observation]) -
 
 /// Names the commands that review a single worker's work, if it may have left any.
 pub(in crate::commands) fn with_next_step(report: Report, workers: &[Observation]) -> Report {
-    let [Observation { worker, observed: Some(observed) }] = workers else { return report };
+    let [Observation { worker, observed: Some(observed), .. }] = workers else { return report };
     let name = &worker.name;
     match observed.folder.is_some()
         && observed.error.is_none()

@@ -1,0 +1,49 @@
+//! `messaging away`.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_ipc::call;
+use messaging_ipc::params::activity::SetAway;
+use serde_json::json;
+
+use crate::context::Context;
+use crate::fault::Fault;
+use crate::render::Report;
+
+/// Make Codex windows and headless runs wait for your answer to a permission prompt
+///
+/// Workers, Claude Code and OpenCode always wait. Codex shows no dialog of its own while it waits, so it does that only
+/// while you are away. The setting stays until you turn it off.
+///
+/// Examples:
+///   messaging away on
+///   messaging away off
+///
+/// See also: messaging request list, messaging ui
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Away {
+    /// on or off [default: print the setting]
+    #[arg(value_name = "STATE", value_parser = switch)]
+    state: Option<bool>,
+}
+
+fn switch(text: &str) -> Result<bool, &'static str> {
+    messaging_core::input::switch(text).ok_or("on or off")
+}
+
+impl Away {
+    pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let link = context.connect().await?;
+        if let Some(away) = self.state {
+            link.call::<call::ApprovalAway>(&SetAway { away }).await?;
+        }
+        let away = link.approvals().await.away;
+        let text = match away {
+            true => {
+                "away is on: answer permission prompts in `messaging ui`, or with `messaging request`\n"
+            }
+            false => "away is off\n",
+        };
+        Ok(Report::new(json!({"away": away}), text))
+    }
+}

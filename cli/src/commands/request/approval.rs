@@ -1,0 +1,90 @@
+//! Shows and answers an agent's permission prompt.
+//! Spec: §11 "Activity and approvals"
+
+use messaging_core::code::Code;
+use messaging_core::peer_text::one_line;
+use messaging_ipc::call;
+use messaging_ipc::params::activity::AnswerApproval;
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Approval;
+use messaging_ui::words;
+use serde_json::json;
+
+use crate::context::{Context, Link};
+use crate::fault::Fault;
+use crate::render::{Cell, Facts, Report, behind, until, when};
+use crate::screen::Screen;
+
+/// Returns its row of `request list`.
+pub(super) fn row(screen: &Screen, approval: &Approval) -> [Cell; 6] {
+    let call = format!("{} {}", approval.tool.as_untrusted(), approval.detail.as_untrusted());
+    [
+        Cell::id(approval.id),
+        Cell::new("permission"),
+        Cell::id(format!("me/{}", approval.agent)),
+        Cell::new(if approval.can_deny { "you" } else { "its terminal" }),
+        Cell::new(when(screen, approval.since)),
+        Cell::peer(&call.trim_end().into()),
+    ]
+}
+
+/// Shows it with its whole input. Each line of the model's text stands behind a bar.
+pub(super) fn text(screen: &Screen, approval: &Approval) -> String {
+    let mut facts = Facts::default();
+    facts.add("Id", approval.id).add("Kind", "permission prompt").add("Agent", &approval.agent);
+    facts
+        .add("Tool", approval.tool.one_line(usize::MAX))
+        .add("Folder", approval.folder.one_line(usize::MAX));
+    facts.add("Came", when(screen, approval.since));
+    facts.maybe("Ends", approval.can_deny.then(|| until(screen, approval.exp)));
+    let mut lines = Vec::new();
+    for (name, text) in words::tool_input(approval) {
+        lines.extend(behind(
+            screen.columns(),
+            "  ",
+            "  ",
+            &format!("{}:", one_line(name, usize::MAX)),
+        ));
+        lines.extend(behind(screen.columns(), "  | ", "  | ", &text));
+    }
+    lines.extend(words::caveats(approval).map(str::to_owned));
+    format!("{}\n{}\n", facts.render(screen), lines.join("\n"))
+}
+
+/// Allows it after showing it, or denies it.
+pub(super) async fn answer(
+    context: &Context,
+    link: &Link<'_>,
+    approval: &Approval,
+    answer: Answer,
+    reason: Option<String>,
+) -> Result<Report, Fault> {
+    let id = approval.id;
+    let allow = match answer {
+        Answer::Once => true,
+        Answer::Decline => false,
+        _ => {
+            let fault = Fault::new(
+                Code::InvalidRequest,
+                "a permission prompt can only be allowed once, or denied",
+            );
+            return Err(fault.next(format!(
+                "run `messaging request once {id}` or `messaging request decline {id}`."
+            )));
+        }
+    };
+    let reason = reason.filter(|reason| !reason.trim().is_empty()).map(Str::new).transpose();
+    let reason = reason
+        .map_err(|_| Fault::usage("the reason is too long", "use at most 2,000 characters."))?;
+    if allow && approval.can_allow && !context.globals.yes {
+        context.tell(&(text(&Screen::for_questions(), approval) + "\n"));
+        if !context.confirm(&format!("Allow this call of {}, once.", approval.agent)).await? {
+            return Ok(Report::declined());
+        }
+    }
+    let answered = link.call::<call::ApprovalAnswer>(&AnswerApproval { id, allow, reason }).await;
+    answered
+        .map_err(|fault| fault.next_if(Code::InvalidState, "check `messaging request list`."))?;
+    Ok(Report::new(json!({"answered": [id]}), words::answered(approval, allow) + "\n"))
+}

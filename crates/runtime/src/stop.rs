@@ -41,6 +41,34 @@ impl Endings {
     }
 }
 
+/// Hears the signals of a shell's job control. Windows has none.
+#[derive(Debug)]
+pub struct JobControl {
+    suspend: Signals,
+    resume: Signals,
+}
+
+impl JobControl {
+    /// Starts to listen. Call it inside a tokio runtime. SIGTSTP then no longer suspends the process by itself.
+    #[must_use]
+    pub fn listen() -> Self {
+        Self { suspend: Signals::suspend(), resume: Signals::resume() }
+    }
+
+    /// Waits until the process continues after a suspension. At SIGTSTP it calls `before`, and suspends the process.
+    pub async fn resumed(&mut self, before: fn()) {
+        loop {
+            tokio::select! {
+                () = self.resume.next() => return,
+                () = self.suspend.next() => {
+                    before();
+                    crate::os::signals::suspend_now();
+                }
+            }
+        }
+    }
+}
+
 /// Hears SIGHUP, which from then on never ends the process. Windows has no such signal.
 #[derive(Debug)]
 pub struct Hangups(Signals);

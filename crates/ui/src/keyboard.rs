@@ -1,10 +1,11 @@
 //! Reads the keyboard, and restores the terminal after a return, a panic or a signal.
 
-use std::io::{self, stdout};
+use std::io::{self, IsTerminal as _, stdout};
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use messaging_runtime::stop::Endings;
+use messaging_runtime::stop::{Endings, JobControl};
 use messaging_runtime::terminal::MARKS_PASTES;
 use ratatui::crossterm::cursor::Show;
 pub use ratatui::crossterm::event::Event;
@@ -15,6 +16,7 @@ use ratatui::crossterm::event::{
 use ratatui::crossterm::execute;
 use ratatui::crossterm::terminal::{self, EnterAlternateScreen, LeaveAlternateScreen};
 use tokio::sync::mpsc;
+use tokio::time::Interval;
 
 /// How much of the terminal is taken over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +32,7 @@ pub enum Mode {
 /// What the keyboard reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A key, a paste, the mouse or a new size.
+    /// A key, a paste, the mouse or a new size. `FocusGained` follows a suspension, and asks for a redraw.
     Event(Event),
     /// Ctrl-C, or a signal that asks the program to end.
     Interrupt,
@@ -43,7 +45,13 @@ pub enum Input {
 pub struct Keyboard {
     events: mpsc::Receiver<Event>,
     signals: Endings,
+    mode: Mode,
+    jobs: JobControl,
+    checks: Interval,
 }
+
+/// The time between two checks that the terminal is still open.
+const CHECK: Duration = Duration::from_millis(500);
 
 /// What `restore` has to undo. They are global because the panic hook reads them.
 static IS_RAW: AtomicBool = AtomicBool::new(false);
@@ -56,7 +64,9 @@ impl Keyboard {
     pub fn open(mode: Mode) -> io::Result<Self> {
         let (send, events) = mpsc::channel(256);
         // Created first, so that an early return restores the terminal.
-        let keyboard = Self { events, signals: Endings::listen() };
+        let checks = tokio::time::interval(CHECK);
+        let keyboard =
+            Self { mode, events, signals: Endings::listen(), jobs: JobControl::listen(), checks };
         // A read from a terminal cannot be cancelled, so these threads end with the process.
         if mode == Mode::Lines {
             std::thread::spawn(move || {
@@ -68,13 +78,7 @@ impl Keyboard {
             return Ok(keyboard);
         }
         restore_on_panic();
-        terminal::enable_raw_mode()?;
-        IS_RAW.store(true, Ordering::SeqCst);
-        execute!(stdout(), EnableBracketedPaste)?;
-        if mode == Mode::Screen {
-            IS_SCREEN.store(true, Ordering::SeqCst);
-            execute!(stdout(), EnterAlternateScreen, EnableMouseCapture)?;
-        }
+        take_over(mode)?;
         std::thread::spawn(move || {
             let read = || {
                 if MARKS_PASTES {
@@ -92,13 +96,25 @@ impl Keyboard {
 
     /// Waits for input. Cancelling the wait loses none.
     pub async fn next(&mut self) -> Input {
-        tokio::select! {
-            event = self.events.recv() => match event {
-                Some(Event::Key(key)) if key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL => Input::Interrupt,
-                Some(event) => Input::Event(event),
-                None => Input::End,
-            },
-            () = self.signals.next() => Input::Interrupt,
+        loop {
+            return tokio::select! {
+                event = self.events.recv() => match event {
+                    Some(Event::Key(key)) if key.code == KeyCode::Char('c') && key.modifiers == KeyModifiers::CONTROL => Input::Interrupt,
+                    Some(event) => Input::Event(event),
+                    None => Input::End,
+                },
+                () = self.signals.next() => Input::Interrupt,
+                () = self.jobs.resumed(restore) => {
+                    // SIGSTOP gives no chance to restore first, and the shell has changed the terminal since.
+                    restore();
+                    take_over(self.mode).map_or(Input::End, |()| Input::Event(Event::FocusGained))
+                }
+                // crossterm reads a closed terminal in an endless loop, and SIGHUP may never come.
+                _ = self.checks.tick(), if self.mode != Mode::Lines => match io::stdin().is_terminal() {
+                    true => continue,
+                    false => Input::End,
+                },
+            };
         }
     }
 
@@ -112,6 +128,21 @@ impl Drop for Keyboard {
     fn drop(&mut self) {
         restore();
     }
+}
+
+/// Sets the terminal up for a mode.
+fn take_over(mode: Mode) -> io::Result<()> {
+    if mode == Mode::Lines {
+        return Ok(());
+    }
+    terminal::enable_raw_mode()?;
+    IS_RAW.store(true, Ordering::SeqCst);
+    execute!(stdout(), EnableBracketedPaste)?;
+    if mode == Mode::Screen {
+        IS_SCREEN.store(true, Ordering::SeqCst);
+        execute!(stdout(), EnterAlternateScreen, EnableMouseCapture)?;
+    }
+    Ok(())
 }
 
 /// Restores the terminal before a panic is printed. A release build aborts without running `Drop`.

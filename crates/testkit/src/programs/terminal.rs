@@ -22,17 +22,37 @@ pub struct Terminal {
 }
 
 impl Terminal {
-    /// Starts a command in a terminal of this size.
+    /// Opens a pseudo-terminal, and returns the person's side and the program's.
     ///
-    /// Errors: the system has no pseudo-terminal, or cannot start the command.
-    pub fn start(mut command: Command, columns: u16, rows: u16) -> Result<Self, Problem> {
+    /// Errors: the system has none.
+    pub fn pair(columns: u16, rows: u16) -> Result<(File, File), Problem> {
         let keys = File::from(openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY)?);
         fcntl_setfd(&keys, FdFlags::CLOEXEC)?;
         grantpt(&keys)?;
         unlockpt(&keys)?;
         tcsetwinsize(&keys, Winsize { ws_row: rows, ws_col: columns, ws_xpixel: 0, ws_ypixel: 0 })?;
         let path = ptsname(&keys, Vec::new())?.into_string()?;
-        let side = || File::options().read(true).write(true).open(&path);
+        Ok((keys, File::options().read(true).write(true).open(&path)?))
+    }
+
+    /// Whether a side of a terminal passes single keys on.
+    #[must_use]
+    pub fn is_raw_side(side: &File) -> bool {
+        tcgetattr(side).is_ok_and(|modes| !modes.local_modes.contains(LocalModes::ICANON))
+    }
+
+    /// Whether it passes single keys on.
+    #[must_use]
+    pub fn is_raw(&self) -> bool {
+        Self::is_raw_side(&self.keys)
+    }
+
+    /// Starts a command in a terminal of this size.
+    ///
+    /// Errors: the system has no pseudo-terminal, or cannot start the command.
+    pub fn start(mut command: Command, columns: u16, rows: u16) -> Result<Self, Problem> {
+        let (keys, side) = Self::pair(columns, rows)?;
+        let side = || side.try_clone();
         let child =
             command.env("TERM", "xterm").stdin(side()?).stdout(side()?).stderr(side()?).spawn()?;
         let (mut screen, (send, output)) = (keys.try_clone()?, channel());

@@ -4,6 +4,7 @@
 use std::io;
 use std::task::Poll;
 
+use rustix::process;
 use tokio::signal::unix::{Signal, SignalKind as Kind, signal};
 
 /// A set of signals. Once it has been listened to, its default action never comes back.
@@ -20,6 +21,14 @@ impl Signals {
         Self(kinds.into_iter().filter_map(|kind| signal(kind).ok()).collect())
     }
 
+    pub(crate) fn suspend() -> Self {
+        Self(Vec::from_iter(signal(Kind::from_raw(process::Signal::TSTP.as_raw()))))
+    }
+
+    pub(crate) fn resume() -> Self {
+        Self(Vec::from_iter(signal(Kind::from_raw(process::Signal::CONT.as_raw()))))
+    }
+
     pub(crate) fn hangup() -> io::Result<Self> {
         Ok(Self(vec![signal(Kind::hangup())?]))
     }
@@ -31,4 +40,10 @@ impl Signals {
         })
         .await;
     }
+}
+
+/// Suspends this process until SIGCONT.
+pub(crate) fn suspend_now() {
+    // A process may always signal itself.
+    let _ = process::kill_process(process::getpid(), process::Signal::STOP);
 }

@@ -18,6 +18,14 @@ impl Signals {
         Self::stop().unwrap_or(Self(None))
     }
 
+    pub(crate) const fn suspend() -> Self {
+        Self(None)
+    }
+
+    pub(crate) const fn resume() -> Self {
+        Self(None)
+    }
+
     pub(crate) const fn hangup() -> io::Result<Self> {
         Ok(Self(None))
     }
@@ -33,3 +41,6 @@ impl Signals {
         }
     }
 }
+
+/// Does nothing: no signal asks for it.
+pub(crate) const fn suspend_now() {}

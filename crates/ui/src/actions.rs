@@ -1,15 +1,22 @@
 //! Lists the keys that apply to the selection. The hint bar and the key handler both read this list.
 
+mod agents;
+
+use std::path::PathBuf;
+
 use messaging_core::ids::{SessionName, Ulid};
+use messaging_harness::worker::Preset;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{ConvEntry, PeerRef, RequestView, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{ConvEntry, PeerRef, RequestView, TaskListItem, TaskRole, TmuxPane};
 use messaging_tau::Address;
 use messaging_tau_hub::acts::accept_sentence;
+use serde::{Deserialize, Serialize};
 
-use crate::content::{Content, Thread};
+use crate::content::{Content, Thread, Wanted};
 use crate::lists::Subject;
 use crate::overview::{MAILBOX, Overview};
+pub(crate) use agents::{Surroundings, spawn_title};
 
 /// Something that the backend does for the person.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +32,16 @@ pub(crate) enum Act {
     ReadRoom(Room, u64),
     /// Marks mail in the person's own mailbox as read.
     ReadMail(Vec<Ulid>),
+    /// Allows a permission prompt, and reports that with this text.
+    Allow(Ulid, String),
+    /// Denies a permission prompt with a reason, and reports that with the last text.
+    Deny(Ulid, String, String),
+    Spawn(Preset, PathBuf, String),
+    /// Merges the worktree that holds this folder.
+    Merge(String),
+    /// Removes the worktree that holds this folder, with its work.
+    Discard(String),
+    Jump(TmuxPane),
     Stop(SessionName),
     Cancel(Ulid),
     Search(String),
@@ -32,7 +49,7 @@ pub(crate) enum Act {
 }
 
 /// Where a message goes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Recipient {
     Room {
         room: Room,
@@ -43,12 +60,14 @@ pub(crate) enum Recipient {
         reply_to: Option<Ulid>,
         task: Option<Ulid>,
     },
+    /// The agent at this address, as a new task.
+    Task(String),
     /// Every running agent of this device.
     All,
 }
 
 /// What is saved to a folder.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Source {
     Mail(Ulid),
     /// A chat message's files.
@@ -58,11 +77,22 @@ pub(crate) enum Source {
 }
 
 /// What typed text is for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Purpose {
     Write(Recipient),
     Search,
     Save(Source),
+    /// The reason for denying a permission prompt.
+    Deny(Ulid),
+    /// The prompt of a new worker in a folder.
+    Spawn(PathBuf),
+}
+
+impl Purpose {
+    /// Whether its unsent text is kept as a draft.
+    pub(crate) const fn is_kept(&self) -> bool {
+        matches!(self, Self::Write(_) | Self::Spawn(_))
+    }
 }
 
 /// What a key starts.
@@ -73,6 +103,8 @@ pub(crate) enum Intent {
     Confirm(String, Act),
     /// Opens the input box with this title.
     Type(String, Purpose),
+    /// Fills the detail pane with this.
+    Show(Wanted),
 }
 
 /// A key that applies now.
@@ -89,15 +121,25 @@ pub(crate) fn bindings(
     subject: &Subject,
     content: Option<&Content>,
     message: Option<Ulid>,
+    around: &Surroundings,
 ) -> Vec<Binding> {
     match subject {
+        Subject::Approval(id) => overview
+            .approval(*id)
+            .map(|it| agents::approval(overview, it, around))
+            .unwrap_or_default(),
+        Subject::Work(task) => overview.worker_of_task(*task).map(agents::work).unwrap_or_default(),
         Subject::Alarm(_) => Vec::new(),
         Subject::Alert(id) => vec![bind('d', "dismiss", Intent::Run(Act::Dismiss(id.clone())))],
         Subject::Request(id) => overview.request(*id).map(answers).unwrap_or_default(),
         Subject::Tau(address) => tau_answers(address),
-        Subject::Agent(name) => agent(overview, name),
+        Subject::Agent(name) => agents::agent(overview, name, around),
         Subject::Peer(address) => {
-            vec![write(&overview.names.address(address), to_agent(address.as_str(), None, None))]
+            let name = overview.names.address(address);
+            vec![
+                write(&name, to_agent(address.as_str(), None, None)),
+                agents::give_task(&name, address.as_str()),
+            ]
         }
         Subject::Task(id) => {
             overview.task(*id).map(|it| task(overview, it, content)).unwrap_or_default()
@@ -145,18 +187,6 @@ fn tau_answers(address: &Address) -> Vec<Binding> {
         bind(key, label, Intent::Confirm(question, Act::Tau(address.clone(), answer)))
     })
     .into()
-}
-
-fn agent(overview: &Overview, name: &SessionName) -> Vec<Binding> {
-    let mut keys = Vec::from_iter(write_to_own(overview, name));
-    let all = Purpose::Write(Recipient::All);
-    keys.push(bind('B', "broadcast", Intent::Type("To all your running agents".to_owned(), all)));
-    if overview.session(name).is_some_and(|agent| agent.worker.is_some()) {
-        let question = format!("Stop the worker {name}, and every worker that it started.");
-        keys.push(bind('x', "stop", Intent::Confirm(question, Act::Stop(name.clone()))));
-    }
-    keys.extend(open_tasks(overview, name).next().map(|task| cancel(overview, task)));
-    keys
 }
 
 /// Lists the unfinished tasks that an agent of this device is doing, newest first.
@@ -245,6 +275,10 @@ fn conversation(
         keys.push(write(&name, to_agent(&address(entries.next_back()), None, None)));
         if let Some(&ConvEntry::Mail { id, .. }) = selected {
             keys.push(reply(&name, to_agent(&address(selected), Some(id), None)));
+        } else if let Some((_, question)) = overview.questions().iter().find(|(it, _)| it == thread)
+        {
+            let address = question.from.address.as_ref().map_or(address(None), ToString::to_string);
+            keys.insert(0, reply(&name, to_agent(&address, Some(question.id), None)));
         }
     } else {
         // The person cannot speak as their agent, but can write to it.

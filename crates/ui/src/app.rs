@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{ConvEntry, Direction};
 use ratatui::layout::Rect;
 use ratatui::style::Style;
 
-use crate::actions::{self, Act, Binding, Purpose};
+use crate::actions::{self, Act, Binding, Purpose, Surroundings};
 use crate::backend::Update;
 use crate::content::{Content, Hit, Thread, Wanted};
 use crate::detail::Writer;
@@ -40,6 +40,9 @@ pub(crate) struct App {
     pub(crate) flash: Option<(String, Style)>,
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
+    pub(crate) around: Surroundings,
+    /// The content that a key has put in the place of the selection's facts.
+    chosen: Option<Wanted>,
     clock: Clock,
     today: Ms,
     /// The subject that `content` and `pane` belong to.
@@ -52,7 +55,7 @@ pub(crate) struct App {
     /// When the selection last moved without a key.
     moved_at: Option<Mono>,
     /// Unsent text, by what it is for.
-    drafts: Vec<(Purpose, Editor)>,
+    pub(crate) drafts: Vec<(Purpose, Editor)>,
     /// The last read mark that was sent, so that it is sent once.
     marked: Option<Act>,
     acts: Vec<Act>,
@@ -92,6 +95,8 @@ impl App {
             mode: Mode::Browse,
             flash: None,
             detail_area: Rect::default(),
+            around: Surroundings::default(),
+            chosen: None,
             clock,
             today: Ms(0),
             shown: None,
@@ -129,7 +134,8 @@ impl App {
                 if let Some(overview) = &mut self.overview {
                     overview.names = names;
                 }
-                (self.content, self.wrapped) = (Some(content), None);
+                self.content = Some(content);
+                self.wrapped = None;
             }
             Update::Content(..) => {}
             Update::Found(query, hits) => {
@@ -153,7 +159,11 @@ impl App {
 
     /// Returns the content that the selection needs.
     pub(crate) fn wanted(&self) -> Option<Wanted> {
+        let overview = self.overview.as_ref()?;
         match self.shown.clone()? {
+            _ if self.chosen.is_some() => self.chosen.clone(),
+            Subject::Agent(name) => Some(Wanted::Output(overview.worker(&name)?.task)),
+            Subject::Work(task) => overview.worker_of_task(task)?.cwd.clone().map(Wanted::Diff),
             Subject::Thread(thread, before) => {
                 Some(Wanted::Thread { thread, before, pages: self.pages.0 })
             }
@@ -181,11 +191,36 @@ impl App {
 
     /// Lists the keys that act on the selection.
     pub(crate) fn bindings(&self) -> Vec<Binding> {
-        let Some((overview, subject)) = self.overview.as_ref().zip(self.shown.as_ref()) else {
-            return Vec::new();
-        };
         let message = self.pane.message().filter(|_| self.is_open).map(|(id, _)| *id);
-        actions::bindings(overview, subject, self.loaded(), message)
+        let selection = self.overview.as_ref().zip(self.shown.as_ref());
+        let of_selection = |(overview, subject)| {
+            actions::bindings(overview, subject, self.loaded(), message, &self.around)
+        };
+        let mut keys = selection.map(of_selection).unwrap_or_default();
+        if keys.iter().all(|binding| binding.key != 'n') {
+            keys.extend(self.around.spawn(None));
+        }
+        keys
+    }
+
+    /// Advances the times in the lists.
+    pub(crate) fn tick(&mut self, now: Now) {
+        self.today = now.wall;
+        let wrapped = self.wrapped;
+        self.rebuild();
+        self.wrapped = wrapped;
+    }
+
+    /// Lists the unsent texts, with the one that is being typed.
+    pub(crate) fn unsent(&self) -> Vec<(Purpose, String)> {
+        let open = match &self.mode {
+            Mode::Input { purpose, editor, .. } if purpose.is_kept() && !editor.is_empty() => {
+                Some((purpose, &**editor))
+            }
+            _ => None,
+        };
+        let kept = self.drafts.iter().map(|(purpose, editor)| (purpose, editor));
+        kept.chain(open).map(|(purpose, editor)| (purpose.clone(), editor.text())).collect()
     }
 
     /// Wraps the detail text to a width, if it has changed.
@@ -195,7 +230,11 @@ impl App {
         }
         let document =
             self.overview.as_ref().zip(self.shown.as_ref()).map(|(overview, subject)| {
-                Writer::new(overview, &self.clock, width).write(subject, self.content.as_ref())
+                Writer::new(overview, &self.clock, width).write(
+                    subject,
+                    self.content.as_ref(),
+                    self.chosen.is_some(),
+                )
             });
         self.pane.replace(document.unwrap_or_default());
     }
@@ -230,15 +269,28 @@ impl App {
         if subject == self.shown {
             return false;
         }
-        (self.shown, self.content, self.wrapped) = (subject, None, None);
-        (self.pane, self.pages, self.is_open) = (Pane::default(), (1, 0), false);
+        self.shown = subject;
+        self.choose(None);
         true
+    }
+
+    /// Starts the detail pane afresh: open on some content, or closed on the selection's own.
+    fn choose(&mut self, wanted: Option<Wanted>) {
+        self.is_open = wanted.is_some();
+        self.chosen = wanted;
+        self.content = None;
+        self.wrapped = None;
+        self.pane = Pane::default();
+        self.pages = (1, 0);
     }
 
     /// Closes the question about a request that was answered elsewhere, or has expired.
     fn drop_stale_question(&mut self) {
-        if let Mode::Confirm { act: Act::Answer(id, _), .. } = self.mode
-            && self.overview.as_ref().is_some_and(|overview| overview.request(id).is_none())
+        if let Mode::Confirm { act: Act::Answer(id, _) | Act::Allow(id, _), .. } = self.mode
+            && self
+                .overview
+                .as_ref()
+                .is_some_and(|it| it.request(id).is_none() && it.approval(id).is_none())
         {
             self.mode = Mode::Browse;
             self.flash = Some(("That request is no longer waiting.".to_owned(), WARN));
@@ -248,18 +300,12 @@ impl App {
     fn failed(&mut self, act: Act, why: &str) {
         let what = match act {
             Act::Send(to, text) => {
-                let sent = Purpose::Write(to);
-                match &mut self.mode {
-                    Mode::Input { purpose, editor, .. } if *purpose == sent => {
-                        editor.put_back(&text)
-                    }
-                    _ => {
-                        let mut editor = self.take_draft(&sent);
-                        editor.put_back(&text);
-                        self.drafts.push((sent, editor));
-                    }
-                }
+                self.put_back(Purpose::Write(to), &text);
                 "Not sent; your text is kept"
+            }
+            Act::Spawn(_, folder, prompt) => {
+                self.put_back(Purpose::Spawn(folder), &prompt);
+                "Not started; your text is kept"
             }
             Act::Preview(..) if matches!(self.mode, Mode::Previewing(..)) => {
                 self.mode = Mode::Browse;
@@ -272,6 +318,17 @@ impl App {
             _ => "Failed",
         };
         self.flash = Some((format!("{what}: {why}."), BAD));
+    }
+
+    fn put_back(&mut self, sent: Purpose, text: &str) {
+        match &mut self.mode {
+            Mode::Input { purpose, editor, .. } if *purpose == sent => editor.put_back(text),
+            _ => {
+                let mut editor = self.take_draft(&sent);
+                editor.put_back(text);
+                self.drafts.push((sent, editor));
+            }
+        }
     }
 
     fn take_draft(&mut self, purpose: &Purpose) -> Editor {

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
@@ -9,6 +10,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::{b64, random};
 use messaging_ipc::call;
+use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
 use messaging_ipc::params::group::Resolve;
@@ -20,11 +22,12 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
-use messaging_ipc::shapes::Part;
+use messaging_ipc::shapes::{Part, TaskOrMessage};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
 use messaging_tau_hub::{Node, Variables, acts};
 use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, sleep_until};
 
 use crate::actions::{Act, Recipient, Source};
 use crate::content::{self, Bodies, Content, Hit, Wanted};
@@ -33,6 +36,7 @@ use crate::names::Names;
 use crate::overview::Overview;
 use crate::saver::Saver;
 use crate::words::{self, counted};
+use crate::workers::{self, apart};
 
 /// What the backend tells the screen.
 #[derive(Debug)]
@@ -67,19 +71,39 @@ pub(crate) struct Actor {
 }
 
 /// Why an act failed, as a sentence for the person.
-struct Failure(Cow<'static, str>);
+pub(crate) struct Failure {
+    why: Cow<'static, str>,
+    is_daemon_away: bool,
+}
+
+impl Failure {
+    fn new(why: impl Into<Cow<'static, str>>) -> Self {
+        Self { why: why.into(), is_daemon_away: false }
+    }
+}
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Self {
-        Self(error.message().into_owned().into())
+        Self {
+            why: error.message().into_owned().into(),
+            is_daemon_away: error.code() == Code::DaemonUnavailable,
+        }
+    }
+}
+
+impl From<std::io::Error> for Failure {
+    fn from(error: std::io::Error) -> Self {
+        Self::new(error.to_string())
     }
 }
 
 /// Converts a value that broke a limit of the IPC types.
 fn checked<T, E>(value: Result<T, E>, why: &'static str) -> Result<T, Failure> {
-    value.map_err(|_| Failure(why.into()))
+    value.map_err(|_| Failure::new(why))
 }
 
+/// The shortest time between two reads of a worker's output or patch.
+const REFRESH: Duration = Duration::from_millis(500);
 const INVALID: &str = "the daemon would not accept this request";
 
 impl Backend {
@@ -91,6 +115,8 @@ impl Backend {
         updates: mpsc::UnboundedSender<Update>,
     ) {
         let mut bodies = Bodies::new();
+        // When a worker's output or patch is read again. The daemon does not see them change.
+        let mut refresh_at = None;
         // The screen may be gone while the last acts run.
         let tell = |update| drop(updates.send(update));
         loop {
@@ -102,13 +128,14 @@ impl Backend {
                         Ok((client, _)) => self.actor.run(client, &act).await,
                         Err(error) => Err(error.into()),
                     };
-                    if matches!(act, Act::Tau(..)) {
+                    if matches!(act, Act::Tau(..) | Act::Merge(_) | Act::Discard(_)) {
                         self.feed.invalidate();
                     }
-                    tell(done.unwrap_or_else(|Failure(why)| Update::Failed(act, why.into_owned())));
+                    tell(done.unwrap_or_else(|Failure { why, .. }| Update::Failed(act, why.into_owned())));
                     continue;
                 }
-                Ok(()) = wanted.changed() => {}
+                Ok(()) = wanted.changed() => refresh_at = None,
+                () = sleep_until(refresh_at.unwrap_or_else(Instant::now)), if refresh_at.is_some() => {}
                 () = self.feed.changed() => tell(match self.feed.read().await {
                     Ok(overview) => Update::Overview(Box::new(overview)),
                     Err(error) if error.code() == Code::DaemonUnavailable => {
@@ -117,15 +144,23 @@ impl Backend {
                     Err(error) => Update::Away(format!("Cannot use the daemon: {}.", error.message())),
                 }),
             }
+            if refresh_at.take_if(|at| *at <= Instant::now()).is_none() && refresh_at.is_some() {
+                continue;
+            }
             let wanted = wanted.borrow_and_update().clone();
             let (Some(wanted), Ok((client, names))) = (wanted, self.feed.link()) else { continue };
-            let content = content::load(client, &wanted, &mut bodies).await;
+            let began = Instant::now();
+            let content =
+                content::load(client, &self.actor.saver.place, &wanted, &mut bodies).await;
+            if matches!(wanted, Wanted::Output(_) | Wanted::Diff(_)) {
+                refresh_at = Some(Instant::now() + REFRESH.max(began.elapsed() * 20));
+            }
             if let Ok(Content::Lines { lines, .. }) = &content {
                 names.learn(client, &Vec::from_iter(lines.iter().map(|line| &line.person))).await;
             }
             // Without a daemon, the old content stays on the screen.
-            if !content.as_ref().is_err_and(|error| error.code() == Code::DaemonUnavailable) {
-                let content = content.map_err(|error| error.message().into_owned());
+            if !content.as_ref().is_err_and(|failure| failure.is_daemon_away) {
+                let content = content.map_err(|failure| failure.why.into_owned());
                 tell(Update::Content(wanted, content, names.clone()));
             }
         }
@@ -164,7 +199,7 @@ impl Actor {
             }
             Act::Tau(address, answer) => self
                 .answer_tau(address, *answer)
-                .map_err(|error| Failure(error.message.into()))?
+                .map_err(|error| Failure::new(error.message))?
                 .to_owned(),
             Act::Dismiss(id) => {
                 let ids =
@@ -186,6 +221,47 @@ impl Actor {
                 }
                 String::new()
             }
+            Act::Allow(id, done) => {
+                client
+                    .call::<call::ApprovalAnswer>(&AnswerApproval {
+                        id: *id,
+                        allow: true,
+                        reason: None,
+                    })
+                    .await?;
+                done.clone()
+            }
+            Act::Deny(id, reason, done) => {
+                client
+                    .call::<call::ApprovalAnswer>(&AnswerApproval {
+                        id: *id,
+                        allow: false,
+                        reason: Str::cut(reason),
+                    })
+                    .await?;
+                done.clone()
+            }
+            Act::Spawn(preset, cwd, prompt) => {
+                let parent = self.mailbox(client).await?;
+                let spawn = {
+                    let place = self.saver.place.clone();
+                    let preset = *preset;
+                    let cwd = cwd.clone();
+                    let prompt = prompt.clone();
+                    move || workers::spawn(&place, parent, preset, cwd, prompt)
+                };
+                self.saver.run(act.clone(), spawn);
+                "Starting the worker…".to_owned()
+            }
+            Act::Merge(cwd) => {
+                let cwd = cwd.clone();
+                apart(move || workers::merge(&cwd)).await?
+            }
+            Act::Discard(cwd) => {
+                let cwd = cwd.clone();
+                apart(move || workers::discard(&cwd)).await?
+            }
+            Act::Jump(pane) => workers::jump(pane)?,
             Act::Stop(name) => self.stop(client, name).await?,
             &Act::Cancel(task_id) => {
                 let cancel = CancelAny { task_id, reason: None };
@@ -251,7 +327,7 @@ impl Actor {
             ),
             Source::Task(id) => Some(content::task(client, id).await?.results()),
         };
-        message.ok_or(Failure("no copy of this message was kept".into()))
+        message.ok_or(Failure::new("no copy of this message was kept"))
     }
 
     async fn send(
@@ -284,6 +360,11 @@ impl Actor {
                 let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
                 Ok(format!("Sent: {}.", deliver(client, &send).await?.as_str()))
             }
+            Recipient::Task(address) => {
+                let send =
+                    msg::Send { kind: Some(TaskOrMessage::Task), ..letter(address, key).await? };
+                Ok(format!("Task sent: {}.", deliver(client, &send).await?.as_str()))
+            }
             Recipient::All => {
                 let resolve = Resolve { key: self.mailbox(client).await?, to: Broadcast::All };
                 let members = client.call::<call::GroupResolve>(&resolve).await?.members;
@@ -292,12 +373,12 @@ impl Actor {
                     let letter =
                         letter(member.as_str(), &format!("{key}-{}", member.session())).await?;
                     let send = msg::Send { context_id: Printable::parse(key).ok(), ..letter };
-                    if let Err(Failure(why)) = deliver(client, &send).await {
+                    if let Err(Failure { why, .. }) = deliver(client, &send).await {
                         missed.push(format!("{} missed it: {why}", member.session()));
                     }
                 }
                 if !missed.is_empty() {
-                    return Err(Failure(missed.join("; ").into()));
+                    return Err(Failure::new(missed.join("; ")));
                 }
                 Ok(format!("Sent to {}.", counted(members.len() as u64, "agent")))
             }
@@ -310,7 +391,7 @@ async fn deliver(client: &Client, send: &msg::Send) -> Result<Stage, Failure> {
     let sent = client.call::<call::MsgSend>(send).await?;
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
-        Some(code) => Err(Failure(format!("the message was rejected ({code})").into())),
+        Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
         None => Ok(result.stage),
     }
 }

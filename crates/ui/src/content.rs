@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use messaging_client::{Client, ClientError};
+use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
@@ -18,7 +18,9 @@ use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
 use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, EntryCursor, TaskRecord};
 
-use crate::words;
+use crate::backend::Failure;
+use crate::overview::MAILBOX;
+use crate::{words, workers};
 
 /// A conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +41,10 @@ pub(crate) enum Wanted {
         pages: usize,
     },
     Task(Ulid),
+    /// The log of the worker with this task.
+    Output(Ulid),
+    /// The patch of the worktree that holds this folder.
+    Diff(String),
 }
 
 /// Loaded content. Messages are oldest first; `more` says that older ones exist.
@@ -47,6 +53,8 @@ pub(crate) enum Content {
     Lines { lines: Vec<ChatLine>, more: bool },
     Mail { entries: Vec<(ConvEntry, Vec<Body>)>, more: bool },
     Task(Box<TaskRecord>),
+    Output(Ulid, String),
+    Diff(String),
 }
 
 /// The displayed part of a message or an artifact.
@@ -103,10 +111,19 @@ impl Body {
 /// Loads what the screen asks for.
 pub(crate) async fn load(
     client: &Client,
+    place: &Place,
     wanted: &Wanted,
     bodies: &mut Bodies,
-) -> Result<Content, ClientError> {
-    match wanted {
+) -> Result<Content, Failure> {
+    let loaded = match wanted {
+        &Wanted::Output(task) => {
+            let place = place.clone();
+            Ok(Content::Output(task, workers::apart(move || workers::output(&place, &task)).await?))
+        }
+        Wanted::Diff(cwd) => {
+            let cwd = cwd.clone();
+            Ok(Content::Diff(workers::apart(move || workers::diff(&cwd)).await?))
+        }
         Wanted::Task(id) => Ok(Content::Task(Box::new(task(client, *id).await?))),
         Wanted::Thread { thread: Thread::Room(room), before, pages } => {
             lines(client, room, before.clone(), *pages).await
@@ -120,7 +137,8 @@ pub(crate) async fn load(
             let read = ReadAgent { agent, conversation, before, limit: Count::clamped(PAGE) };
             mail(client, read, *pages, bodies).await
         }
-    }
+    };
+    Ok(loaded?)
 }
 
 /// Loads a task by its id, or by the id of its request.
@@ -225,6 +243,9 @@ pub(crate) async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hi
             break;
         }
     }
+    // Mail between two sessions of this device is found on both sides. The person's side stays.
+    found.sort_by_key(|mail| (mail.id, mail.session.as_str() != MAILBOX));
+    found.dedup_by_key(|mail| mail.id);
     hits.extend(found.into_iter().filter_map(|mail| {
         let (session, person, agent) = (mail.session, mail.peer.person, mail.peer.agent?);
         Some(Hit {

@@ -3,6 +3,8 @@
 //! A peer's text is escaped, and stands either behind a label or behind a bar. Only our own words start a line, so no
 //! text can imitate a heading or another message.
 
+mod agents;
+
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
@@ -14,7 +16,7 @@ use messaging_ipc::shapes::{
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 
-use crate::actions::{open_tasks, parties, peer_name};
+use crate::actions::{parties, peer_name};
 use crate::content::{Body, Content, Thread};
 use crate::lists::{self, Subject};
 use crate::overview::Overview;
@@ -43,11 +45,12 @@ impl<'a> Writer<'a> {
         Self { overview, clock, width, document: Document::default(), day: String::new() }
     }
 
-    /// Describes a subject. `content` is `None` while it loads.
+    /// Describes a subject. `content` is `None` while it loads. With `is_alone` only the content is written.
     pub(crate) fn write(
         mut self,
         subject: &Subject,
         content: Option<&Result<Content, String>>,
+        is_alone: bool,
     ) -> Document {
         let title = match subject {
             Subject::Alarm(text) => {
@@ -58,13 +61,20 @@ impl<'a> Writer<'a> {
             }
             Subject::Alert(id) => self.alert(id),
             Subject::Request(id) => self.request(*id).to_owned(),
+            Subject::Approval(id) => self.approval(*id),
+            Subject::Work(task) => self.work(*task),
             Subject::Tau(address) => self.tau_request(address),
             Subject::Agent(name) => self.agent(name),
             Subject::Peer(address) => self.peer(address),
             Subject::Thread(thread, _) => self.overview.title(thread),
             Subject::Task(_) => "Task".to_owned(),
         };
+        if is_alone {
+            self.document.lines.clear();
+        }
         match (content, subject) {
+            (Some(Ok(Content::Output(task, text))), _) => self.output(*task, text, is_alone),
+            (Some(Ok(Content::Diff(patch))), _) => self.diff(patch),
             (Some(Err(why)), _) => self.prose(&format!("Cannot show this: {why}."), BAD),
             (Some(Ok(Content::Task(task))), _) => self.task(task),
             (Some(Ok(Content::Lines { lines, more })), _) => {
@@ -150,40 +160,6 @@ impl<'a> Writer<'a> {
             self.quote(contact.note.as_untrusted());
         }
         "Tau contact request".to_owned()
-    }
-
-    fn agent(&mut self, name: &SessionName) -> String {
-        let overview = self.overview;
-        let Some(agent) = overview.session(name) else { return name.to_string() };
-        let status = lists::status(agent);
-        self.fact("Status", &status.content, status.style);
-        self.maybe("Now", agent.status.as_ref().and_then(|status| status.note.as_ref()));
-        self.maybe("Title", agent.title.as_ref());
-        for task in open_tasks(overview, name) {
-            let (state, (from, _)) =
-                (words::task_state(task.status.state), parties(overview, task));
-            self.fact(
-                "Task",
-                &format!("{state}, from {from}: {}", task.title.as_untrusted()),
-                PLAIN,
-            );
-        }
-        self.maybe("Folder", agent.folder.as_ref());
-        self.maybe("Branch", agent.branch.as_ref());
-        if let Some(entry) = overview.entry(name) {
-            self.fact("Address", &overview.names.address(&entry.address), PLAIN);
-            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
-            self.fact("Client", entry.client.as_str(), PLAIN);
-        }
-        self.fact("Unread", &agent.unread.to_string(), PLAIN);
-        self.fact(
-            "Parent",
-            &agent.parent.as_ref().map(|it| overview.own_name(it)).unwrap_or_default(),
-            PLAIN,
-        );
-        let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
-        self.fact("Groups", &groups.join(", "), PLAIN);
-        format!("{} {name}", if agent.worker.is_some() { "Worker" } else { "Agent" })
     }
 
     fn peer(&mut self, address: &SessionAddress) -> String {
@@ -380,14 +356,21 @@ impl<'a> Writer<'a> {
 
     /// Writes a peer's text behind the bar.
     fn quote(&mut self, text: &str) {
+        self.quote_in(text, PLAIN);
+    }
+
+    fn quote_in(&mut self, text: &str, style: Style) {
         let rows = behind(self.width.saturating_sub(width(BAR)), "", "", text);
-        let lines =
-            rows.into_iter().map(|row| Line::from(vec![Span::styled(BAR, DIM), Span::raw(row)]));
+        let lines = rows
+            .into_iter()
+            .map(|row| Line::from(vec![Span::styled(BAR, DIM), Span::styled(row, style)]));
         self.document.lines.extend(lines);
     }
 
     fn heading(&mut self, text: &str) {
-        self.blank();
+        if !self.document.lines.is_empty() {
+            self.blank();
+        }
         self.document.lines.push(Line::styled(cut(&line(text), self.width), STRONG));
     }
 

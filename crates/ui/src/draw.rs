@@ -5,38 +5,40 @@ mod table;
 use messaging_ipc::shapes::RelayState;
 use ratatui::Frame;
 use ratatui::layout::Constraint::{Fill, Length};
-use ratatui::layout::{Layout, Rect};
-use ratatui::style::{Color, Style};
+use ratatui::layout::{Layout, Position, Rect};
+use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, BorderType, Clear, Padding, Paragraph};
 
 use crate::actions::{self, Purpose};
 use crate::app::{App, Mode};
-use crate::lists::{Section, View};
+use crate::lists::{Lists, Section, View};
 use crate::text::{behind, cut, line, width};
 use crate::theme::{ACCENT, BAD, DIM, GOOD, KEY, PLAIN, SELECTED, STRONG, WARN};
 
 /// The smallest terminal that is usable.
 const SMALLEST: (u16, u16) = (40, 12);
+/// The width from which the first view gives its lists half of the screen.
+const WIDE: u16 = 110;
 /// The most rows that the input box grows to.
 const INPUT_ROWS: usize = 6;
 
 const HELP: [(&str, &str); 18] = [
     ("1-4  Tab", "Change the view"),
-    ("↑ ↓  j k", "Move; PgUp PgDn Ctrl-U Ctrl-D by pages"),
-    ("Home End  g G", "Go to the top or the bottom"),
+    ("↑ ↓  j k", "Move; PgUp PgDn by pages, g G to the ends"),
     ("Enter  →  l", "Open the selection, to scroll or read it"),
     ("Esc  ←  h", "Go back; Esc also ends a search"),
-    ("o", "Approve a request once"),
+    ("o", "Allow a tool call, or approve a request, once"),
     ("a", "Approve always, or accept a contact"),
-    ("d", "Decline a request, or dismiss an alert"),
+    ("d", "Deny a tool call, decline a request, dismiss an alert"),
     ("b", "Block the sender of a request"),
     ("i", "Write; Alt-Enter or Ctrl-O starts a new line"),
-    ("r", "Reply to the selected message or task"),
-    ("B", "Broadcast to all your running agents"),
+    ("r  B", "Reply; broadcast to all your running agents"),
+    ("t  c", "Give an agent a task; cancel a task"),
+    ("n  x", "Start a worker; stop it, or discard its work"),
+    ("w  v  m", "Watch a worker's output; view its diff; merge it"),
+    ("p", "Go to the agent's tmux pane"),
     ("s", "Save attachments or a task's artifacts"),
-    ("x", "Stop a worker"),
-    ("c", "Cancel a task"),
     ("/", "Search chats and mail"),
     ("Mouse wheel", "Scroll; hold Shift to select text"),
     ("q  Ctrl-C", "Quit"),
@@ -53,7 +55,7 @@ pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
     let rows = [Length(1), Fill(1), Length(prompt), Length(rows(notes.len())), Length(1)];
     let [top, body, prompt, below, bottom] = Layout::vertical(rows).areas(area);
     header(app, frame, top);
-    let (lists, detail_area) = split(app.view, &app.lists().sections, body);
+    let (lists, detail_area) = split(app.view, app.lists(), body);
     let has_focus = !app.is_open && matches!(app.mode, Mode::Browse);
     table::lists(app.lists_mut(), has_focus, frame, &lists);
     if app.overview.is_some() {
@@ -71,12 +73,13 @@ pub(crate) fn frame(app: &mut App, frame: &mut Frame<'_>) {
 }
 
 /// Divides the body among the lists and the detail pane.
-fn split(view: View, sections: &[Section], body: Rect) -> (Vec<Rect>, Rect) {
+fn split(view: View, Lists { sections, selected, .. }: &Lists, body: Rect) -> (Vec<Rect>, Rect) {
     let needed = |section: &Section| {
         rows(section.rows.len().max(1) + usize::from(!section.header.is_empty()) + 2)
     };
     let needed: Vec<u16> = sections.iter().map(needed).collect();
     let [lists, detail] = match view {
+        View::NeedsYou if body.width >= WIDE => Layout::horizontal([Fill(1), Fill(1)]).areas(body),
         View::NeedsYou | View::Conversations => {
             Layout::horizontal([Length((body.width * 9 / 20).min(48)), Fill(1)]).areas(body)
         }
@@ -89,7 +92,11 @@ fn split(view: View, sections: &[Section], body: Rect) -> (Vec<Rect>, Rect) {
     };
     // Rows are dealt out in turn, so a long list cannot crowd out a short one. The last list gets the rest.
     let mut heights = vec![0; needed.len()];
-    for _ in 0..lists.height {
+    // The selected list gets its frame and a row first.
+    let first = heights.get_mut(selected.map_or(0, |(section, _)| section));
+    let given = lists.height.min(3);
+    first.into_iter().for_each(|height| *height = given);
+    for _ in given..lists.height {
         let hungry = heights.iter_mut().zip(&needed).filter(|(has, needs)| **has < **needs);
         match hungry.map(|(has, _)| has).min() {
             Some(height) => *height += 1,
@@ -132,7 +139,8 @@ fn header(app: &App, frame: &mut Frame<'_>, area: Rect) {
     }
     let who = overview.and_then(|overview| {
         let identity = overview.status.identity.as_ref()?;
-        Some(format!("{}@{}  ", overview.names.short(&identity.person), identity.label))
+        let away = if overview.approvals.away { "you are away  " } else { "" };
+        Some(format!("{away}{}@{}  ", overview.names.short(&identity.person), identity.label))
     });
     let who =
         who.filter(|who| tabs.width() + width(who) + width(link) + 2 <= usize::from(area.width));
@@ -201,7 +209,14 @@ fn draw_prompt(mode: &mut Mode, frame: &mut Frame<'_>, area: Rect) {
         }
         Mode::Input { title, editor, .. } => {
             let block = panel(title, ACCENT, area).padding(padding);
-            frame.render_widget(editor.widget(), block.inner(area));
+            let inner = block.inner(area);
+            frame.render_widget(editor.widget(), inner);
+            // An input method draws at the terminal's own cursor.
+            let is_cursor =
+                |at: &Position| frame.buffer_mut()[*at].modifier.contains(Modifier::REVERSED);
+            if let Some(at) = inner.positions().find(is_cursor) {
+                frame.set_cursor_position(at);
+            }
             frame.render_widget(block, area);
         }
         _ => {}
@@ -234,6 +249,10 @@ fn hints(app: &App, room: usize) -> Line<'static> {
         Mode::Input { purpose: Purpose::Write(_), .. } => {
             &[("Enter", "send"), ("Alt-Enter", "new line"), ("Esc", "close")]
         }
+        Mode::Input { purpose: Purpose::Spawn(_), .. } => {
+            &[("Enter", "start"), ("Tab", "other harness"), ("Esc", "close")]
+        }
+        Mode::Input { purpose: Purpose::Deny(_), .. } => &[("Enter", "deny"), ("Esc", "cancel")],
         Mode::Input { .. } => &[("Enter", "go"), ("Esc", "cancel")],
         Mode::Help | Mode::Quit => &[("Any key", "close")],
         Mode::Browse => {

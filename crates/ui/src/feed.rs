@@ -1,15 +1,18 @@
 //! Follows the daemon: waits for its `changed` event, reads the overview again, and reconnects after a restart.
 
+use std::collections::HashMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
+use messaging_core::ids::Ulid;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
 
 use crate::names::Names;
 use crate::overview::Overview;
+use crate::workers;
 
 /// The pause between attempts to reach a daemon that is away.
 const RETRY: Duration = Duration::from_millis(250);
@@ -17,6 +20,8 @@ const RETRY: Duration = Duration::from_millis(250);
 const REST_FACTOR: u32 = 4;
 const REST_MIN: Duration = Duration::from_millis(25);
 const REST_MAX: Duration = Duration::from_secs(1);
+/// The time between two checks of whether unmerged work has been merged.
+const CHECK_MERGES: Duration = Duration::from_secs(5);
 
 /// A connection to the daemon that outlives its restarts.
 #[derive(Debug)]
@@ -28,6 +33,9 @@ pub struct Feed {
     /// Whether the last overview is out of date.
     is_stale: bool,
     not_before: Instant,
+    /// Whether each ended worker has unmerged work, by task.
+    unmerged: HashMap<Ulid, bool>,
+    check_merges_at: Instant,
 }
 
 impl Feed {
@@ -40,6 +48,8 @@ impl Feed {
             names: Names::default(),
             is_stale: true,
             not_before: Instant::now(),
+            unmerged: HashMap::new(),
+            check_merges_at: Instant::now(),
         }
     }
 
@@ -47,7 +57,12 @@ impl Feed {
     pub async fn changed(&mut self) {
         if let (false, Some((_, events))) = (self.is_stale, &mut self.link) {
             // Any event means a change, and so does the end of the connection.
-            events.next().await;
+            // The daemon does not see a merge.
+            let awaits_merge = self.unmerged.values().any(|is_unmerged| *is_unmerged);
+            tokio::select! {
+                _ = events.next() => {}
+                () = sleep_until(self.check_merges_at), if awaits_merge => {}
+            }
             self.is_stale = true;
         }
         if Instant::now() < self.not_before {
@@ -71,7 +86,8 @@ impl Feed {
     }
 
     /// Makes a read due, after a change that the daemon does not see.
-    pub(crate) const fn invalidate(&mut self) {
+    pub(crate) fn invalidate(&mut self) {
+        self.check_merges_at = Instant::now();
         self.is_stale = true;
     }
 
@@ -92,6 +108,19 @@ impl Feed {
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
         let mut overview = Overview::read(client, names).await?;
         overview.read_tau(&self.home);
+        let all = overview.attention.workers.clone();
+        let has_ended =
+            all.iter().any(|it| it.result.is_some() && !self.unmerged.contains_key(&it.task));
+        if has_ended || (!all.is_empty() && self.check_merges_at <= Instant::now()) {
+            let known = std::mem::take(&mut self.unmerged);
+            self.unmerged = workers::apart(move || Ok(workers::check_unmerged(&all, &known)))
+                .await
+                .unwrap_or_default();
+            self.check_merges_at = Instant::now() + CHECK_MERGES;
+        }
+        self.unmerged.retain(|task, _| overview.worker_of_task(*task).is_some());
+        overview.unmerged =
+            self.unmerged.iter().filter(|(_, it)| **it).map(|(task, _)| *task).collect();
         Ok(overview)
     }
 }

@@ -7,7 +7,7 @@
 //! [`run()`] is the loop. `app` holds the state and handles keys; `actions` lists what the selection offers.
 //! # Data
 //! [`feed`] follows the daemon and yields an [`Overview`](overview::Overview); `content` loads one conversation or task;
-//! `backend` runs both, and carries out the person's acts.
+//! `backend` runs both, and carries out the person's acts; `workers` does those that need git or a process.
 //! # Drawing
 //! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, `draw` lays out a frame.
 //! # Shared with the command line
@@ -20,6 +20,7 @@ mod app;
 mod backend;
 mod content;
 mod detail;
+mod drafts;
 mod draw;
 pub mod editor;
 pub mod feed;
@@ -38,5 +39,6 @@ mod theme;
 pub mod time;
 pub mod watch;
 pub mod words;
+mod workers;
 
 pub use run::{End, Options, Save, run};

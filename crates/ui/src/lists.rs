@@ -5,16 +5,18 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::params::conv::PageCursor;
 use messaging_ipc::results::people::{AgentState, AgentView};
-use messaging_ipc::shapes::{DirectoryEntry, RequestView, SessionState, WorkState};
+use messaging_ipc::shapes::{
+    Activity, ActivityState, DirectoryEntry, RequestView, SessionState, WorkState,
+};
 use ratatui::style::Style;
 use ratatui::text::Span;
 
-use crate::actions::parties;
+use crate::actions::{parties, peer_name};
 use crate::content::{Hit, Thread};
 use crate::overview::{Listed, MAILBOX, Overview, work_state};
 use crate::text::line;
 use crate::theme::{self, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
-use crate::time::Clock;
+use crate::time::{self, Clock};
 use crate::words;
 
 /// A tab.
@@ -32,6 +34,10 @@ pub(crate) enum Subject {
     Alarm(String),
     Alert(String),
     Request(Ulid),
+    /// An agent's permission prompt.
+    Approval(Ulid),
+    /// The unmerged work of the worker with this task.
+    Work(Ulid),
     /// A tau that asks to become a contact.
     Tau(messaging_tau::Address),
     Agent(SessionName),
@@ -81,6 +87,11 @@ impl View {
     }
 }
 
+/// The columns of an agent. A narrow screen drops the last ones.
+const AGENT_COLUMNS: [&str; 9] =
+    ["AGENT", "STATE", "FOR", "HARNESS", "ACTIVITY", "UNREAD", "SEES MAIL", "BRANCH", "FOLDER"];
+/// How many of them the first view shows.
+const BRIEF: usize = 6;
 const NO_AGENTS: &str = "None. Run `messaging setup`.";
 const NO_CONVERSATIONS: &str = "No conversations yet.";
 
@@ -95,7 +106,7 @@ impl Builder<'_> {
                 let recent = threads.filter(|listed| listed.last_at.is_some());
                 vec![
                     section("Needs you", &[], "Nothing needs you.", self.needs_you()),
-                    section("Agents", &[], NO_AGENTS, self.agents(false)),
+                    section("Agents", &AGENT_COLUMNS[..BRIEF], NO_AGENTS, self.agents(BRIEF)),
                     section(
                         "Conversations",
                         &[],
@@ -105,11 +116,9 @@ impl Builder<'_> {
                 ]
             }
             (View::Agents, _) => {
-                const OWN: &[&str] =
-                    &["AGENT", "STATUS", "UNREAD", "SEES MAIL", "BRANCH", "FOLDER"];
                 const OTHERS: &[&str] = &["AGENT", "STATUS", "SEES MAIL", "BRANCH", "DOING"];
                 vec![
-                    section("Your agents", OWN, NO_AGENTS, self.agents(true)),
+                    section("Your agents", &AGENT_COLUMNS, NO_AGENTS, self.agents(usize::MAX)),
                     section("On other devices", OTHERS, "None.", self.peers()),
                 ]
             }
@@ -183,10 +192,30 @@ impl Builder<'_> {
             .tau_requests
             .iter()
             .map(|it| row(Subject::Tau(it.address.clone()), "tau", WARN, it.address.as_str()));
-        alarms.chain(requests).chain(taus).chain(blocked).chain(asking).chain(alerts).collect()
+        let approvals = overview.approvals.approvals.iter().map(|it| {
+            let text =
+                format!("{}: {} {}", it.agent, it.tool.as_untrusted(), it.detail.as_untrusted());
+            row(Subject::Approval(it.id), "permit", WARN, &text)
+        });
+        let questions = overview.questions().into_iter().map(|(thread, item)| {
+            let text =
+                format!("{}: {}", peer_name(overview, &item.from), item.preview.as_untrusted());
+            row(Subject::Thread(thread, None), "question", WARN, &text)
+        });
+        let unmerged = overview.unmerged.iter().filter_map(|task| overview.worker_of_task(*task));
+        let unmerged = unmerged.map(|it| {
+            row(
+                Subject::Work(it.task),
+                "review",
+                GOOD,
+                &format!("{}: {}", it.name, it.title.as_untrusted()),
+            )
+        });
+        let first = alarms.chain(approvals).chain(requests).chain(taus).chain(questions);
+        first.chain(blocked).chain(asking).chain(unmerged).chain(alerts).collect()
     }
 
-    fn agents(self, is_wide: bool) -> Vec<Row> {
+    fn agents(self, columns: usize) -> Vec<Row> {
         let mut agents: Vec<&AgentView> = self.overview.agents().collect();
         agents.sort_by_key(|agent| &agent.agent);
         let is_root =
@@ -196,15 +225,25 @@ impl Builder<'_> {
             descend(&agents, root, ("", ""), &mut tree);
         }
         let row = |(name, agent): (String, &AgentView)| {
-            let mut cells = vec![cell(&name, PLAIN), status(agent), count(agent.unread)];
-            if is_wide {
-                let expect = self.overview.entry(&agent.agent).and_then(|entry| entry.expect);
-                cells.extend([
-                    cell(words::reach(expect), PLAIN),
-                    peer(agent.branch.as_ref()),
-                    peer(agent.folder.as_ref()),
-                ]);
-            }
+            let activity = self.overview.attention.activities.get(&agent.agent);
+            let age = activity.map(|it| time::short(self.now.0.saturating_sub(it.since.0)));
+            let said =
+                || agent.status.as_ref().and_then(|it| it.note.clone()).or(agent.title.clone());
+            let mut cells = vec![
+                cell(&name, PLAIN),
+                state(agent, activity),
+                cell(&age.unwrap_or_default(), DIM),
+                cell(agent.client.as_ref().map_or("", |it| it.as_str()), PLAIN),
+                peer(activity.and_then(Activity::call).or_else(said).as_ref()),
+                count(agent.unread),
+                cell(
+                    words::reach(self.overview.entry(&agent.agent).and_then(|it| it.expect)),
+                    PLAIN,
+                ),
+                peer(agent.branch.as_ref()),
+                peer(agent.folder.as_ref()),
+            ];
+            cells.truncate(columns);
             Row { subject: Subject::Agent(agent.agent.clone()), cells }
         };
         tree.into_iter().map(row).collect()
@@ -279,6 +318,17 @@ fn descend<'a>(
         let (branch, trunk) =
             if children.peek().is_some() { ("├ ", "│ ") } else { ("└ ", "  ") };
         descend(agents, child, (&format!("{below}{branch}"), &format!("{below}{trunk}")), tree);
+    }
+}
+
+/// Describes an own agent in one word, from its hooks where they have told.
+pub(crate) fn state(agent: &AgentView, activity: Option<&Activity>) -> Span<'static> {
+    match activity.map(|activity| activity.state) {
+        Some(state @ ActivityState::Approval) => cell(state.as_str(), WARN),
+        _ if work_state(agent) == Some(WorkState::Blocked) => status(agent),
+        Some(state @ ActivityState::Working) => cell(state.as_str(), GOOD),
+        Some(state @ ActivityState::Idle) => cell(state.as_str(), DIM),
+        None => status(agent),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Everything that the lists show, read from the daemon in one pass.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use messaging_client::{Client, ClientError};
@@ -15,12 +15,13 @@ use messaging_ipc::params::consent::GetRequest;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::params::task::ListAll;
+use messaging_ipc::results::activity::{Approvals, Attention};
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::results::people::{AgentRead, AgentView};
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    DaemonStatus, DirectoryEntry, Notice, NoticeCategory, RealmKind, RequestView, TaskListItem,
-    WorkState,
+    Approval, DaemonStatus, DirectoryEntry, InboxItem, Notice, NoticeCategory, RealmKind,
+    RequestView, TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::State;
 use messaging_tau_hub::{Contact, Node, Variables};
@@ -39,6 +40,11 @@ pub struct Overview {
     pub(crate) requests: Vec<RequestView>,
     /// The whole text of each message and task among them.
     pub(crate) request_texts: BTreeMap<Ulid, PeerText>,
+    /// The agents' permission prompts.
+    pub(crate) approvals: Approvals,
+    pub(crate) attention: Attention,
+    /// The tasks of the ended workers that have unmerged work.
+    pub(crate) unmerged: BTreeSet<Ulid>,
     /// The taus that ask to become contacts.
     pub(crate) tau_requests: Vec<Contact>,
     /// The sessions of this device, with the person's mailboxes.
@@ -69,7 +75,7 @@ const SESSIONS: usize = 64;
 impl Overview {
     /// Reads the overview, and adds the people in it to `names`.
     pub(crate) async fn read(client: &Client, names: &mut Names) -> Result<Self, ClientError> {
-        let (status, health, notices, requests, agents, contacts, tasks) = tokio::try_join!(
+        let (status, health, notices, requests, agents, contacts, tasks, approvals, attention) = tokio::try_join!(
             client.call::<call::DaemonStatus>(&Nothing {}),
             client.call::<call::DaemonHealth>(&Nothing {}),
             alerts(client),
@@ -77,6 +83,8 @@ impl Overview {
             if_served::<call::AgentsList>(client, &Nothing {}),
             if_served::<call::ContactsList>(client, &Nothing {}),
             tasks(client),
+            if_served::<call::ApprovalList>(client, &Nothing {}),
+            if_served::<call::AgentsAttention>(client, &Nothing {}),
         )?;
         let (counts, alerts) = notices;
         let sessions = agents.map(|all| all.agents).unwrap_or_default();
@@ -126,6 +134,9 @@ impl Overview {
             alerts,
             requests,
             request_texts,
+            approvals: approvals.unwrap_or_default(),
+            attention: attention.unwrap_or_default(),
+            unmerged: BTreeSet::new(),
             tau_requests: Vec::new(),
             sessions,
             directory,
@@ -166,7 +177,38 @@ impl Overview {
     pub(crate) fn needs_you(&self) -> usize {
         let listed =
             self.alarms.len() + self.alerts.len() + self.requests.len() + self.tau_requests.len();
-        listed + self.blocked().count() + self.asking().count()
+        let of_agents =
+            self.approvals.approvals.len() + self.questions().len() + self.unmerged.len();
+        listed + of_agents + self.blocked().count() + self.asking().count()
+    }
+
+    /// Lists each conversation in which an agent has asked the person, with its newest question.
+    pub(crate) fn questions(&self) -> Vec<(Thread, &InboxItem)> {
+        let mut found: Vec<(Thread, &InboxItem)> = Vec::new();
+        for item in &self.attention.questions {
+            let Some(agent) = item.from.agent.clone() else { continue };
+            let thread =
+                Thread::Mail { session: item.to.clone(), person: item.from.person.clone(), agent };
+            if !found.iter().any(|(known, _)| *known == thread) {
+                found.push((thread, item));
+            }
+        }
+        found
+    }
+
+    /// Finds a permission prompt.
+    pub(crate) fn approval(&self, id: Ulid) -> Option<&Approval> {
+        self.approvals.approvals.iter().find(|approval| approval.id == id)
+    }
+
+    /// Finds a running worker.
+    pub(crate) fn worker(&self, name: &SessionName) -> Option<&Worker> {
+        self.attention.workers.iter().find(|worker| worker.name == *name && worker.result.is_none())
+    }
+
+    /// Finds a worker that runs, or had a worktree.
+    pub(crate) fn worker_of_task(&self, task: Ulid) -> Option<&Worker> {
+        self.attention.workers.iter().find(|worker| worker.task == task)
     }
 
     /// Finds a session of this device.

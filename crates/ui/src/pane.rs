@@ -23,6 +23,8 @@ pub(crate) struct Pane {
     /// A line of the selected message. `None` follows the newest message.
     cursor: Option<usize>,
     height: usize,
+    /// Whether the last line has been on the screen.
+    pub(crate) has_shown_end: bool,
 }
 
 impl Pane {
@@ -47,6 +49,7 @@ impl Pane {
             Some(cursor) => self.top.clamp((cursor + 1).saturating_sub(self.height), cursor),
         }
         .min(last_top);
+        self.has_shown_end |= height > 0 && self.top == last_top;
         self.top..(self.top + height).min(self.document.lines.len())
     }
 

@@ -12,14 +12,16 @@ use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::event::{Event, MouseEventKind};
 use tokio::sync::{mpsc, watch};
+use tokio::time::MissedTickBehavior;
 
+use crate::actions::Surroundings;
 use crate::app::App;
 use crate::backend::{Actor, Backend};
-use crate::draw;
 use crate::feed::Feed;
 use crate::keyboard::{Input, Keyboard, Mode};
 use crate::saver::Saver;
 use crate::time::Clock;
+use crate::{drafts, draw, workers};
 
 /// Writes a message's parts to a folder, reports its progress as text, and returns the names or the reason why not. It may block.
 pub type Save =
@@ -62,7 +64,7 @@ pub async fn run(options: Options) -> io::Result<End> {
     let backend = Backend {
         feed: Feed::new(options.home.clone(), options.place.clone()),
         actor: Actor::new(
-            options.home,
+            options.home.clone(),
             options.mailbox,
             Saver { save: options.save, place: options.place, updates: tell.clone() },
         ),
@@ -74,10 +76,20 @@ pub async fn run(options: Options) -> io::Result<End> {
         Terminal::new(CrosstermBackend::new(io::BufWriter::with_capacity(1 << 16, io::stdout())))?;
     let clock = SystemClock::start();
     let mut app = App::new(Clock::local(), options.color);
+    app.around = Surroundings {
+        folder: workers::here(),
+        harnesses: workers::installed(),
+        tmux: workers::tmux_socket(),
+    };
+    app.drafts = drafts::load(&options.home);
+    let mut seconds = tokio::time::interval(Duration::from_secs(1));
+    seconds.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut is_changed = true;
     let end = loop {
         if is_changed && !keyboard.has_more() {
-            terminal.draw(|frame| draw::frame(&mut app, frame))?;
+            if let Err(error) = terminal.draw(|frame| draw::frame(&mut app, frame)) {
+                break Err(error);
+            }
             is_changed = false;
         }
         for act in app.take_acts() {
@@ -89,22 +101,28 @@ pub async fn run(options: Options) -> io::Result<End> {
             want.send_replace(wanted);
         }
         if app.has_quit() {
-            break End::Quit;
+            break Ok(End::Quit);
         }
         tokio::select! {
             biased;
             input = keyboard.next() => match input {
                 Input::Event(Event::Mouse(mouse)) if mouse.kind == MouseEventKind::Moved => continue,
+                Input::Event(Event::FocusGained) => drop(terminal.size().and_then(|size| terminal.resize(size.into()))),
                 Input::Event(event) => app.handle(&event, clock.now()),
-                Input::Interrupt | Input::End => break End::Interrupted,
+                Input::Interrupt | Input::End => break Ok(End::Interrupted),
             },
-            update = updates.recv() => {
-                app.update(update.ok_or_else(|| io::Error::other("the connection to the daemon failed"))?, clock.now());
-            }
+            update = updates.recv() => match update {
+                Some(update) => app.update(update, clock.now()),
+                None => break Err(io::Error::other("the connection to the daemon failed")),
+            },
+            _ = seconds.tick() => app.tick(clock.now()),
         }
         is_changed = true;
     };
-    drop((terminal, keyboard, acts));
+    let saved = drafts::save(&options.home, &app.unsent());
+    // Its `drop` would print to a terminal that may be closed, and panic.
+    std::mem::forget(terminal);
+    drop((keyboard, acts));
     let _ = tokio::time::timeout(LAST_ACTS, backend).await;
-    Ok(end)
+    saved.and(end)
 }

@@ -1,4 +1,4 @@
-//! Saves attachments on a thread of their own, because a download may take minutes.
+//! Saves attachments and starts workers on threads of their own, because a download or a checkout may take minutes.
 
 use std::path::Path;
 
@@ -19,6 +19,20 @@ pub(crate) struct Saver {
 }
 
 impl Saver {
+    /// Runs an act, and shows the text that it returns.
+    pub(crate) fn run(
+        &self,
+        act: Act,
+        work: impl FnOnce() -> std::io::Result<String> + Send + 'static,
+    ) {
+        let updates = self.updates.clone();
+        std::thread::spawn(move || {
+            updates
+                .send(work().map_or_else(|why| Update::Failed(act, why.to_string()), Update::Done))
+                .is_ok()
+        });
+    }
+
     pub(crate) fn start(&self, act: Act, folder: String, message: A2aObject) {
         let Self { save, place, updates } = self.clone();
         std::thread::spawn(move || {

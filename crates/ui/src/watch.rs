@@ -1,6 +1,7 @@
-//! Turns consecutive overviews into events, for `messaging watch`. No event holds text that a peer wrote.
+//! Turns consecutive overviews into events, for `messaging watch`. No event holds the text of a message.
 
-use messaging_ipc::shapes::{RequestView, TaskRole};
+use messaging_ipc::results::people::AgentView;
+use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
 use serde_json::{Value, json};
 
 use crate::actions::parties;
@@ -56,10 +57,11 @@ impl Watcher {
     }
 }
 
-/// Reports the end of a request, an alarm, an alert or an agent. Tasks and conversations only drop off their lists.
+/// Reports the end of a request, a prompt, an alarm, an alert or an agent. Tasks and conversations only drop off their lists.
 fn gone(old: &Change, now: &[Change]) -> Option<Change> {
     let (kind, id) = (&old.json["type"], &old.json["id"]);
-    let can_end = matches!(kind.as_str(), Some("request" | "alarm" | "alert" | "agent"));
+    let can_end =
+        matches!(kind.as_str(), Some("request" | "approval" | "alarm" | "alert" | "agent"));
     let stays = || now.iter().any(|it| it.json["type"] == *kind && it.json["id"] == *id);
     let text = format!("{} is gone", id.as_str().unwrap_or_default());
     (can_end && !stays()).then(|| change(json!({"type": kind, "id": id, "gone": true}), &text))
@@ -98,14 +100,26 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
             false,
         );
     }
+    for Approval { id, agent, tool, .. } in &overview.approvals.approvals {
+        let json = json!({"type": "approval", "id": id, "agent": agent, "tool": tool});
+        add(json, &format!("{id}: {agent} asks to use {}", tool.as_untrusted()), false);
+    }
     for from in overview.tau_requests.iter().map(|contact| &contact.address) {
         let json = json!({"type": "request", "id": from, "kind": "tau", "from": from, "to": null});
         add(json, &format!("{from} asks to become a tau contact"), false);
     }
     for agent in overview.agents() {
-        let (id, status, unread) = (&agent.agent, lists::status(agent).content, agent.unread);
-        let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent});
-        add(json, &format!("{id} is {status}, {unread} unread"), false);
+        let AgentView { agent: id, unread, .. } = agent;
+        let status = lists::status(agent).content;
+        let activity = overview.attention.activities.get(id);
+        let json = json!({"type": "agent", "id": id, "status": status, "unread": unread, "parent": agent.parent, "activity": activity});
+        let state = match activity {
+            Some(it) if it.state == ActivityState::Approval => "waiting for approval",
+            _ => &status,
+        };
+        let call =
+            activity.and_then(Activity::call).map(|call| format!(": {}", call.as_untrusted()));
+        add(json, &format!("{id} is {state}, {unread} unread{}", call.unwrap_or_default()), false);
     }
     for task in &overview.tasks {
         let (state, (from, to)) = (words::task_state(task.status.state), parties(overview, task));

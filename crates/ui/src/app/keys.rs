@@ -6,11 +6,12 @@ use ratatui::crossterm::event::{
 };
 
 use super::{App, Mode};
-use crate::actions::{self, Act, Intent, Purpose, Source};
+use crate::actions::{self, Act, Intent, Purpose, Recipient, Source};
 use crate::content::Content;
 use crate::editor::Typed;
 use crate::lists::{Subject, View};
 use crate::theme::{DIM, WARN};
+use crate::words;
 
 /// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
 /// that was selected before.
@@ -68,6 +69,9 @@ impl App {
                 self.is_open = self.shown.is_some()
             }
             KeyCode::Esc if !self.is_open && self.found.take().is_some() => self.rebuild(),
+            KeyCode::Esc | KeyCode::Left | KeyCode::Char('h') if self.chosen.is_some() => {
+                self.choose(None)
+            }
             KeyCode::Esc | KeyCode::Left | KeyCode::Char('h') => self.is_open = false,
             KeyCode::Char('/') => self.start(actions::search().intent),
             KeyCode::Char(typed) => {
@@ -132,6 +136,11 @@ impl App {
                 }
                 self.acts.push(act);
             }
+            Intent::Show(wanted) => self.choose(Some(wanted)),
+            Intent::Confirm(_, Act::Allow(..)) if !self.pane.has_shown_end => {
+                self.is_open = true;
+                self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
+            }
             Intent::Confirm(question, act) => {
                 self.mode = Mode::Confirm { question, act, is_drawn: false }
             }
@@ -165,16 +174,35 @@ impl App {
 
     fn edit(&mut self, event: &Event) {
         self.flash = None;
-        let Mode::Input { purpose, editor, .. } = &mut self.mode else { return };
+        let Mode::Input { title, purpose, editor } = &mut self.mode else { return };
+        let harnesses = &mut self.around.harnesses;
+        if let (Purpose::Spawn(folder), Event::Key(KeyEvent { code: KeyCode::Tab, .. })) =
+            (&purpose, event)
+        {
+            harnesses.rotate_left(1);
+            *title = harnesses.iter().take(1).map(|it| actions::spawn_title(*it, folder)).collect();
+            return;
+        }
         let is_escape = matches!(event, Event::Key(key) if key.code == KeyCode::Esc);
         let typed = if is_escape { Some(Typed::End) } else { editor.handle(event) };
         match (typed, purpose.clone()) {
             (None, _) => return,
+            (Some(Typed::Line(text)), Purpose::Deny(id)) => {
+                let approval = self.overview.as_ref().and_then(|overview| overview.approval(id));
+                let done = approval.map(|it| words::answered(it, false)).unwrap_or_default();
+                self.acts.push(Act::Deny(id, text.trim().to_owned(), done));
+            }
             (Some(Typed::Line(text)), _) if text.trim().is_empty() => return,
-            (Some(Typed::End), purpose @ Purpose::Write(_)) if !editor.is_empty() => {
+            (Some(Typed::End), purpose) if purpose.is_kept() && !editor.is_empty() => {
                 self.drafts.push((purpose, std::mem::take(editor)));
             }
             (Some(Typed::End), _) => {}
+            (Some(Typed::Line(text)), Purpose::Spawn(folder)) => {
+                self.acts.extend(harnesses.first().map(|preset| Act::Spawn(*preset, folder, text)));
+            }
+            (Some(Typed::Line(text)), Purpose::Write(to @ Recipient::Task(_))) => {
+                self.acts.push(Act::Send(to, text))
+            }
             (Some(Typed::Line(text)), Purpose::Write(to)) => {
                 self.acts.push(Act::Send(to, text));
                 self.pane.scroll(isize::MAX);

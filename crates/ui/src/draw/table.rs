@@ -12,6 +12,9 @@ use crate::theme::{ACCENT, DIM, PLAIN, SELECTED, STRONG};
 
 /// The columns between two cells.
 const GAP: usize = 2;
+/// A column is dropped before it gets narrower than this, unless it is among the first [`KEPT`].
+const LEAST: usize = 11;
+const KEPT: usize = 3;
 
 /// Draws each section in its area, scrolled so that the selected row is visible.
 pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, areas: &[Rect]) {
@@ -27,9 +30,10 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
         let room = usize::from(inner.width).saturating_sub(2);
         let widths = widths(section, room);
         let mut places = inner.rows();
-        if let Some(place) = (!section.header.is_empty() && !section.rows.is_empty())
-            .then(|| places.next())
-            .flatten()
+        if let Some(place) =
+            (!section.header.is_empty() && !section.rows.is_empty() && inner.height > 1)
+                .then(|| places.next())
+                .flatten()
         {
             let cells: Vec<_> =
                 section.header.iter().map(|name| Span::styled(*name, DIM)).collect();
@@ -60,7 +64,7 @@ pub(super) fn lists(lists: &mut Lists, has_focus: bool, frame: &mut Frame<'_>, a
     }
 }
 
-/// Gives each column the width of its content, then narrows the widest until all fit.
+/// Gives each column the width of its content, drops the last ones that would be unreadable, and narrows the widest until all fit.
 fn widths(section: &Section, room: usize) -> Vec<usize> {
     let mut widths: Vec<usize> = section.header.iter().map(|name| width(name)).collect();
     for row in &section.rows {
@@ -68,6 +72,11 @@ fn widths(section: &Section, room: usize) -> Vec<usize> {
         for (most, cell) in widths.iter_mut().zip(&row.cells) {
             *most = cell.width().min(room).max(*most);
         }
+    }
+    let least =
+        |widths: &[usize]| widths.iter().map(|width| (*width).min(LEAST) + GAP).sum::<usize>();
+    while widths.len() > KEPT && least(&widths) > room + GAP {
+        widths.pop();
     }
     let gaps = widths.iter().filter(|width| **width > 0).count().saturating_sub(1) * GAP;
     for _ in room.saturating_sub(gaps)..widths.iter().sum() {

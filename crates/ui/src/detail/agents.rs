@@ -1,0 +1,110 @@
+//! Writes the detail text of an agent, its permission prompt, and a worker's output and patch.
+
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_ipc::shapes::{Activity, TurnRole};
+
+use super::Writer;
+use crate::actions::{open_tasks, parties};
+use crate::theme::{ACCENT, BAD, DIM, GOOD, PLAIN, STRONG, WARN};
+use crate::{lists, words};
+
+/// The lines of a worker's output that are shown below its facts.
+const LAST_LINES: usize = 12;
+
+impl Writer<'_> {
+    pub(super) fn agent(&mut self, name: &SessionName) -> String {
+        let overview = self.overview;
+        let Some(agent) = overview.session(name) else { return name.to_string() };
+        let activity = overview.attention.activities.get(name);
+        let state = lists::state(agent, activity);
+        let since = activity
+            .map(|it| format!(" since {}", self.clock.minute(it.since)))
+            .unwrap_or_default();
+        self.fact("State", &format!("{}{since}", state.content), state.style);
+        self.maybe("Tool", activity.and_then(Activity::call).as_ref());
+        self.maybe("Now", agent.status.as_ref().and_then(|status| status.note.as_ref()));
+        self.maybe("Title", agent.title.as_ref());
+        for task in open_tasks(overview, name) {
+            let (state, (from, _)) =
+                (words::task_state(task.status.state), parties(overview, task));
+            self.fact(
+                "Task",
+                &format!("{state}, from {from}: {}", task.title.as_untrusted()),
+                PLAIN,
+            );
+        }
+        self.maybe("Folder", agent.folder.as_ref());
+        self.maybe("Branch", agent.branch.as_ref());
+        if let Some(entry) = overview.entry(name) {
+            self.fact("Address", &overview.names.address(&entry.address), PLAIN);
+            self.fact("Sees mail", words::reach(entry.expect), PLAIN);
+            self.fact("Harness", entry.client.as_str(), PLAIN);
+        }
+        self.fact("Unread", &agent.unread.to_string(), PLAIN);
+        self.fact(
+            "Parent",
+            &agent.parent.as_ref().map(|it| overview.own_name(it)).unwrap_or_default(),
+            PLAIN,
+        );
+        let groups: Vec<_> = agent.groups.iter().map(|group| group.as_str()).collect();
+        self.fact("Groups", &groups.join(", "), PLAIN);
+        for turn in overview.attention.turns.get(name).into_iter().flatten() {
+            self.heading(if turn.role == TurnRole::User { "Prompt" } else { "Answer" });
+            self.quote(turn.text.as_untrusted());
+        }
+        format!("{} {name}", if agent.worker.is_some() { "Worker" } else { "Agent" })
+    }
+
+    pub(super) fn approval(&mut self, id: Ulid) -> String {
+        if let Some(approval) = self.overview.approval(id) {
+            self.fact("Agent", approval.agent.as_str(), STRONG);
+            self.maybe("Tool", Some(&approval.tool));
+            self.maybe("Folder", Some(&approval.folder));
+            self.time("Asked", approval.since);
+            words::caveats(approval).for_each(|text| self.prose(text, WARN));
+            self.blank();
+            for (name, text) in words::tool_input(approval) {
+                self.quote_in(&format!("{}:", crate::text::line(name)), DIM);
+                self.quote_in(&text, STRONG);
+            }
+        }
+        "Permission prompt".to_owned()
+    }
+
+    pub(super) fn work(&mut self, task: Ulid) -> String {
+        let Some(worker) = self.overview.worker_of_task(task) else { return "Work".to_owned() };
+        self.maybe("Task", Some(&worker.title));
+        self.fact(
+            "Worker",
+            &worker.result.as_ref().map(|it| it.summary()).unwrap_or_default(),
+            PLAIN,
+        );
+        self.fact("Branch", worker.branch.as_deref().unwrap_or_default(), PLAIN);
+        self.fact("Folder", worker.cwd.as_deref().unwrap_or_default(), PLAIN);
+        format!("Unmerged work of {}", worker.name)
+    }
+
+    /// Writes a worker's output. Alone in the pane it is written whole, and its end stays in view.
+    pub(super) fn output(&mut self, task: Ulid, text: &str, is_alone: bool) {
+        self.heading("Output");
+        let start = self.document.lines.len();
+        let skipped = if is_alone { 0 } else { text.lines().count().saturating_sub(LAST_LINES) };
+        text.lines().skip(skipped).for_each(|line| self.quote(line));
+        if text.is_empty() {
+            self.prose("None yet.", DIM);
+        }
+        self.document.messages.extend(is_alone.then_some((task, start..self.document.lines.len())));
+    }
+
+    pub(super) fn diff(&mut self, patch: &str) {
+        self.heading("Changes");
+        if patch.is_empty() {
+            self.prose("No changes.", DIM);
+        }
+        for line in patch.lines() {
+            let styles = [("diff ", STRONG), ("@@", ACCENT), ("+", GOOD), ("-", BAD)];
+            let style = styles.iter().find(|(start, _)| line.starts_with(start));
+            self.quote_in(line, style.map_or(PLAIN, |(_, style)| *style));
+        }
+    }
+}

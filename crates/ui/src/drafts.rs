@@ -1,0 +1,34 @@
+//! Keeps unsent text in the home from one run to the next.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+
+use crate::actions::Purpose;
+use crate::editor::Editor;
+
+fn path(home: &Path) -> PathBuf {
+    home.join("drafts.json")
+}
+
+/// Reads the drafts. A file that cannot be read holds none.
+pub(crate) fn load(home: &Path) -> Vec<(Purpose, Editor)> {
+    let bytes = std::fs::read(path(home)).unwrap_or_default();
+    let drafts: Vec<(Purpose, String)> = serde_json::from_slice(&bytes).unwrap_or_default();
+    let editing = |(purpose, text): (Purpose, String)| {
+        let mut editor = Editor::default();
+        editor.put_back(&text);
+        (purpose, editor)
+    };
+    drafts.into_iter().map(editing).collect()
+}
+
+/// Replaces the drafts, in a file that only this user can read.
+pub(crate) fn save(home: &Path, drafts: &[(Purpose, String)]) -> io::Result<()> {
+    match (drafts, path(home)) {
+        ([], path) if path.exists() => std::fs::remove_file(path),
+        ([], _) => Ok(()),
+        (_, path) => files::replace(&path, &serde_json::to_vec(drafts)?),
+    }
+}

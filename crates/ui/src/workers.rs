@@ -1,0 +1,136 @@
+//! Does the work on agents that needs git, a file or a process. All of it blocks.
+
+use std::collections::HashMap;
+use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use messaging_client::Place;
+use messaging_core::ids::Ulid;
+use messaging_harness::folder;
+use messaging_harness::worker::{self, Job, Preset, Request, Worktree};
+use messaging_harness::workspace::Workspace;
+use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::{EndReason, TmuxPane, Worker};
+use messaging_runtime::program;
+
+use crate::words::counted;
+
+/// The most bytes of a log or a patch that are shown. Wrapping more would delay keys.
+const SHOWN_BYTES: usize = 100_000;
+
+/// Runs blocking work beside the loop that draws.
+pub(crate) async fn apart<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
+/// Returns the folder that the interface was started in.
+pub(crate) fn here() -> PathBuf {
+    messaging_runtime::files::real(".").unwrap_or_default()
+}
+
+/// Lists the harnesses on `PATH`.
+pub(crate) fn installed() -> Vec<Preset> {
+    let is_found = |preset: &Preset| {
+        program::find(preset.harness().row().command.as_ref(), Path::new(".")).is_some()
+    };
+    Preset::ALL.into_iter().filter(is_found).collect()
+}
+
+fn worktree(cwd: &str) -> io::Result<Worktree> {
+    Worktree::containing(Path::new(cwd)).ok_or_else(|| io::Error::other("its worktree was removed"))
+}
+
+/// Updates which ended workers have unmerged work, by task. Work that is merged is not looked at again.
+pub(crate) fn check_unmerged(
+    workers: &[Worker],
+    known: &HashMap<Ulid, bool>,
+) -> HashMap<Ulid, bool> {
+    let check = |(at, worker): (usize, &Worker)| {
+        let is_lost = worker.result.as_ref()?.reason == EndReason::Lost;
+        let cwd = worker.cwd.as_deref()?;
+        let is_resumed = workers.iter().skip(at + 1).any(|later| later.cwd == worker.cwd);
+        let may_have =
+            !is_resumed && known.get(&worker.task) != Some(&false) && Path::new(cwd).exists();
+        // A lost keeper has committed nothing.
+        let has_work = |it: Worktree| {
+            it.has_unmerged_commits(&here())
+                || (is_lost && it.diff(&here()).is_ok_and(|patch| !patch.is_empty()))
+        };
+        Some((worker.task, may_have && worktree(cwd).is_ok_and(has_work)))
+    };
+    workers.iter().enumerate().filter_map(check).collect()
+}
+
+/// Reads the end of a worker's log.
+pub(crate) fn output(place: &Place, task: &Ulid) -> io::Result<String> {
+    let file = worker::log_path(place, task).and_then(|path| folder::open(&path, false));
+    let mut file = file.ok_or_else(|| io::Error::other("the worker has no log"))?;
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(SHOWN_BYTES as u64)))?;
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// Returns the start of a worktree's patch.
+pub(crate) fn diff(cwd: &str) -> io::Result<String> {
+    let patch = worktree(cwd)?.diff(&here())?;
+    let start = messaging_core::json::utf16_cut(&patch, SHOWN_BYTES);
+    let more =
+        if start.len() < patch.len() { "\n[`messaging workers diff` shows the rest.]" } else { "" };
+    Ok(format!("{start}{more}"))
+}
+
+/// Merges a worktree's work, and removes it if nothing else is in it.
+pub(crate) fn merge(cwd: &str) -> io::Result<String> {
+    let worktree = worktree(cwd)?;
+    let merged = worktree.merge(&here())?;
+    let kept =
+        worktree.remove(&here(), false).err().map(|why| format!(" The worktree was kept: {why}."));
+    Ok(format!(
+        "Merged {} into {}.{}",
+        counted(merged.commits, "commit"),
+        merged.into,
+        kept.unwrap_or_default()
+    ))
+}
+
+pub(crate) fn discard(cwd: &str) -> io::Result<String> {
+    worktree(cwd)?.remove(&here(), true).map(|()| "Discarded.".to_owned())
+}
+
+/// Starts a worker, in a worktree if the folder is in a repository.
+pub(crate) fn spawn(
+    place: &Place,
+    parent: SessionKey,
+    preset: Preset,
+    cwd: PathBuf,
+    prompt: String,
+) -> io::Result<String> {
+    let worktree = Workspace::of(&cwd).repo.is_some();
+    let job = Job::Harness { preset, prompt, extra: Vec::new(), resume: None };
+    let started = worker::start(place, Request { worktree, ..Request::new(parent, job, cwd) });
+    let started = started.map_err(|refused| io::Error::other(refused.message))?;
+    Ok(format!("Started {}. {}", started.spawned.worker.name, started.notes.join(" ")))
+}
+
+/// Returns the socket of the tmux server that shows the interface.
+pub(crate) fn tmux_socket() -> Option<String> {
+    Some(std::env::var("TMUX").ok()?.rsplitn(3, ',').last()?.to_owned())
+}
+
+/// Makes tmux show a pane.
+pub(crate) fn jump(pane: &TmuxPane) -> io::Result<String> {
+    // An agent reported the id, and tmux reads other targets as patterns.
+    let is_id = pane.id.as_str().strip_prefix('%').is_some_and(|it| it.parse::<u32>().is_ok());
+    let id = Some(pane.id.as_str()).filter(|_| is_id).ok_or(io::ErrorKind::InvalidData)?;
+    let select =
+        ["select-window", "-t", id, ";", "select-pane", "-t", id, ";", "switch-client", "-t", id];
+    let output = Command::new("tmux").args(select).stdin(Stdio::null()).output()?;
+    match output.status.success() {
+        true => Ok(String::new()),
+        false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
+    }
+}

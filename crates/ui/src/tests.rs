@@ -1,6 +1,7 @@
 //! Tests of the screen without a daemon: a fixed scene, keys from a script, and frames as text.
 
 mod behaviour;
+mod console;
 mod scene;
 mod screenshot;
 mod views;
@@ -36,6 +37,7 @@ pub(crate) fn keys(mut script: &str) -> Vec<Event> {
         let code = match name {
             "enter" => KeyCode::Enter,
             "esc" => KeyCode::Esc,
+            "tab" => KeyCode::Tab,
             "left" => KeyCode::Left,
             _ => KeyCode::Char(name.parse().unwrap()),
         };

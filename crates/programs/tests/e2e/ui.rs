@@ -7,7 +7,7 @@ use messaging_ui::keyboard::{Keyboard, Mode};
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::harness::{Following, House, Machine, command, failure, short_folder};
+use crate::harness::{Following, House, Machine, command, failure, short_folder, wait};
 
 /// Selects the first row, as a person does who has seen it. A row that selected itself ignores keys for a moment.
 const TOP: &str = "g";
@@ -20,7 +20,7 @@ fn open(machine: &Machine) -> Terminal {
 
 /// Types each step's keys, and waits for its text. Returns the last screen.
 #[track_caller]
-fn play(terminal: &mut Terminal, steps: &[(&str, &str)]) -> String {
+pub(crate) fn play(terminal: &mut Terminal, steps: &[(&str, &str)]) -> String {
     let mut screen = String::new();
     for (keys, text) in steps {
         terminal.press(keys).unwrap();
@@ -143,6 +143,77 @@ fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
         }
     }
     assert_eq!(alice.fails(&["ui"]), failure(2, "invalid_request"), "there is no terminal");
+}
+
+#[test]
+fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
+    let house = House::new();
+    let alice = house.founder("alice", "desk");
+    for (args, ready, keys, shown) in [
+        (&["ui"][..], "Nothing needs you", "?", "Any key"),
+        (&["chat", "me", "--follow"], ">", "typed", "> typed"),
+    ] {
+        let mut terminal = Terminal::start(command(alice.home(), args), 80, 24).unwrap();
+        terminal.shows(ready).unwrap();
+        terminal.signal(Signal::TSTP).unwrap();
+        let state = || {
+            Command::new("ps")
+                .args(["-o", "state=", "-p", &terminal.pid().to_string()])
+                .output()
+                .unwrap()
+                .stdout
+        };
+        wait("the suspension", || state().starts_with(b"T").then_some(()));
+        assert!(!terminal.is_raw());
+        terminal.signal(Signal::CONT).unwrap();
+        wait("raw mode", || terminal.is_raw().then_some(()));
+        play(&mut terminal, &[(keys, shown)]);
+
+        // It is no controlling terminal, so closing it sends no SIGHUP.
+        let (keys, side) = Terminal::pair(80, 24).unwrap();
+        let mut program = command(alice.home(), args);
+        program
+            .env("TERM", "xterm")
+            .stdin(side.try_clone().unwrap())
+            .stdout(side.try_clone().unwrap())
+            .stderr(side);
+        let mut child = program.spawn().unwrap();
+        wait("raw mode", || Terminal::is_raw_side(&keys).then_some(()));
+        drop(keys);
+        wait("its end", || child.try_wait().unwrap());
+    }
+}
+
+#[test]
+fn an_agents_question_is_answered_found_once_and_a_draft_survives() {
+    let house = House::new();
+    let alice = house.founder("alice", "desk");
+    let mut api = alice.agent("api");
+    let mut ui = open(&alice);
+    alice.ok(&["inbox"]);
+    let asks = json!({messaging_ipc::shapes::REPLY_EXTENSION: {"required": false}});
+    let sent = api.call(
+        "msg.send",
+        json!({"to": "alice/cli", "parts": [{"text": "Which port?"}], "metadata": asks}),
+    );
+    play(
+        &mut ui,
+        &[("", "api: Which port?"), (TOP, "r reply"), ("r80", "Reply to api"), ("\u{3}", "")],
+    );
+    ui.ended().unwrap();
+    let mut ui = Terminal::start(command(alice.home(), &["ui"]), 80, 24).unwrap();
+    play(&mut ui, &[("", "r reply"), ("r81\r", "Nothing needs you")]);
+    let item = &api.call("inbox.list", json!({}))["items"][0];
+    assert_eq!(
+        (&item["preview"], &item["replyTo"]),
+        (&json!("8081"), &sent["results"][0]["envelopeId"])
+    );
+    let screen = play(&mut ui, &[("\u{4}", "q quit"), ("/Which\r", "Search: Which")]);
+    assert_eq!(
+        screen.matches("api  Which port?").count() + screen.matches("you  Which port?").count(),
+        1,
+        "{screen}"
+    );
 }
 
 #[test]

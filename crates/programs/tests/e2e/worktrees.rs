@@ -5,10 +5,12 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
+use messaging_testkit::programs::Terminal;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, Ran, command, executable, run, wait};
+use crate::ui::play;
 use crate::workers::signal;
 
 /// A person with a repository, whose branch `main` has the file `a`.
@@ -140,6 +142,37 @@ fn a_running_worker_is_only_read_and_a_lost_keepers_work_is_still_merged() {
     assert_eq!(shop.workers("clean w").status, 1);
     shop.ok("merge w");
     assert_eq!(shop.sh("cat b"), "two\n");
+}
+
+#[test]
+fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
+    let shop = Shop::new();
+    shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nhead -n 1 | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
+    let mut ui = shop.command(&["ui"]);
+    ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
+    let mut ui = Terminal::start(ui, 160, 50).unwrap();
+    play(
+        &mut ui,
+        &[
+            ("", "n new worker"),
+            ("nSay hello\r", "Started claude-"),
+            ("g", "│ Say hello"),
+            ("v", "+Say hello"),
+        ],
+    );
+    shop.sh("echo done > ~/gate");
+    play(
+        &mut ui,
+        &[
+            ("", "review"),
+            ("hg", "m merge"),
+            ("m", "Continue?"),
+            ("y", "Merged 1 commit into main."),
+            ("", "Nothing needs you"),
+        ],
+    );
+    assert_eq!(shop.sh("cat b"), "Say hello\n");
+    shop.assert_nothing_is_left();
 }
 
 #[test]

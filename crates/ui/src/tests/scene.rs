@@ -64,6 +64,38 @@ fn tasks() -> [Value; 3] {
     ]
 }
 
+fn activity(state: &str, minutes: u64, call: Option<(&str, &str)>) -> Value {
+    json!({"state": state, "since": ago(minutes), "tool": call.map(|it| it.0), "detail": call.map(|it| it.1)})
+}
+
+/// The scene with a permission prompt for `command`, a question, and a worker's unmerged work.
+pub(super) fn busy(command: &str) -> Overview {
+    let mut overview = overview();
+    overview.approvals.approvals = vec![of(json!({
+        "id": id(41), "agent": "web", "device": KEY, "tool": "Bash", "detail": command.lines().next(), "folder": "/home/alice/shop/web",
+        "input": {"command": command, "description": "Apply the new migration"}, "since": NOW.minus(20_000), "exp": NOW.plus(300_000),
+        "canAllow": true, "canDeny": true, "inTerminal": true, "unsandboxed": false,
+    }))];
+    let waits = json!({"state": "approval", "since": NOW.minus(20_000), "tool": "Bash", "detail": command.lines().next()});
+    overview.attention.activities.insert(of(json!("web")), of(waits));
+    overview.attention.activities.insert(of(json!("docs")), of(activity("idle", 4, None)));
+    overview
+        .attention
+        .panes
+        .insert(of(json!("web")), of(json!({"socket": "/tmp/tmux", "id": "%3"})));
+    overview.attention.questions = vec![of(json!({
+        "id": id(32), "from": peer("alice", "docs"), "to": "cli", "kind": "message", "messageId": "m", "contextId": "c", "attachments": 0,
+        "preview": "Should the notes mention refunds?", "stage": "delivered", "wake": false, "requireReply": false, "sentAt": 1, "at": 1, "exp": NOW,
+    }))];
+    overview.attention.workers = vec![of(json!({
+        "name": "labels", "parent": "cli", "depth": 1, "task": id(42), "scope": "tree", "title": "Label the address fields", "steerKey": "k",
+        "state": "ended", "startedAt": 1, "cwd": "/home/alice/shop/.messaging-worktrees/labels-4k2pd", "branch": "worker-labels-4k2pd",
+        "result": {"reason": "exited", "exit": 0, "output": "", "stderr": "", "cut": false, "unread": [], "endedAt": 2},
+    }))];
+    overview.unmerged = [id(42)].into();
+    overview
+}
+
 pub(super) fn overview() -> Overview {
     let agent = |name: &str, client: &str, state: &str, more: Value| {
         let folder = format!("/home/alice/shop/{name}");
@@ -103,6 +135,13 @@ pub(super) fn overview() -> Overview {
         counts: Counts { unread: 2, ..Counts::default() },
         alarms: Vec::new(),
         alerts: Vec::new(),
+        approvals: Default::default(),
+        attention: of(json!({"activities": {
+            "web": activity("working", 3, Some(("Bash", "npm test -- checkout"))),
+            "tests": activity("working", 1, Some(("replace", "tests/checkout.spec.ts"))),
+            "api": activity("idle", 12, None),
+        }, "panes": {}, "turns": {}, "questions": [], "workers": []})),
+        unmerged: Default::default(),
         tau_requests: Vec::new(),
         request_texts: [(held.id(), of(json!(text)))].into(),
         requests: vec![held],
@@ -159,6 +198,13 @@ pub(super) fn line(seq: u64, text: &str, state: Option<&str>) -> Value {
 
 pub(super) fn content(wanted: &Wanted) -> Content {
     match wanted {
+        Wanted::Output(task) => {
+            Content::Output(*task, (1..=99).map(|n| format!("line {n}\n")).collect())
+        }
+        Wanted::Diff(_) => Content::Diff(
+            "diff --git a/form.html b/form.html\n@@ -1 +1 @@\n-<input>\n+<label><input></label>\n"
+                .into(),
+        ),
         Wanted::Task(id) => {
             let listed = tasks().into_iter().find(|task| task["id"] == json!(id)).unwrap();
             let request = text(listed["title"].as_str().unwrap());

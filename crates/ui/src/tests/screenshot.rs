@@ -65,7 +65,7 @@ fn svg(buffer: &Buffer) -> String {
 #[test]
 fn the_screenshot_is_current() {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/ui.svg");
-    let drawn = svg(&Rig::new(92, 19).draw());
+    let drawn = svg(&Rig::busy(124, 24, "npm run migrate -- --env staging").draw());
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(path, &drawn).unwrap();
     }

@@ -1,0 +1,99 @@
+//! Permission prompts, questions, workers and drafts on the screen.
+
+use messaging_harness::worker::Preset;
+use ratatui::backend::Backend as _;
+
+use super::{Rig, scene};
+use crate::actions::{Act, Recipient, Surroundings};
+use crate::drafts;
+
+impl Rig {
+    /// Opens the busy scene under tmux, with its permission prompt selected.
+    pub(super) fn busy(columns: u16, rows: u16, command: &str) -> Self {
+        let mut rig = Self::new(columns, rows);
+        let harnesses = vec![Preset::ClaudeCode, Preset::Codex];
+        rig.app.around =
+            Surroundings { folder: "/shop".into(), harnesses, tmux: Some("/tmp/tmux".into()) };
+        rig.show(scene::busy(command));
+        rig.press("g");
+        rig
+    }
+}
+
+#[test]
+fn a_prompt_is_allowed_only_after_its_whole_input_was_shown_and_only_while_it_waits() {
+    let mut rig = Rig::busy(80, 24, &format!("ls\u{1b}[2K\u{202e}{}rm -rf ~", "\n".repeat(40)));
+    assert!(rig.text().contains("ls[U+001B][2K[U+202E]"));
+    rig.press("o");
+    assert!(rig.text().contains("Scroll to the end") && !rig.text().contains("rm -rf"));
+    assert_eq!(rig.press("y"), []);
+    rig.press("G");
+    assert!(rig.text().contains("rm -rf ~"));
+    assert!(matches!(rig.press("oy")[..], [Act::Allow(id, _)] if id == scene::id(41)));
+    rig.press("o");
+    rig.show(scene::overview());
+    assert_eq!(rig.press("y"), []);
+
+    let mut too_long = scene::busy("ls");
+    too_long.approvals.approvals[0].can_allow = false;
+    rig.show(too_long);
+    assert_eq!(rig.press("goy"), []);
+    for reason in ["", "Use staging."] {
+        let acts = rig.press(&format!("d{reason}<enter>"));
+        assert!(matches!(&acts[..], [Act::Deny(_, given, _)] if given == reason), "{acts:?}");
+    }
+}
+
+#[test]
+fn keys_answer_a_question_review_work_and_reach_agents() {
+    let mut rig = Rig::busy(160, 50, "ls");
+    assert!(matches!(rig.press("p")[..], [Act::Jump(_)]));
+    let acts = rig.press("jjrYes.<enter><esc><esc>");
+    let is_reply = |act: &Act| matches!(act, Act::Send(Recipient::Agent { reply_to, .. }, _) if *reply_to == Some(scene::id(32)));
+    assert!(acts.iter().any(is_reply), "{acts:?}");
+
+    rig.press("jjj");
+    insta::assert_snapshot!("console", rig.text());
+    rig.press("w");
+    assert!(rig.text().contains("line 99") && !rig.text().contains("<label>"));
+    rig.press("<esc>");
+    assert!(rig.text().contains("+<label>"));
+    assert!(matches!(rig.press("my")[..], [Act::Merge(_)]));
+    assert_eq!(
+        rig.press("nFix it.<tab><enter>"),
+        [Act::Spawn(Preset::Codex, "/shop".into(), "Fix it.".into())]
+    );
+    assert_eq!(
+        rig.press("2tTest it.<enter>"),
+        [Act::Send(Recipient::Task("alice/api@desk".into()), "Test it.".into())]
+    );
+}
+
+#[test]
+fn drafts_outlive_the_interface_whether_open_or_closed() {
+    let home = tempfile::tempdir().unwrap();
+    let mut rig = Rig::busy(80, 24, "ls");
+    rig.press("nfor a worker<esc>2ihalf<a-enter>typed");
+    drafts::save(home.path(), &rig.app.unsent()).unwrap();
+    let mut later = Rig::busy(80, 24, "ls");
+    later.app.drafts = drafts::load(home.path());
+    assert!(
+        matches!(&later.press("n<enter>")[..], [Act::Spawn(.., text)] if text == "for a worker")
+    );
+    assert!(matches!(&later.press("2i<enter>")[..], [Act::Send(_, text)] if text == "half\ntyped"));
+    drafts::save(home.path(), &later.app.unsent()).unwrap();
+    assert_eq!(home.path().read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn at_every_size_the_selected_row_shows_and_the_cursor_stays_in_the_input() {
+    for (columns, rows) in [(40, 12), (60, 15), (80, 24), (160, 50)] {
+        let mut rig = Rig::new(columns, rows);
+        rig.press("2i世界ab<left>");
+        rig.show(scene::busy("ls"));
+        let text = rig.text();
+        assert!(text.contains("›api"), "{text}");
+        let at = rig.terminal.backend_mut().get_cursor_position().unwrap();
+        assert_eq!(rig.draw()[at].symbol(), "b", "{text}");
+    }
+}

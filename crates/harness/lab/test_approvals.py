@@ -1,0 +1,214 @@
+"""Permission prompts in the real harnesses: shown to the person, answered from outside, and never allowed by a failure."""
+
+import os
+import signal
+
+import pytest
+
+from harnesses import ClaudeCode, Codex, Gemini, OpenCode
+from lab import Window, merge, until
+from test_workers import install
+
+REASON = "Use the staging database."
+DIALOG = {ClaudeCode: "Do you want to proceed?", Codex: "Would you like to run", OpenCode: "Permission required"}
+DIALOG[Gemini] = "Allow execution of"
+
+
+def kinds(*classes):
+    return pytest.mark.parametrize("kind", classes, ids=[one.name for one in classes])
+
+
+def touch(agent, name):
+    """A call that the harness asks about, and that creates a file."""
+    if isinstance(agent, Codex):
+        call = f'{{cmd: "touch {name}", sandbox_permissions: "require_escalated", justification: "Why"}}'
+        return "functions.exec", f"text((await tools.exec_command({call})).output)"
+    return agent.shell(f"touch {name}")
+
+
+def prompts(person, count=1):
+    assert until(lambda: len(person.cli("request", "list")["approvals"]) == count), person.cli("request", "list")
+    return person.cli("request", "list")["approvals"]
+
+
+def in_window(lab, kind):
+    (agent,) = install(lab.bob, kind)
+    if kind is OpenCode:
+        merge(agent.settings, {"permission": {"bash": "ask"}})
+    window = agent.interactive()
+    window.type("Work.")
+    return agent, window, agent.model.next(60)
+
+
+def as_worker(lab, agent, *flags):
+    lab.bob.cli("spawn", "--harness", agent.name, "--name", "w", *flags, "Work.", "--", *trusted(agent))
+    return agent.model.next(60)
+
+
+def trusted(agent):
+    return agent.unattended if isinstance(agent, Codex) else ()
+
+
+def ran(lab):
+    return sorted(path.name for path in lab.bob.work.glob("f-*"))
+
+
+@kinds(ClaudeCode, Codex)
+def test_a_worker_asks_and_the_person_answers_in_the_ui_or_by_command(lab, kind):
+    bob = lab.bob
+    (agent,) = install(bob, kind)
+    ui = Window(lab, ["messaging", "ui"], bob.env, bob.work)
+    as_worker(lab, agent).start(touch(agent, "f-once"))
+    (prompt,) = prompts(bob)
+    assert (prompt["agent"], prompt["input"]["command"], prompt["canAllow"]) == ("w", "touch f-once", True)
+    assert ui.shows("w: Bash touch f-once") and ("outside" in ui.screen) == (kind is Codex)
+    assert bob.agent("w")["activity"]["state"] == "approval" and bob.cli("status")["counts"]["approvals"] == 1
+    assert "w is waiting for approval" in bob.run("workers", "wait", "w", "--timeout", "1").stdout
+    assert bob.run("request", "always", prompt["id"], "--yes").returncode != 0 and ran(lab) == []
+    bob.cli("request", "once", prompt["id"][-6:], "--yes")
+
+    agent.model.next().start(touch(agent, "f-denied"))
+    assert "already answered" in bob.run("request", "once", prompt["id"], "--yes").stderr
+    bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
+    turn = agent.model.next()
+    assert REASON in turn.new
+    turn.start(touch(agent, "f-denied"))
+    bob.cli("request", "decline", prompts(bob)[0]["id"])
+    turn = agent.model.next()
+    assert "Your person denied" in turn.new
+
+    turn.start(touch(agent, "f-ui"))
+    assert ui.shows("w: Bash touch f-ui")
+    assert until(lambda: ui.keys("g", "o") or ui.shows("Allow this call", 1))
+    ui.keys("y")
+    agent.model.next().say()
+    observed = bob.cli("workers", "wait", "w")["workers"][0]["observed"]
+    assert ran(lab) == ["f-once", "f-ui"] and observed["denied"]["items"] == ["Bash touch f-denied"] * 2
+
+
+@kinds(ClaudeCode, Codex)
+def test_long_a_workers_prompt_is_refused_after_its_deadline_a_crash_or_no_ask(lab, kind):
+    bob = lab.bob
+    (agent,) = install(bob, kind)
+    as_worker(lab, agent, "--no-ask").call(*touch(agent, "f-no-ask"), seconds=10).say()
+    assert bob.cli("workers", "wait", "w")["workers"][0]["observed"]["unanswered"]["total"] == 1
+
+    as_worker(lab, agent).start(touch(agent, "f-crash"))
+    prompts(bob)
+    bob.cli("config", "set", "approvals.waitSeconds", "2")
+    os.kill(bob.cli("status")["status"]["pid"], signal.SIGKILL)
+    turn = agent.model.next()
+    bob.cli("daemon", "start")
+    turn.call(*touch(agent, "f-late")).say()
+    observed = bob.cli("workers", "wait", "w")["workers"][0]["observed"]
+    assert observed["unanswered"]["items"] == ["Bash touch f-late"] and ran(lab) == []
+
+
+@kinds(ClaudeCode, Codex, OpenCode)
+def test_long_a_windows_prompt_is_answered_from_outside_or_in_the_window(lab, kind):
+    bob = lab.bob
+    agent, window, turn = in_window(lab, kind)
+    assert until(lambda: bob.agent()["activity"]["state"] == "working")
+    turn.start(touch(agent, "f-window"))
+    assert window.shows(DIALOG[kind]) and prompts(bob)[0]["canAllow"] == (kind is not Codex)
+    assert until(lambda: window.keys("Enter") or until(lambda: ran(lab), 2))
+    turn = agent.model.next()
+    prompts(bob, 0)
+
+    bob.cli("away", "on")
+    turn.start(touch(agent, "f-allowed"))
+    bob.cli("request", "once", prompts(bob)[0]["id"], "--yes")
+    agent.model.next().start(touch(agent, "f-denied"))
+    bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
+    turn = agent.model.next()
+    assert REASON in turn.new
+
+    turn.start(touch(agent, "f-escaped"))
+    prompts(bob)
+    bob.cli("away", "off")
+    assert window.shows(DIALOG[kind])
+    assert until(lambda: window.keys("Escape") or until(lambda: not bob.cli("request", "list")["approvals"], 2))
+    assert until(lambda: bob.agent()["activity"]["state"] == "idle")
+
+    window.type("Again.")
+    agent.model.next().start(touch(agent, "f-crash"))
+    prompts(bob)
+    os.kill(bob.cli("status")["status"]["pid"], signal.SIGKILL)
+    assert window.shows(DIALOG[kind]) and ran(lab) == ["f-allowed", "f-window"]
+
+
+@kinds(ClaudeCode, Codex, OpenCode)
+def test_long_two_prompts_at_once_are_answered_one_by_one(lab, kind):
+    bob = lab.bob
+    agent, _, turn = in_window(lab, kind)
+    bob.cli("away", "on")
+    agent.batch(turn, touch(agent, "f-one"), touch(agent, "f-two"))
+    for name in ("f-one", "f-two"):
+        found = until(lambda n=name: [it for it in bob.cli("request", "list")["approvals"] if n in it["detail"]])
+        bob.cli("request", "once", found[0]["id"], "--all", "--yes")
+        assert until(lambda n=name: ran(lab)[-1:] == [n])
+    agent.model.next()
+    prompts(bob, 0)
+
+
+@kinds(ClaudeCode, OpenCode)
+def test_long_a_subagents_prompt_is_its_parents(lab, kind):
+    agent, _, turn = in_window(lab, kind)
+    task = {"description": "Help", "prompt": "Help me.", "run_in_background": False}
+    name, helper = ("Agent", "general-purpose") if kind is ClaudeCode else ("task", "general")
+    turn.call(name, {**task, "subagent_type": helper}).start(touch(agent, "f-sub"))
+    (prompt,) = prompts(lab.bob)
+    lab.bob.cli("request", "once", prompt["id"], "--yes")
+    assert prompt["agent"] == "mcp" and until(lambda: ran(lab))
+
+
+def test_long_geminis_prompt_is_only_reported(lab):
+    bob = lab.bob
+    agent, window, turn = in_window(lab, Gemini)
+    turn.start(touch(agent, "f-window"))
+    (prompt,) = prompts(bob)
+    assert "touch f-window" in prompt["detail"] and window.shows(DIALOG[Gemini])
+    for answer in ("once", "decline"):
+        assert "own terminal" in bob.run("request", answer, prompt["id"], "--yes").stderr
+    window.keys("Enter")
+    agent.model.next()
+    assert prompts(bob, 0) == [] and ran(lab) == ["f-window"]
+
+
+def test_long_a_yes_in_claude_codes_window_ends_the_prompt_while_the_tool_runs_and_p_goes_there(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    window = Window(lab, [agent.path], agent.env, bob.work, keep=("TMUX", "TMUX_PANE"))
+    assert until(lambda: agent.is_ready(window), 60)
+    window.type("Work.")
+    agent.model.next().start(agent.shell("touch f-long; tail -f /dev/null"))
+    prompts(bob)
+    assert window.shows(DIALOG[ClaudeCode])
+    assert until(lambda: window.keys("Enter") or until(lambda: ran(lab), 2))
+    prompts(bob, 0)
+    activity = bob.agent()["activity"]
+    assert (activity["state"], activity["tool"]) == ("working", "Bash") and "tail -f" in activity["detail"]
+
+    ui = Window(lab, ["messaging", "ui"], bob.env, bob.work, keep=("TMUX",))
+    attach = ["tmux", "-L", "harness", "attach", "-t", ui.name]
+    client = Window(lab, attach, {**bob.env, "TMUX_TMPDIR": lab.dir}, bob.work)
+    assert client.shows("p pane")
+    assert until(lambda: client.keys("p") or client.shows("Claude Code v", 1))
+
+
+def test_a_plain_headless_run_is_refused_at_once_and_a_parent_cannot_answer_for_its_worker(lab):
+    bob = lab.bob
+    (agent,) = install(bob, ClaudeCode)
+    agent.headless("Lead.", "--allowedTools", "Bash(messaging:*)")
+    lead = agent.model.next(60).call(*touch(agent, "f-headless"), seconds=10)
+    prompts(bob, 0)
+
+    lead.start(agent.shell("messaging spawn --harness claude-code --name w Help."))
+    lead, worker = sorted((agent.model.next(60), agent.model.next(60)), key=lambda turn: "Lead." not in turn.text)
+    worker.start(touch(agent, "f-worker"))
+    (prompt,) = prompts(bob)
+    lead = lead.call(*agent.shell(f"messaging request once {prompt['id']} --yes"))
+    assert "forbidden" in lead.new
+    lead.say()
+    assert "Your worker w is waiting for your person's approval" in agent.model.next().new
+    assert prompts(bob) == [prompt] and ran(lab) == []

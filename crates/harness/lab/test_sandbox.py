@@ -104,7 +104,7 @@ def test_pytest_does_not_run_a_saved_file(lab):
 
 def test_a_worker_cannot_start_a_worker(lab):
     (agent,) = install(lab.bob, ClaudeCode, flags=("--allow", "--workers"))
-    lab.bob.cli("spawn", "--harness", "claude-code", "--name", "first", "Work.")
+    lab.bob.cli("spawn", "--harness", "claude-code", "--name", "first", "--no-ask", "Work.")
     turn = agent.use(agent.model.next(60), "spawn", harness="claude-code", prompt="Work.")
     assert "permission" in turn.new, turn.new
     assert "first" in agent.use(turn, "contacts").new

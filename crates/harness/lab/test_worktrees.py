@@ -40,7 +40,7 @@ def after_init(lab, kind):
 
 def start(person, agent, *extra, prompt="Work."):
     """Returns a new worker's folder and first request."""
-    ran = person.run("spawn", "--harness", agent.name, "--worktree", "--name", "w", prompt, "--", *extra)
+    ran = person.run("spawn", "--harness", agent.name, "--worktree", "--no-ask", "--name", "w", prompt, "--", *extra)
     assert ran.returncode == 0 and (extra or "It may edit files" in ran.stderr), ran.stderr
     return pathlib.Path(person.cli("workers", "show", "w")["worker"]["cwd"]), agent.model.next(60)
 

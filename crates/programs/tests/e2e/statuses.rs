@@ -164,6 +164,23 @@ fn agent_methods() -> Vec<Called> {
         ("worker.start", json!({"keeperKey": key}), no_session),
         ("worker.watch", json!({"keeperKey": key}), no_session),
         ("worker.report", json!({"keeperKey": key, "output": "", "cut": false}), no_session),
+        (
+            "worker.finish",
+            json!({"keeperKey": key, "output": "", "cut": false, "end": {"reason": "exited", "stderr": ""}, "observed": {}}),
+            no_session,
+        ),
+        ("worker.observed", json!({"key": key, "task": id}), no_session),
+        (
+            "activity.report",
+            json!({"key": "a-key-that-nobody-has-registered", "event": {"type": "turn"}}),
+            no_session,
+        ),
+        ("activity.list", json!({"key": key}), no_session),
+        (
+            "approval.ask",
+            json!({"key": "a-key-that-nobody-has-registered", "tool": "t", "input": {}, "folder": "/", "deadline": 1}),
+            no_session,
+        ),
         ("worker.list", json!({"key": key}), no_session),
         ("worker.wait", json!({"key": key, "names": []}), no_session),
         ("worker.stop", json!({"key": key, "names": []}), no_session),

@@ -90,7 +90,7 @@ fn status_shows_alarms_first_and_no_raw_peer_text() {
     assert!(ran.stdout.contains("gar\\u202eden"), "{}", ran.stdout);
     let document = ran.json();
     assert_eq!(document["status"]["team"]["name"], "gar\u{202e}den");
-    assert_eq!(document["counts"], json!({"unread": 2, "requests": 1}));
+    assert_eq!(document["counts"], json!({"unread": 2, "requests": 1, "approvals": 0}));
 }
 
 #[test]

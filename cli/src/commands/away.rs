@@ -2,6 +2,7 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
@@ -11,7 +12,7 @@ use crate::render::Report;
 
 /// Make Codex windows and headless runs wait for your answer to a permission prompt
 ///
-/// Workers, Claude Code and OpenCode always wait. Codex shows no dialog of its own while it waits, so it does that only
+/// Workers, and the windows of Claude Code and OpenCode, always wait. Codex shows no dialog of its own while it waits, so it does that only
 /// while you are away. The setting stays until you turn it off.
 ///
 /// Examples:
@@ -37,7 +38,7 @@ impl Away {
         if let Some(away) = self.state {
             link.call::<call::ApprovalAway>(&SetAway { away }).await?;
         }
-        let away = link.approvals().await.away;
+        let away = link.call::<call::ApprovalList>(&Nothing {}).await?.away;
         let text = match away {
             true => {
                 "away is on: answer permission prompts in `messaging ui`, or with `messaging request`\n"

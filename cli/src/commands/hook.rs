@@ -18,6 +18,8 @@ use crate::context::Context;
 /// time, with a prompt and after a tool call. Senders get receipts once a later event proves that the model received
 /// the text.
 ///
+/// It also reports which tool the agent runs. At a permission prompt it may wait for your answer, and prints that.
+///
 /// --hold-stop keeps a turn from ending when an answer arrives for one of this agent's tasks, or a message arrives from
 /// a --hold-from sender. It does so at most three times between the person's prompts.
 ///

@@ -72,6 +72,7 @@ def test_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_
         turn.say("Noted.")
     assert process.wait(30) == 0
     assert [times(turn, result) for result in results] == [1, 1, 1]
+    assert "Tokens: 20 in, 10 out" in turn.text, "the parent is shown what was observed"
     assert turn is lead.model.turns[-1]
     assert {agent["agent"] for agent in lab.bob.cli("agents")["agents"]} <= {"cli", "mcp"}
 

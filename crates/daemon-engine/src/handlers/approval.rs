@@ -38,7 +38,7 @@ pub(super) fn ask(
     {
         return Ok(Answer::Now(Decision::None));
     }
-    let is_workers = workers::get(cx.tx, agent.id)?.is_some();
+    let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
     let seconds = match dialog {
         _ if params.report_only || (is_workers && !worker_may_wait(engine, cx.tx, agent.id)?) => 0,

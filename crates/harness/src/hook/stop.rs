@@ -267,7 +267,7 @@ impl Hook<'_> {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
             Session::open(daemon.ok()?, seat, &self.registration(seat, SessionState::Busy)?)
         };
-        // A worker's hook ends with its process group, and may not see its keeper.
+        // A worker's hook ends with the worker's other processes, and may not see its keeper.
         let lives = || seat.record.is_worker || seat.record.server.lives();
         while lives() && !wait.is_overtaken(&look(&seat.shown)) && answered.elapsed() < RESTART {
             if wait.left().is_zero() {

@@ -115,7 +115,8 @@ def test_people_sign_in_at_a_provider_and_exchange_mail(lab):
     assert "verified" in relay_command(*move).stdout
     alone = Relay(lab, front, *directory, "--db", lab.dir / "dir.db", port=relays[1].port)
     assert until(lambda: "unknown_device" in alone.log.read_text(), 90)
-    assert until(lambda: ann.cli("people", "search", "ben")["persons"] == [])
+    # A device may search once in two seconds.
+    assert until(lambda: ann.cli("people", "search", "ben")["persons"] == [], 90, pause=2)
     assert "made-up" not in (lab.dir / "issuer.log").read_text()
 
     # A database that has lost an epoch serves nothing.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_core::stage::Stage;
 use messaging_core::{b64, random};
 use messaging_ipc::call;
 use messaging_ipc::params::activity::AnswerApproval;
@@ -22,7 +21,7 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Part, TaskOrMessage};
+use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
 use messaging_tau_hub::{Node, Variables, acts};
@@ -358,12 +357,12 @@ impl Actor {
             Recipient::Agent { address, reply_to, task } => {
                 let letter = letter(address, key).await?;
                 let send = msg::Send { reply_to: *reply_to, task_id: *task, ..letter };
-                Ok(format!("Sent: {}.", deliver(client, &send).await?.as_str()))
+                Ok(format!("Sent: {}.", deliver(client, &send).await?))
             }
             Recipient::Task(address) => {
                 let send =
                     msg::Send { kind: Some(TaskOrMessage::Task), ..letter(address, key).await? };
-                Ok(format!("Task sent: {}.", deliver(client, &send).await?.as_str()))
+                Ok(format!("Task sent: {}.", deliver(client, &send).await?))
             }
             Recipient::All => {
                 let resolve = Resolve { key: self.mailbox(client).await?, to: Broadcast::All };
@@ -386,12 +385,15 @@ impl Actor {
     }
 }
 
-/// Sends one message. A rejection is a failure.
-async fn deliver(client: &Client, send: &msg::Send) -> Result<Stage, Failure> {
+/// Sends one message, and describes what became of it. A rejection is a failure.
+async fn deliver(client: &Client, send: &msg::Send) -> Result<String, Failure> {
     let sent = client.call::<call::MsgSend>(send).await?;
     let result = sent.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
         Some(code) => Err(Failure::new(format!("the message was rejected ({code})"))),
-        None => Ok(result.stage),
+        None if result.expect == Some(Expect::NextPrompt) => {
+            Ok(format!("{}, but the agent sees it only at its next prompt", result.stage.as_str()))
+        }
+        None => Ok(result.stage.as_str().to_owned()),
     }
 }

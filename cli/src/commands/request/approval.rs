@@ -84,7 +84,10 @@ pub(super) async fn answer(
         }
     }
     let answered = link.call::<call::ApprovalAnswer>(&AnswerApproval { id, allow, reason }).await;
-    answered
-        .map_err(|fault| fault.next_if(Code::InvalidState, "check `messaging request list`."))?;
+    let next = match approval.can_deny {
+        true => "check `messaging request list`.",
+        false => "answer it in the agent's window.",
+    };
+    answered.map_err(|fault| fault.next_if(Code::InvalidState, next))?;
     Ok(Report::new(json!({"answered": [id]}), words::answered(approval, allow) + "\n"))
 }

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use messaging_core::output;
 use messaging_core::peer_text::{PeerText, one_line};
+use messaging_core::secrets;
 use messaging_core::time::Ms;
 use messaging_ipc::params::activity::Digest;
 use messaging_ipc::shapes::{Activity, ActivityState, TmuxPane};
@@ -37,8 +37,9 @@ pub(crate) struct ToolCall {
 }
 
 impl ToolCall {
+    /// Escapes control characters. Applying them, as for output, would let a carriage return hide a command's start.
     pub(crate) fn new(tool: &str, detail: &str, digest: Option<Digest>) -> Self {
-        Self { tool: tool.into(), detail: one_line(&output::clean(detail), 300).into(), digest }
+        Self { tool: tool.into(), detail: one_line(&secrets::redact(detail), 300).into(), digest }
     }
 
     /// Returns the activity of an agent that is at this call.

@@ -74,6 +74,18 @@ fn only_a_caller_who_is_positively_the_person_allows_a_prompt_and_only_once() {
 }
 
 #[test]
+fn no_control_character_hides_a_part_of_a_command_in_its_summary() {
+    let (mut bench, lead) = with_person();
+    for hider in ["\r", "\u{1b}]0;", "\u{1b}[", "\u{9b}", "\u{8}", "\n"] {
+        ask(&mut bench, &lead, json!({"detail": format!("rm x{hider}rm y")}));
+        let detail = listed(&mut bench).pop().unwrap()["detail"].take();
+        let detail = detail.as_str().unwrap();
+        assert!(detail.starts_with("rm x") && detail.ends_with("rm y"), "{detail}");
+        assert!(!detail.contains(char::is_control));
+    }
+}
+
+#[test]
 fn an_input_that_cannot_be_shown_is_only_denied_and_an_agent_has_16_prompts() {
     let (mut bench, lead) = with_person();
     for input in [Value::Null, json!("x".repeat(65_535))] {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::io::{self, BufRead as _, BufReader, Read};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use messaging_core::output;
 use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
 use messaging_ipc::shapes::Observed;
 
 use super::log::{Log, Stream};
@@ -66,7 +66,7 @@ impl Transcript {
 
     pub(crate) fn begin_call(&mut self, id: String, tool: &str, detail: &str) {
         // Redacted first, because a cut credential would not be recognised.
-        let call = one_line(&output::clean(format!("{tool} {detail}").trim_end()), 1_000);
+        let call = one_line(&secrets::redact(format!("{tool} {detail}").trim_end()), 1_000);
         self.output.end_line();
         self.log_line(&format!("> {call}"));
         if self.calls.len() < OPEN_CALLS {

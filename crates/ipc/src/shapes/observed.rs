@@ -1,8 +1,8 @@
 //! The facts that a keeper observed when its worker ended.
 //! Spec: §11 "Workers"
 
-use messaging_core::output;
 use messaging_core::peer_text::one_line;
+use messaging_core::secrets;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -64,7 +64,7 @@ impl Sample {
         self.total += 1;
         if self.items.len() < 50 {
             let mut items = std::mem::take(&mut self.items).into_vec();
-            items.extend(Str::cut(&one_line(&output::clean(item), 199)));
+            items.extend(Str::cut(&one_line(&secrets::redact(item), 199)));
             self.items = List::first(items);
         }
     }

@@ -6,12 +6,11 @@
 
 mod daemon;
 mod gate;
-pub(crate) mod git;
 mod keeper;
 mod launch;
 mod log;
 mod preset;
-mod processes;
+pub(crate) mod processes;
 mod tail;
 pub(crate) mod transcript;
 mod worktree;

@@ -5,6 +5,7 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
+use messaging_runtime::files::real;
 
 /// Where an agent works.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,25 +22,16 @@ impl Workspace {
     /// Reads git's files at and above `cwd`. It starts no process, because every hook calls it.
     #[must_use]
     pub fn of(cwd: &Path) -> Self {
-        let found = cwd.ancestors().find_map(|folder| {
-            let git = git_dir(folder);
-            Some((folder, first_line(&git.join("HEAD"))?, git))
-        });
-        let Some((folder, head, git)) = found else {
+        let Some(checkout) = Checkout::containing(cwd) else {
             return Self { folder: cwd.to_owned(), repo: None, branch: None };
         };
-        // A linked worktree names the main repository's git folder.
-        let common = first_line(&git.join("commondir"))
-            .and_then(|to| messaging_runtime::files::real(git.join(to)).ok());
-        let main = match &common {
+        let main = match &checkout.main_git_dir {
             Some(common) if common.ends_with(".git") => common.parent(),
             Some(bare) => Some(bare.as_path()),
-            None => Some(folder),
+            None => Some(checkout.root.as_path()),
         };
         let repo = main.and_then(Path::file_name).map(|name| name.to_string_lossy().into_owned());
-        // A repository in reftable format keeps this placeholder in HEAD.
-        let branch = head.strip_prefix("ref: refs/heads/").filter(|name| *name != ".invalid");
-        Self { folder: folder.to_owned(), repo, branch: branch.map(str::to_owned) }
+        Self { repo, branch: checkout.branch().map(str::to_owned), folder: checkout.root }
     }
 
     /// The folder's name as a session name; none if it has no ASCII letter or digit.
@@ -53,6 +45,53 @@ impl Workspace {
         // `cli` is the address of the person's terminal.
         SessionName::parse(if name == "cli" { "cli-agent" } else { &name }).ok()
     }
+}
+
+/// A git worktree, as its files describe it.
+#[derive(Debug)]
+pub(crate) struct Checkout {
+    pub(crate) root: PathBuf,
+    git_dir: PathBuf,
+    /// The main repository's git folder, which only a linked worktree names.
+    main_git_dir: Option<PathBuf>,
+    /// The first line of `HEAD`.
+    head: String,
+}
+
+impl Checkout {
+    pub(crate) fn containing(path: &Path) -> Option<Self> {
+        path.ancestors().find_map(|root| {
+            let git_dir = git_dir(root);
+            let head = first_line(&git_dir.join("HEAD"))?;
+            let main_git_dir =
+                first_line(&git_dir.join("commondir")).and_then(|to| real(git_dir.join(to)).ok());
+            Some(Self { root: root.to_owned(), git_dir, main_git_dir, head })
+        })
+    }
+
+    /// Returns the git folder that all worktrees of the repository share.
+    pub(crate) fn common_dir(&self) -> Option<PathBuf> {
+        self.main_git_dir.clone().or_else(|| real(&self.git_dir).ok())
+    }
+
+    pub(crate) fn branch(&self) -> Option<&str> {
+        // A repository in reftable format keeps this placeholder in HEAD.
+        self.head.strip_prefix("ref: refs/heads/").filter(|name| *name != ".invalid")
+    }
+
+    /// Reads the commit that is checked out, unless only git can: its branch is packed, or has no commit.
+    pub(crate) fn loose_head(&self) -> Option<String> {
+        let id = match self.head.strip_prefix("ref: ") {
+            Some(name) => first_line(&self.common_dir()?.join(name))?,
+            None => self.head.clone(),
+        };
+        is_object_id(&id).then_some(id)
+    }
+}
+
+/// Whether a text is a whole SHA-1 or SHA-256 id, which git cannot take for an option.
+pub(crate) fn is_object_id(text: &str) -> bool {
+    [40, 64].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The git folder of a worktree: `.git`, or the folder that a `.git` file names.

@@ -14,7 +14,8 @@ use tempfile::NamedTempFile;
 use super::gate::{self, Order};
 use super::preset::Invocation;
 use super::transcript::EventReader;
-use super::{GATE, Job, Plan, Refused, Worktree, git};
+use super::{GATE, Job, Plan, Refused, Worktree};
+use crate::git;
 use crate::seat::Record;
 use crate::seat::worker::{self, WorkerSeat};
 

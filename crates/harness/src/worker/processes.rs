@@ -9,7 +9,7 @@ use messaging_runtime::group::Group;
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 
 /// Asks every member to exit, and kills those that are left after `grace`.
-pub(super) fn end(group: Group, grace: Duration) {
+pub(crate) fn end(group: Group, grace: Duration) {
     group.terminate();
     if !until(grace, || !group.has_members()) {
         until(GRACE, || {

@@ -18,7 +18,7 @@ use messaging_runtime::files;
 use messaging_runtime::lock::Locked;
 use serde::{Deserialize, Serialize};
 
-use super::git::{Cancel, Git, Programs};
+use crate::git::{Cancel, Git, Programs};
 pub(super) use create::Draft;
 pub use review::Merged;
 

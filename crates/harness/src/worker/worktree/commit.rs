@@ -11,7 +11,7 @@ use messaging_runtime::files;
 use tempfile::TempPath;
 
 use super::{BRANCH_PREFIX, Claimed, FOLDER, Origin, Worktree};
-use crate::worker::git::Git;
+use crate::git::Git;
 
 /// How long the keeper's commit may take. A named pipe in the place of a file would block git for ever.
 const COMMIT_TIME: Duration = Duration::from_secs(300);

@@ -14,10 +14,10 @@ use messaging_runtime::files;
 use serde::{Deserialize, Serialize};
 
 use super::{Claimed, FOLDER, Origin, Worktree, some_of};
+use crate::git::{Cancel, Git};
 use crate::settings::{Places, Scope};
 use crate::table::Harness;
 use crate::worker::Refused;
-use crate::worker::git::{Cancel, Git};
 
 /// The file whose patterns name the untracked files that a worktree gets too.
 const INCLUDE: &str = ".worktreeinclude";

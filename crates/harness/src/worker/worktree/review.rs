@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::{BRANCH_PREFIX, Claimed, Worktree, some_of};
-use crate::worker::git::Git;
+use crate::git::Git;
 
 /// The message for files that no keeper committed: it was lost, or the person edited them.
 const LEFT_OVER: &str = "Commit the files left in a worker's worktree";

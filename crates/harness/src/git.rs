@@ -1,4 +1,4 @@
-//! Runs git so that neither inherited variables nor a worker's files decide where it acts or what it runs.
+//! Runs git so that neither inherited variables nor an agent's files decide where it acts or what it runs.
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use messaging_runtime::program;
 use crate::shell::Shell;
 
 /// The variables that point git at another repository, index or configuration file.
-pub(super) const LOCAL_VARIABLES: [&str; 11] = [
+pub(crate) const LOCAL_VARIABLES: [&str; 11] = [
     "GIT_ALTERNATE_OBJECT_DIRECTORIES",
     "GIT_COMMON_DIR",
     "GIT_CONFIG",
@@ -42,10 +42,10 @@ const SETTINGS: [&str; 8] = [
 ];
 
 /// The settings that name a program, by key.
-pub(super) type Programs = BTreeMap<String, String>;
+pub(crate) type Programs = BTreeMap<String, String>;
 
 /// Tells whether a running command must be given up.
-pub(super) type Cancel<'a> = &'a dyn Fn() -> bool;
+pub(crate) type Cancel<'a> = &'a dyn Fn() -> bool;
 
 /// Git in one folder.
 #[derive(Clone)]
@@ -63,30 +63,30 @@ impl<'a> Git<'a> {
     }
 
     /// Returns git in another folder, with the same cancellation.
-    pub(super) fn beside(&self, folder: &Path) -> Self {
+    pub(crate) fn beside(&self, folder: &Path) -> Self {
         Self::at(folder).until(self.cancel)
     }
 
-    pub(super) fn until(self, cancel: Option<Cancel<'a>>) -> Self {
+    pub(crate) fn until(self, cancel: Option<Cancel<'a>>) -> Self {
         Self { cancel, ..self }
     }
 
-    pub(super) fn with_variable(mut self, name: &'static str, value: impl AsRef<Path>) -> Self {
+    pub(crate) fn with_variable(mut self, name: &'static str, value: impl AsRef<Path>) -> Self {
         self.variables.push((name, value.as_ref().to_owned()));
         self
     }
 
-    pub(super) fn with_setting(mut self, key: &str, value: &str) -> Self {
+    pub(crate) fn with_setting(mut self, key: &str, value: &str) -> Self {
         self.settings.push(format!("{key}={value}"));
         self
     }
 
-    pub(super) fn folder(&self) -> &Path {
+    pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
 
     /// Reads the filters and configured hooks.
-    pub(super) fn programs(&self) -> io::Result<Programs> {
+    pub(crate) fn programs(&self) -> io::Result<Programs> {
         let entries = self.list(["config", "--list", "-z"])?;
         let pairs = entries.iter().map(|entry| entry.split_once('\n').unwrap_or((entry, "true")));
         let programs =
@@ -97,7 +97,7 @@ impl<'a> Git<'a> {
     /// Runs only the `trusted` filters, and those in `checkout`, where a relative path names the person's file.
     ///
     /// Errors: a filter has a name that `-c` cannot express, so it could not be turned off.
-    pub(super) fn trusting(mut self, trusted: &Programs, checkout: &Path) -> io::Result<Self> {
+    pub(crate) fn trusting(mut self, trusted: &Programs, checkout: &Path) -> io::Result<Self> {
         let change_folder =
             Shell::Posix.line(&["cd".to_owned(), checkout.to_string_lossy().into_owned()]);
         for key in self.programs()?.keys().chain(trusted.keys()) {
@@ -121,12 +121,16 @@ impl<'a> Git<'a> {
             };
             self = self.with_setting(key, &value);
         }
-        // A missing object must not be fetched: a remote's settings name programs too.
-        Ok(self.with_variable("GIT_ALLOW_PROTOCOL", "none"))
+        Ok(self.offline())
+    }
+
+    /// Keeps git from fetching a missing object, because a remote's settings name programs too.
+    pub(crate) fn offline(self) -> Self {
+        self.with_variable("GIT_ALLOW_PROTOCOL", "none")
     }
 
     /// Runs a command, whatever its exit status.
-    pub(super) fn output(
+    pub(crate) fn output(
         &self,
         args: impl IntoIterator<Item: AsRef<OsStr>>,
         input: &[u8],
@@ -158,12 +162,12 @@ impl<'a> Git<'a> {
                 outcome => return outcome.map_err(io::Error::other)?,
             }
         }
-        super::processes::end(group, Duration::ZERO);
+        crate::worker::processes::end(group, Duration::ZERO);
         Err(io::Error::new(io::ErrorKind::Interrupted, "git was stopped before it finished"))
     }
 
     /// Runs a command with `input`, and returns its output. Errors: git's message.
-    pub(super) fn feed(
+    pub(crate) fn feed(
         &self,
         args: impl IntoIterator<Item: AsRef<OsStr>>,
         input: &[u8],
@@ -189,32 +193,32 @@ impl<'a> Git<'a> {
     }
 
     /// Resolves a name to an object's id.
-    pub(super) fn resolve(&self, name: &str) -> Option<String> {
+    pub(crate) fn resolve(&self, name: &str) -> Option<String> {
         self.run(["rev-parse", "--quiet", "--verify", name]).ok()
     }
 
     /// Returns the branch that a reference such as `HEAD` names.
-    pub(super) fn branch_of(&self, reference: &str) -> Option<String> {
+    pub(crate) fn branch_of(&self, reference: &str) -> Option<String> {
         let full = self.run(["symbolic-ref", "--quiet", reference]).ok()?;
         full.strip_prefix("refs/heads/").map(str::to_owned)
     }
 
-    pub(super) fn is_ancestor(&self, older: &str, newer: &str) -> bool {
+    pub(crate) fn is_ancestor(&self, older: &str, newer: &str) -> bool {
         self.run(["merge-base", "--is-ancestor", older, newer]).is_ok()
     }
 
     /// Returns the commit at which two histories part, or else `one`.
-    pub(super) fn fork_point(&self, one: &str, other: &str) -> String {
+    pub(crate) fn fork_point(&self, one: &str, other: &str) -> String {
         self.run(["merge-base", one, other]).unwrap_or_else(|_| one.to_owned())
     }
 
     /// Returns a folder of the repository, such as `--show-toplevel`, with links resolved.
-    pub(super) fn path(&self, option: &str) -> io::Result<PathBuf> {
+    pub(crate) fn path(&self, option: &str) -> io::Result<PathBuf> {
         messaging_runtime::files::real(self.folder.join(self.run(["rev-parse", option])?))
     }
 
     /// Lists the submodules in the index, each as its path and commit.
-    pub(super) fn submodules(&self) -> io::Result<Vec<(String, String)>> {
+    pub(crate) fn submodules(&self) -> io::Result<Vec<(String, String)>> {
         let submodule = |entry: &String| {
             let (head, path) = entry.strip_prefix("160000 ")?.split_once('\t')?;
             Some((path.to_owned(), head.split(' ').next()?.to_owned()))
@@ -223,7 +227,7 @@ impl<'a> Git<'a> {
     }
 
     /// Creates a commit, as the person if git knows who that is.
-    pub(super) fn commit(&self, tree: &str, parents: &[&str], message: &str) -> io::Result<String> {
+    pub(crate) fn commit(&self, tree: &str, parents: &[&str], message: &str) -> io::Result<String> {
         let mut git = self.clone();
         if ["GIT_AUTHOR_IDENT", "GIT_COMMITTER_IDENT"]
             .iter()

@@ -6,6 +6,7 @@ pub(crate) mod activity;
 pub(crate) mod approvals;
 pub(crate) mod causal_budget;
 pub(crate) mod changes;
+pub(crate) mod collisions;
 pub(crate) mod ipc;
 pub(crate) mod lineage;
 pub(crate) mod sessions;

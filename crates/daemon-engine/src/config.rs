@@ -73,6 +73,8 @@ pub struct Config {
     pub max_workers: u64,
     /// `approvals.waitSeconds`: how long an agent without a terminal waits for an answer to a permission prompt.
     pub approval_wait_seconds: u64,
+    /// `collisions`: what happens before an agent changes another's uncommitted work.
+    pub collisions: Collisions,
     /// `files.maxBytes`: the largest file that is sent.
     pub max_file_bytes: u64,
     /// `files.localBytes`: the most that the home keeps of stored files.
@@ -95,6 +97,17 @@ pub struct Config {
     pub agent_group: Option<u32>,
     /// The log level.
     pub log_level: Level,
+}
+
+/// What happens before an agent changes another's uncommitted work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Collisions {
+    /// The call is refused once.
+    Stop,
+    /// The call runs, and both agents are told.
+    Tell,
+    /// Nothing is recorded or checked.
+    Off,
 }
 
 /// The inbox items and bytes held from one sender machine; `None` is no cap.
@@ -167,6 +180,7 @@ impl Default for Config {
             causal_limit: Some(200),
             max_workers: 16,
             approval_wait_seconds: 300,
+            collisions: Collisions::Stop,
             max_file_bytes: messaging_core::file::DEFAULT_MAX_BYTES,
             local_file_bytes: 20 << 30,
             judge: None,

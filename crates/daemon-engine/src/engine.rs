@@ -19,6 +19,7 @@ use crate::agents::workers::{self, Workers};
 use crate::clients::activity::Activities;
 use crate::clients::approvals::Approvals;
 use crate::clients::changes::{Changes, Volatile};
+use crate::clients::collisions::Warnings;
 use crate::clients::ipc::{self, Ipc};
 use crate::clients::turns::Turns;
 use crate::config::Config;
@@ -86,6 +87,7 @@ pub struct DaemonEngine {
     pub(crate) workers: Workers,
     pub(crate) activities: Activities,
     pub(crate) approvals: Approvals,
+    pub(crate) warnings: Warnings,
     store_health: StoreHealth,
 }
 
@@ -171,6 +173,7 @@ impl DaemonEngine {
             workers: Workers::new(now.mono),
             activities: Activities::default(),
             approvals: Approvals::default(),
+            warnings: Warnings::default(),
             store_health: StoreHealth::default(),
         })
     }

@@ -11,6 +11,7 @@ mod agents;
 mod approval;
 mod card;
 mod channel;
+mod collision;
 mod contact;
 mod contacts;
 mod conv;

@@ -13,6 +13,7 @@ pub(crate) mod channels;
 mod columns;
 pub(crate) mod contacts;
 pub(crate) mod copies;
+pub(crate) mod edits;
 pub(crate) mod evidence;
 pub(crate) mod grants;
 pub(crate) mod groups;

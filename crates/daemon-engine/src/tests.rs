@@ -8,6 +8,7 @@ pub(crate) mod bench;
 mod budget;
 mod chats;
 mod clocks;
+mod collisions;
 mod consent;
 mod dealings;
 mod faults;

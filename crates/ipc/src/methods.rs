@@ -180,7 +180,11 @@ macro_rules! for_each_method {
             WorkerScope "worker.scope" [Human] Local Free Grant Any Kept
                 $crate::params::worker::SetScope => $crate::results::worker::OneWorker, worker::set_scope, "ours, §11";
             ActivityReport "activity.report" [Agent] Local Free Grant Any Anyone
-                $crate::params::activity::ReportActivity => $crate::results::Done, activity::report, "ours, §11";
+                $crate::params::activity::ReportActivity => $crate::results::activity::Reported, activity::report, "ours, §11";
+            CollisionConfirm "collision.confirm" [Agent] Local Free Grant Any Anyone
+                $crate::params::activity::ConfirmCollisions => $crate::results::activity::Refusals, collision::confirm, "ours, §11";
+            AgentsFiles "agents.files" [Human] View Free Grant Any Anyone
+                $crate::params::activity::ListEdits => $crate::results::activity::Edits, collision::files, "ours, §11";
             ActivityList "activity.list" [Agent] Local Key Grant Any Kept
                 $crate::params::KeyOnly => $crate::results::activity::Activities, activity::list, "ours, §11";
             AgentsAttention "agents.attention" [Human] View Free Grant Any Anyone
@@ -513,6 +517,8 @@ mod tests {
                 "worker.awaitNews",
                 "worker.scope",
                 "activity.report",
+                "collision.confirm",
+                "agents.files",
                 "activity.list",
                 "agents.attention",
                 "approval.ask",

@@ -9,6 +9,7 @@
 mod a2a;
 mod activity;
 mod chat;
+mod collision;
 mod consent;
 mod daemon;
 mod device;
@@ -24,6 +25,7 @@ mod worker;
 pub use a2a::{A2aObject, Content, Part, TaskStatus, TypedIn};
 pub use activity::{Activity, ActivityState, Approval, TmuxPane};
 pub use chat::{ChatLine, ConversationKind, ConversationView, Direction, LineState};
+pub use collision::{Action, Change, Collision, Edit, EditedFile, GitCommand, PathText};
 pub use consent::{
     AgentMail, Ask, ChatLevel, GrantSubject, GrantView, HeldAsk, RequestView, ReviewItem,
     TaskOrMessage,

@@ -71,8 +71,12 @@ fn example(method: Method) -> Value {
             "observed": Observed::default()}),
         WorkerObserved => json!({"key": key, "task": ULID}),
         ActivityReport => {
-            json!({"key": key, "event": {"type": "tool_start", "tool": "Bash", "detail": "ls", "digest": "d"}})
+            json!({"key": key, "takeCollisions": true,
+            "event": {"type": "tool_start", "tool": "Bash", "detail": "ls", "digest": "d", "changes": []}})
         }
+        CollisionConfirm => json!({"key": key, "ended": [1], "confirmed": [
+            {"change": {"repository": "/r/.git", "worktree": "/r", "action": {"type": "git", "command": "stash"}}, "edits": [2]}]}),
+        AgentsFiles => json!({"agent": "api"}),
         ActivityList => json!({"key": key}),
         AgentsAttention | ApprovalList => json!({}),
         ApprovalAsk => {

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::fault::Fault;
 
 /// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 34] = [
+const SETTINGS: [(&str, &str, &str); 35] = [
     ("teamId", "null", "the id that a teammate's `messaging status` shows"),
     ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
     ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
@@ -23,6 +23,7 @@ const SETTINGS: [(&str, &str, &str); 34] = [
     ("files.localBytes", "21474836480", "a number of bytes, or 0 for no limit"),
     ("workers.max", "16", "a number up to 100, or 0 to forbid workers"),
     ("approvals.waitSeconds", "300", "a number of seconds up to 3600"),
+    ("collisions", r#""stop""#, "stop, tell or off"),
     (
         "judge.argv",
         "null",

@@ -164,6 +164,7 @@ pub(crate) fn hand_back(
     observed.denied = history.denied;
     observed.unanswered = history.unanswered;
     engine.activities.forget(session.id);
+    engine.warnings.forget(session.id);
     let result = WorkerResult {
         reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
         exit: end.as_ref().and_then(|end| end.exit),

@@ -335,6 +335,7 @@ pub(crate) fn closed(
             // A worker runs until its keeper reports, whether or not a client is connected.
             if !row.tree.is_worker {
                 engine.activities.forget(row.id);
+                engine.warnings.forget(row.id);
                 engine.approvals.end(cx, row.id);
             }
             if sessions::keep(cx, &row)? {

@@ -367,6 +367,7 @@ pub(crate) fn keep_all(cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
 pub(crate) fn sweep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let now = cx.wall();
     let mut changed = false;
+    crate::store::edits::sweep(cx.tx)?;
     for row in sessions::open(cx.tx)? {
         match row.kept_at {
             // The clock was ahead when it was kept: its day begins now.

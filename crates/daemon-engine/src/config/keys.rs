@@ -29,6 +29,7 @@ pub(super) const KEYS: &[&str] = &[
     "local.pairLimit",
     "workers.max",
     "approvals.waitSeconds",
+    "collisions",
     "files.maxBytes",
     "files.localBytes",
     "judge.argv",

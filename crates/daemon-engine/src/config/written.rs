@@ -12,7 +12,9 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::judge::RawJudge;
-use super::{Config, LocalLimits, Notify, Quota, Retention, Share, keys, wake_commands};
+use super::{
+    Collisions, Config, LocalLimits, Notify, Quota, Retention, Share, keys, wake_commands,
+};
 use crate::events::Level;
 use crate::identity::KeychainChoice;
 
@@ -32,6 +34,7 @@ pub(super) struct Written {
     local: RawLocal,
     workers: RawWorkers,
     approvals: RawApprovals,
+    collisions: Option<String>,
     files: RawFiles,
     judge: Option<RawJudge>,
     notify: Notify,
@@ -219,6 +222,12 @@ impl Written {
                 "approvals.waitSeconds",
             )?
             .into(),
+            collisions: match self.collisions.as_deref().map(word).as_deref() {
+                None | Some("stop") => Collisions::Stop,
+                Some("tell") => Collisions::Tell,
+                Some("off") => Collisions::Off,
+                Some(_) => return Err(Failure::invalid("collisions")),
+            },
             max_file_bytes: cap(
                 self.files.max_bytes,
                 file::DEFAULT_MAX_BYTES,

@@ -4,20 +4,20 @@
 use messaging_core::peek::{self, SHOWN_CHARS};
 use messaging_ipc::params::activity::{ActivityEvent, ReportActivity};
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::activity::{Activities, Attention};
+use messaging_ipc::results::activity::{Activities, Attention, Reported};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Activity;
 use messaging_store::View;
 
 use super::worker::{Reach, refuse_under_host};
-use super::{Answer, Call, Handled, not_found};
+use super::{Answer, Call, Handled, collision, not_found};
 use crate::agents::workers::{shortened, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
+use crate::config::Collisions;
 use crate::engine::DaemonEngine;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::store::{reminders, workers};
+use crate::store::{edits, reminders, workers};
 use crate::turn::ctx::{CallResult, Ctx};
 
 /// Finds the running agent that a hook speaks for.
@@ -34,27 +34,37 @@ pub(super) fn agent_of(
     found.filter(is_agent).ok_or_else(|| not_found("no running agent has that session key"))
 }
 
-/// Records a hook's event, and withdraws the prompts that it has overtaken.
+/// Records a hook's event, withdraws the prompts that it has overtaken, and returns the work that a tool may overwrite.
 pub(super) fn report(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     _: &Call,
     params: ReportActivity,
-) -> Handled<Done> {
-    let session = agent_of(engine, cx.tx, &params.key)?.id;
+) -> Handled<Reported> {
+    let SessionRow { id: session, key_hash, .. } = agent_of(engine, cx.tx, &params.key)?;
+    let tracks_edits = engine.config.collisions != Collisions::Off;
+    let mut reported = Reported::default();
     match params.event {
         ActivityEvent::Turn { pane } => {
             engine.activities.turned(session, pane);
             engine.approvals.withdraw(cx, |prompt| prompt.session == session);
         }
-        ActivityEvent::ToolStart { tool, detail, digest } => {
+        ActivityEvent::ToolStart { tool, detail, digest, changes } => {
             engine.activities.tool_started(
                 session,
                 ToolCall::new(&tool, &detail, Some(digest)),
                 cx.wall(),
             );
+            if tracks_edits {
+                reported.overlaps =
+                    collision::overlaps(&engine.warnings, cx, session, changes.into_vec())?;
+            }
         }
-        ActivityEvent::ToolEnd { digest } => {
+        ActivityEvent::ToolEnd { digest, edited } => {
+            if tracks_edits && !edited.is_empty() {
+                let now = cx.wall();
+                edits::record(cx.tx, &key_hash, &edited, now)?;
+            }
             engine.activities.tool_ended(session, &digest);
             if engine.approvals.tool_ended(cx, session, &digest) {
                 engine.activities.resumed(session, cx.wall());
@@ -62,7 +72,10 @@ pub(super) fn report(
         }
         _ => {}
     }
-    Ok(Answer::Now(Done::OK))
+    if params.take_collisions {
+        reported.collisions = engine.warnings.take(session);
+    }
+    Ok(Answer::Now(reported))
 }
 
 fn activity(engine: &DaemonEngine, session: SessionId) -> Option<Activity> {
@@ -107,6 +120,7 @@ pub(super) fn attention(
             .for_each(|turn| turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into());
         found.turns.extend((!turns.is_empty()).then_some((row.name, turns)));
     }
+    found.overlaps = edits::shared(cx.tx)?;
     found.questions =
         reminders::asked_of_person(cx.tx, cx.wall())?.iter().map(views::item).collect();
     for row in workers::running_or_with_branch(cx.tx)? {

@@ -13,8 +13,8 @@ use messaging_store::StoreError;
 use serde_json::Value;
 
 use super::{
-    Answer, Call, Handled, activity, agents, approval, card, channel, contact, contacts, conv,
-    daemon, device, directory, events, grant, group, identity, inbox, item, mail, msg, news,
+    Answer, Call, Handled, activity, agents, approval, card, channel, collision, contact, contacts,
+    conv, daemon, device, directory, events, grant, group, identity, inbox, item, mail, msg, news,
     no_session, notice, peek, people, person, reminders, request, screen, search, sent, session,
     task, tau, team, wake, worker,
 };

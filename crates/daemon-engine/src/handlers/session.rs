@@ -87,6 +87,7 @@ pub(super) fn register(
         engine.activities.set_working(row.id, state == SessionState::Busy, cx.wall());
     } else if hooks == Some(false) {
         engine.activities.forget(row.id);
+        engine.warnings.forget(row.id);
         engine.approvals.withdraw(cx, |prompt| prompt.session == row.id);
     }
     if hooks == Some(false) && engine.waiters.dismiss(cx, row.id) {

@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 5,
+    schema: 6,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -112,6 +112,20 @@ const SCHEMA_5: Growth = Growth {
         Step::Column { table: "inbox", name: "said", decl: "TEXT" },
         Step::Column { table: "inbox", name: "reported", decl: "INTEGER NOT NULL DEFAULT 0" },
         Step::Column { table: "sent", name: "asks", decl: "INTEGER NOT NULL DEFAULT 0" },
+    ],
+};
+
+/// Adds the files that agents have edited.
+const SCHEMA_6: Growth = Growth {
+    schema: 6,
+    steps: &[
+        Step::Create(
+            "CREATE TABLE IF NOT EXISTS edits (
+               id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL, repository TEXT NOT NULL,
+               worktree TEXT NOT NULL, path TEXT NOT NULL, head TEXT, at INTEGER NOT NULL, UNIQUE (key_hash, worktree, path)
+             ) STRICT",
+        ),
+        Step::Create("CREATE INDEX IF NOT EXISTS edits_file ON edits(repository, path)"),
     ],
 };
 
@@ -297,7 +311,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_5", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_6", store.shape().unwrap());
     }
 
     #[test]
@@ -346,7 +360,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "5")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "6")]
         );
     }
 }

@@ -1,7 +1,8 @@
 //! `activity.*` and `approval.*`: what agents are doing, and their permission prompts.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_core::ids::Ulid;
+use messaging_core::bounded::List;
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::Ms;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -9,12 +10,16 @@ use serde_json::Value;
 
 use super::Params;
 use crate::scalars::{Printable, SessionKey, Str};
-use crate::shapes::TmuxPane;
+use crate::shapes::{Change, EditedFile, TmuxPane};
 
 /// The longest input that can be allowed, in bytes of JSON.
 pub const INPUT_BYTES: usize = 65_536;
 /// The longest wait for an answer, in seconds.
 pub const MOST_WAIT_SECONDS: u32 = 3_600;
+/// The most files and git commands of one tool call that are checked or recorded.
+pub const MOST_CHANGES: usize = 256;
+/// The most edits that are kept for one agent, and that one change is checked against.
+pub const MOST_EDITS: usize = 2_000;
 
 /// A tool's name.
 pub type ToolName = Str<1, 128>;
@@ -25,12 +30,15 @@ pub type Digest = Printable<1, 64>;
 
 /// Reports a hook's event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ReportActivity {
     /// The session. Knowing its key is the permission, so that a hook needs one call.
     pub key: SessionKey,
     /// What happened.
     pub event: ActivityEvent,
+    /// Takes the collisions that the agent has not been told about.
+    #[serde(default)]
+    pub take_collisions: bool,
 }
 
 /// An event of an agent's turn.
@@ -52,12 +60,49 @@ pub enum ActivityEvent {
         detail: Detail,
         /// The call's hash.
         digest: Digest,
+        /// What it is about to change.
+        #[serde(default)]
+        changes: List<Change, 0, MOST_CHANGES>,
     },
     /// A tool has ended. That withdraws its prompt.
     ToolEnd {
         /// The call's hash.
         digest: Digest,
+        /// The files that it has edited.
+        #[serde(default)]
+        edited: List<EditedFile, 0, MOST_CHANGES>,
     },
+}
+
+/// Reports what git says about the overlaps that `activity.report` returned.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmCollisions {
+    /// The session. Knowing its key is the permission.
+    pub key: SessionKey,
+    /// The changes that meet unfinished work.
+    pub confirmed: List<Confirmed, 0, MOST_CHANGES>,
+    /// The ids of the edits that were committed or undone.
+    pub ended: List<u64, 0, MOST_EDITS>,
+}
+
+/// A change that meets unfinished work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Confirmed {
+    /// The change.
+    pub change: Change,
+    /// The ids of the edits that it meets.
+    pub edits: List<u64, 1, MOST_EDITS>,
+}
+
+/// Lists the files that running agents have edited.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ListEdits {
+    /// Only this agent's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub agent: Option<SessionName>,
 }
 
 /// Waits for the person's answer to a permission prompt.
@@ -127,6 +172,8 @@ pub struct SetAway {
 }
 
 impl Params for ReportActivity {}
+impl Params for ConfirmCollisions {}
+impl Params for ListEdits {}
 impl Params for AskApproval {}
 impl Params for AnswerApproval {}
 impl Params for SetAway {}

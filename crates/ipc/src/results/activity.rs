@@ -7,7 +7,9 @@ use messaging_core::ids::{SessionName, Ulid};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::shapes::{Activity, AgentTurn, Approval, InboxItem, TmuxPane, Worker};
+use crate::shapes::{
+    Activity, AgentTurn, Approval, Change, Collision, Edit, InboxItem, TmuxPane, Worker,
+};
 
 /// The activity of running agents. One whose hooks have not run since the daemon started is missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -15,6 +17,41 @@ use crate::shapes::{Activity, AgentTurn, Approval, InboxItem, TmuxPane, Worker};
 pub struct Activities {
     /// By the agent's name.
     pub activities: BTreeMap<SessionName, Activity>,
+}
+
+/// The result of `activity.report`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Reported {
+    /// The changes that may meet other agents' work. Only git knows whether that work is still there.
+    pub overlaps: Vec<Overlap>,
+    /// The collisions that were taken.
+    pub collisions: Vec<Collision>,
+}
+
+/// A change that may meet other agents' work.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Overlap {
+    /// The change.
+    pub change: Change,
+    /// Their edits, newest first.
+    pub edits: Vec<Edit>,
+}
+
+/// The result of `collision.confirm`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Refusals {
+    /// The first 16 reasons to refuse the call. Without any, it goes ahead.
+    pub collisions: Vec<Collision>,
+}
+
+/// The result of `agents.files`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct Edits {
+    /// The latest 2,000, newest first. Some may have been committed or undone.
+    pub edits: Vec<Edit>,
 }
 
 /// The result of `approval.ask`.
@@ -59,4 +96,7 @@ pub struct Attention {
     pub questions: Vec<InboxItem>,
     /// The running workers and the latest 100 that had a worktree, without their output.
     pub workers: Vec<Worker>,
+    /// The latest 200 edits of files that several running agents have edited.
+    #[serde(default)]
+    pub overlaps: Vec<Edit>,
 }

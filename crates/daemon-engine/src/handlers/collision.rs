@@ -1,0 +1,117 @@
+//! `collision.confirm` and `agents.files`, and the part of `activity.report` that finds overlaps.
+//! Spec: §11 "Collisions"
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use messaging_core::bounded::List;
+use messaging_core::ids::SessionName;
+use messaging_ipc::params::activity::{ConfirmCollisions, Confirmed, ListEdits, MOST_EDITS};
+use messaging_ipc::results::activity::{Edits, Overlap, Refusals};
+use messaging_ipc::shapes::{Change, Collision, Edit};
+use messaging_store::StoreError;
+
+use super::activity::agent_of;
+use super::worker::refuse_under_host;
+use super::{Answer, Call, Handled, not_found};
+use crate::clients::collisions::{MOST_TOLD, Warnings};
+use crate::config::Collisions;
+use crate::engine::DaemonEngine;
+use crate::store::edits;
+use crate::store::sessions::{self, SessionId};
+use crate::turn::ctx::Ctx;
+
+/// Lists the edits that a change may meet, and that the session has not been warned about.
+fn unwarned(
+    warnings: &Warnings,
+    cx: &Ctx<'_, '_>,
+    session: SessionId,
+    change: &Change,
+) -> Result<Vec<Edit>, StoreError> {
+    let mut found = edits::met_by(cx.tx, session, change)?;
+    found.retain(|edit| warnings.is_due(session, change, edit, cx.mono()));
+    Ok(found)
+}
+
+/// Lists the changes that need a look at git.
+pub(super) fn overlaps(
+    warnings: &Warnings,
+    cx: &Ctx<'_, '_>,
+    session: SessionId,
+    changes: Vec<Change>,
+) -> Result<Vec<Overlap>, StoreError> {
+    let mut found = Vec::new();
+    // Each of the eight git commands can meet every edit.
+    let mut room = 4 * MOST_EDITS;
+    for change in BTreeSet::from_iter(changes) {
+        let mut edits = unwarned(warnings, cx, session, &change)?;
+        edits.truncate(room);
+        room -= edits.len();
+        found.extend((!edits.is_empty()).then_some(Overlap { change, edits }));
+    }
+    Ok(found)
+}
+
+/// Deletes the edits that have ended, gives the caller its passes, and decides who is told what.
+pub(super) fn confirm(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: ConfirmCollisions,
+) -> Handled<Refusals> {
+    let caller = agent_of(engine, cx.tx, &params.key)?;
+    for id in params.ended.into_vec() {
+        edits::delete(cx.tx, id)?;
+    }
+    let mut refusals = Refusals::default();
+    for Confirmed { change, edits: ids } in params.confirmed.into_vec() {
+        let ids = BTreeSet::from_iter(ids.into_vec());
+        let mut by_owner = BTreeMap::<(SessionName, bool), Vec<Edit>>::new();
+        for edit in unwarned(&engine.warnings, cx, caller.id, &change)? {
+            if ids.contains(&edit.id) {
+                engine.warnings.given(caller.id, &change, &edit, cx.mono());
+                let is_here = edit.file.worktree == change.worktree;
+                by_owner.entry((edit.agent.clone(), is_here)).or_default().push(edit);
+            }
+        }
+        for ((owner, is_here), met) in by_owner {
+            let Ok(edits) = List::new(met.iter().take(5).cloned().collect()) else { continue };
+            let collision = Collision {
+                by: caller.name.clone(),
+                change: change.clone(),
+                edits,
+                total: met.len() as u64,
+                is_refused: is_here && engine.config.collisions == Collisions::Stop,
+                is_for_owner: false,
+            };
+            if is_here && let Some(owner) = sessions::by_name(cx.tx, &owner)? {
+                engine
+                    .warnings
+                    .queue(owner.id, Collision { is_for_owner: true, ..collision.clone() });
+            }
+            match collision.is_refused {
+                true => refusals.collisions.push(collision),
+                false => engine.warnings.queue(caller.id, collision),
+            }
+        }
+    }
+    refusals.collisions.truncate(MOST_TOLD);
+    Ok(Answer::Now(refusals))
+}
+
+/// Lists the recorded edits of running agents.
+///
+/// Errors: `not_found` for an unknown agent; `forbidden` under a supervising host.
+pub(super) fn files(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: ListEdits,
+) -> Handled<Edits> {
+    refuse_under_host(engine)?;
+    if let Some(agent) = &params.agent {
+        sessions::by_name(cx.tx, agent)?.ok_or_else(|| not_found("no agent has that name"))?;
+    }
+    let mut found = Edits::default();
+    found.edits = edits::latest(cx.tx, params.agent.as_ref().map(SessionName::as_str))?;
+    Ok(Answer::Now(found))
+}

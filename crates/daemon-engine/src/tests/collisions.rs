@@ -1,0 +1,115 @@
+//! Collisions in the engine: whose edits count, who is refused, and who is told.
+
+use serde_json::{Value, json};
+
+use super::bench::{Bench, CONN, Session};
+use super::workers::team;
+use crate::config::Collisions;
+
+fn pair() -> (Bench, Session, Session) {
+    let (mut bench, lead) = team();
+    let other = bench.session(0, "other", json!({}));
+    (bench, lead, other)
+}
+
+/// Records edits in the worktree `/w`, and returns what the agent is told.
+fn edit(bench: &mut Bench, agent: &Session, paths: &[String]) -> Vec<Value> {
+    let edited = Vec::from_iter(
+        paths.iter().map(|path| json!({"repository": "/r", "worktree": "/w", "path": path})),
+    );
+    let event = json!({"type": "tool_end", "digest": "d", "edited": edited});
+    let reported =
+        bench.ask(agent, "activity.report", json!({"event": event, "takeCollisions": true}));
+    reported.unwrap()["collisions"].as_array().unwrap().clone()
+}
+
+/// Does what the hook does when git confirms every overlap. Returns whether the call is refused.
+fn is_refused(bench: &mut Bench, agent: &Session, worktree: &str, action: Value) -> bool {
+    let change = json!({"repository": "/r", "worktree": worktree, "action": action});
+    let event = json!({"type": "tool_start", "tool": "t", "detail": "", "digest": "d", "changes": [change]});
+    let reported = bench.ask(agent, "activity.report", json!({"event": event})).unwrap();
+    let Some(edits) = reported["overlaps"][0]["edits"].as_array() else { return false };
+    let ids = Vec::from_iter(edits.iter().map(|edit| &edit["id"]));
+    let confirm = json!({"confirmed": [{"change": change, "edits": ids}], "ended": []});
+    bench.ask(agent, "collision.confirm", confirm).unwrap()["collisions"] != json!([])
+}
+
+fn files(bench: &mut Bench) -> Vec<Value> {
+    bench.call(0, CONN, "agents.files", json!({})).unwrap()["edits"].as_array().unwrap().clone()
+}
+
+#[test]
+fn an_agent_is_refused_once_in_ten_minutes_for_each_file_and_git_command() {
+    let (mut bench, lead, other) = pair();
+    let paths = ["a".to_owned(), "b".to_owned()];
+    let actions = [
+        json!({"type": "edit", "path": "a"}),
+        json!({"type": "edit", "path": "b"}),
+        json!({"type": "git", "command": "stash"}),
+        json!({"type": "git", "command": "reset"}),
+    ];
+    edit(&mut bench, &lead, &paths);
+    for action in &actions {
+        assert!(!is_refused(&mut bench, &lead, "/w", action.clone()));
+        assert!(is_refused(&mut bench, &other, "/w", action.clone()));
+        let told = edit(&mut bench, &lead, &paths);
+        assert!(matches!(&told[..], [only] if only["by"] == "other" && only["isForOwner"] == true));
+        assert!(!is_refused(&mut bench, &other, "/w", action.clone()));
+    }
+    bench.advance(600_000);
+    assert!(is_refused(&mut bench, &other, "/w", json!({"type": "edit", "path": "a"})));
+}
+
+#[test]
+fn another_worktree_and_the_setting_tell_only_inform_and_off_records_nothing() {
+    for (setting, worktree, told) in [
+        (Collisions::Stop, "/elsewhere", [0, 1]),
+        (Collisions::Tell, "/w", [1, 1]),
+        (Collisions::Off, "/w", [0, 0]),
+    ] {
+        let (mut bench, lead, other) = pair();
+        bench.configure(0, |config| config.collisions = setting);
+        let agents = [lead, other].map(|agent| bench.resume(&agent));
+        edit(&mut bench, &agents[0], &["a".to_owned()]);
+        for _ in 0..2 {
+            assert!(!is_refused(
+                &mut bench,
+                &agents[1],
+                worktree,
+                json!({"type": "edit", "path": "a"})
+            ));
+        }
+        assert_eq!(agents.map(|agent| edit(&mut bench, &agent, &[]).len()), told, "{setting:?}");
+    }
+}
+
+#[test]
+fn edits_outlast_the_daemon_but_not_their_agent() {
+    let (mut bench, lead, other) = pair();
+    edit(&mut bench, &lead, &["a".to_owned()]);
+    bench.configure(0, |_| {});
+    let [lead, other] = [lead, other].map(|agent| bench.resume(&agent));
+    assert!(is_refused(&mut bench, &other, "/w", json!({"type": "edit", "path": "a"})));
+    bench.leave(&lead);
+    assert!(!is_refused(&mut bench, &other, "/w", json!({"type": "git", "command": "stash"})));
+    bench.session(0, "lead", json!({}));
+    assert!(!is_refused(&mut bench, &other, "/w", json!({"type": "git", "command": "stash"})));
+    bench.advance(2 * 86_400_000);
+    assert_eq!(bench.count(0, "SELECT count(*) FROM edits"), 0);
+}
+
+#[test]
+fn an_agent_keeps_its_newest_2000_edits_and_an_ended_id_never_deletes_a_newer_one() {
+    let (mut bench, lead, other) = pair();
+    for batch in 0..9 {
+        edit(&mut bench, &lead, &Vec::from_iter((0..250).map(|n| format!("{batch}-{n}"))));
+    }
+    assert_eq!(bench.count(0, "SELECT count(*) FROM edits"), 2_000);
+    let before = files(&mut bench);
+    edit(&mut bench, &lead, &["8-249".to_owned()]);
+    let ended = json!({"confirmed": [], "ended": [before[0]["id"], before[1]["id"]]});
+    bench.ask(&other, "collision.confirm", ended).unwrap();
+    let after = files(&mut bench);
+    assert_eq!([0, 1].map(|at| &after[at]["file"]["path"]), ["8-249", "8-247"]);
+    assert!(is_refused(&mut bench, &other, "/w", json!({"type": "git", "command": "stash"})));
+}

@@ -1,0 +1,121 @@
+//! The files that agents have edited, and the tool calls that could overwrite them. None of it leaves the device.
+//! Spec: §11 "Collisions"
+
+use messaging_core::bounded::List;
+use messaging_core::ids::SessionName;
+use messaging_core::time::Ms;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::scalars::{Printable, Str};
+
+/// A path. It is untrusted text.
+pub type PathText = Str<1, 4_096>;
+
+/// A file in a git worktree, with links resolved.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct EditedFile {
+    /// Git's common folder, which all worktrees of a repository share.
+    pub repository: PathText,
+    /// The root of the worktree.
+    pub worktree: PathText,
+    /// The path below that root, with `/` between its parts.
+    pub path: PathText,
+    /// The commit that was checked out at the edit; absent before the first commit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub head: Option<Printable<40, 64>>,
+}
+
+/// A running agent's latest edit of a file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Edit {
+    /// Its id. A later edit of the file gets a new one.
+    pub id: u64,
+    /// The agent.
+    pub agent: SessionName,
+    /// The file.
+    pub file: EditedFile,
+    /// When the tool ended.
+    pub at: Ms,
+}
+
+/// A change that a tool call is about to make.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Change {
+    /// Git's common folder.
+    pub repository: PathText,
+    /// The root of the worktree.
+    pub worktree: PathText,
+    /// What the call does there.
+    pub action: Action,
+}
+
+/// What a tool call does in a worktree.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
+pub enum Action {
+    /// It edits a file.
+    Edit {
+        /// Its path below the root.
+        path: PathText,
+    },
+    /// It runs git.
+    Git {
+        /// The command.
+        command: GitCommand,
+    },
+}
+
+/// A git command that can take or discard uncommitted work.
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "each variant is git's command of that name")]
+pub enum GitCommand {
+    Add,
+    Checkout,
+    Clean,
+    Commit,
+    Reset,
+    Restore,
+    Stash,
+    Switch,
+}
+
+impl GitCommand {
+    /// Returns git's name for it.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Add => "add",
+            Self::Checkout => "checkout",
+            Self::Clean => "clean",
+            Self::Commit => "commit",
+            Self::Reset => "reset",
+            Self::Restore => "restore",
+            Self::Stash => "stash",
+            Self::Switch => "switch",
+        }
+    }
+}
+
+/// A change, and one other agent's work that it meets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Collision {
+    /// The agent that makes the change.
+    pub by: SessionName,
+    /// The change.
+    pub change: Change,
+    /// The newest edits that it meets.
+    pub edits: List<Edit, 1, 5>,
+    /// How many it meets in all.
+    pub total: u64,
+    /// Whether the call was refused.
+    pub is_refused: bool,
+    /// Whether the receiver made those edits, and not the change.
+    pub is_for_owner: bool,
+}

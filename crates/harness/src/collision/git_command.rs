@@ -1,0 +1,205 @@
+//! Finds the git commands in a shell line that can take or discard uncommitted work.
+//! Spec: §11 "Collisions"
+
+use std::path::{Path, PathBuf};
+
+use messaging_ipc::shapes::GitCommand;
+
+use super::shell_line::{Part, Word, split};
+
+/// The longest line that is read, in bytes.
+const MOST_BYTES: usize = 1 << 20;
+/// The words that can stand before a command.
+const PREFIXES: [&str; 13] = [
+    "!", "{", "command", "do", "elif", "else", "env", "exec", "if", "then", "time", "until",
+    "while",
+];
+
+/// One such command.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct GitUse {
+    pub(super) command: GitCommand,
+    pub(super) cwd: PathBuf,
+    /// Its pathspecs. Without any, it acts on the whole worktree.
+    pub(super) paths: Vec<String>,
+}
+
+/// Lists the commands of a line that starts in `cwd`. One that cannot be understood is left out.
+pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
+    let parts = (line.len() <= MOST_BYTES && line.contains("git")).then(|| split(line)).flatten();
+    let mut found = Vec::new();
+    // `None` after a `cd` to an unknown folder.
+    let mut cwd = Some(cwd.to_owned());
+    let mut outer = Vec::new();
+    for part in parts.unwrap_or_default() {
+        match part {
+            Part::Open if outer.len() >= 64 => break,
+            Part::Open => outer.push(cwd.clone()),
+            Part::Close => cwd = outer.pop().flatten(),
+            Part::Command(words) => {
+                let words: Vec<_> =
+                    words.iter().map(Word::as_deref).skip_while(is_prefix).collect();
+                let Some((Some(program), args)) = words.split_first() else { continue };
+                match (Path::new(program).file_stem().and_then(|it| it.to_str()), args) {
+                    (Some("cd" | "pushd"), [.., Some(folder)]) => {
+                        cwd = enter(cwd.as_deref(), folder)
+                    }
+                    (Some("cd" | "pushd" | "popd"), _) => cwd = None,
+                    (Some("git"), _) => found.extend(git(args, cwd.clone())),
+                    // Each level doubles the escapes, so the line's length limits the depth.
+                    (Some("sh" | "bash" | "zsh"), [Some("-c" | "-lc"), Some(inner)]) => {
+                        found.extend(cwd.iter().flat_map(|cwd| in_line(inner, cwd)));
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+    found
+}
+
+/// Whether a word is a keyword, a wrapper, or a variable that leaves git in the same repository.
+fn is_prefix(word: &Option<&str>) -> bool {
+    word.is_some_and(|word| match word.split_once('=') {
+        Some((name, _)) => !["GIT_DIR", "GIT_WORK_TREE"].contains(&name),
+        None => PREFIXES.contains(&word),
+    })
+}
+
+fn enter(cwd: Option<&Path>, folder: &str) -> Option<PathBuf> {
+    let entered = match folder.strip_prefix('~') {
+        Some(rest) => std::env::home_dir()?.join(rest.trim_start_matches('/')),
+        None if folder == "-" => return None,
+        None if Path::new(folder).is_absolute() => folder.into(),
+        None => cwd?.join(folder),
+    };
+    (entered.as_os_str().len() <= 4_096).then_some(entered)
+}
+
+/// Reads git's own options, then its command.
+fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<GitUse> {
+    loop {
+        args = match args {
+            [Some("-C"), folder, rest @ ..] => {
+                cwd = enter(cwd.as_deref(), (*folder)?);
+                rest
+            }
+            [Some("-c"), _, rest @ ..]
+            | [
+                Some("--no-pager" | "-P" | "--no-optional-locks" | "--literal-pathspecs"),
+                rest @ ..,
+            ] => rest,
+            [name, rest @ ..] => return command((*name)?, rest, cwd?),
+            [] => return None,
+        }
+    }
+}
+
+fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
+    use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Stash, Switch};
+    let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Stash, Switch];
+    let command = commands.into_iter().find(|it| it.as_str() == name)?;
+    let args = Arguments::read(command, args);
+    let is_dry = args.has(&["--dry-run"]) || (matches!(command, Add | Clean) && args.has(&["-n"]));
+    if is_dry || args.has(&["-h", "--help", "--pathspec-from-file"]) {
+        return None;
+    }
+    let is_forced = args.has(&["-f", "--force", "--discard-changes"]);
+    let creates_branch =
+        args.has(&["-b", "-B", "-c", "-C", "--create", "--force-create", "--orphan"]);
+    let named = [args.operands.as_slice(), &args.paths].concat();
+    let paths = match command {
+        Add | Commit | Restore | Clean if !named.is_empty() => {
+            let is_index_only = command == Restore
+                && args.has(&["-S", "--staged"])
+                && !args.has(&["-W", "--worktree"]);
+            (!is_index_only && (command != Clean || is_forced)).then_some(named)?
+        }
+        Add if args.has(&["-A", "--all", "-u", "--update"]) => Vec::new(),
+        Commit if args.has(&["-a", "--all"]) => Vec::new(),
+        Clean if is_forced => vec![Some(".")],
+        Reset if args.has(&["--hard"]) => Vec::new(),
+        Stash => match args.operands.first() {
+            None => named,
+            Some(Some("push")) => named[1..].to_vec(),
+            Some(Some("save")) => Vec::new(),
+            Some(_) => return None,
+        },
+        Checkout | Switch if creates_branch && !is_forced => return None,
+        Checkout if !args.paths.is_empty() => args.paths,
+        Checkout if !creates_branch && named.len() > 1 => named,
+        Checkout if matches!(named[..], [Some(only)] if only.contains(['*', ':']) || cwd.join(only).exists()) => {
+            named
+        }
+        Checkout | Switch if is_forced || !named.is_empty() => Vec::new(),
+        _ => return None,
+    };
+    let paths = paths.into_iter().map(|path| path.map(str::to_owned)).collect::<Option<_>>()?;
+    Some(GitUse { command, cwd, paths })
+}
+
+/// A command's arguments, without the values of its options.
+#[derive(Default)]
+struct Arguments<'a> {
+    /// Each option by itself: `-am` is `-a` and `-m`.
+    options: Vec<String>,
+    /// The other words before `--`.
+    operands: Vec<Option<&'a str>>,
+    /// The words after it.
+    paths: Vec<Option<&'a str>>,
+}
+
+impl<'a> Arguments<'a> {
+    fn read(command: GitCommand, words: &[Option<&'a str>]) -> Self {
+        let with_value: &[&str] = match command {
+            GitCommand::Commit => &[
+                "-m",
+                "-F",
+                "-C",
+                "-c",
+                "-t",
+                "--message",
+                "--file",
+                "--author",
+                "--date",
+                "--fixup",
+                "--squash",
+                "--trailer",
+            ],
+            GitCommand::Stash => &["-m", "--message"],
+            GitCommand::Restore => &["-s", "--source"],
+            GitCommand::Clean => &["-e", "--exclude"],
+            GitCommand::Checkout | GitCommand::Switch => &["-b", "-B", "-c", "-C"],
+            GitCommand::Add | GitCommand::Reset => &[],
+        };
+        let mut read = Self::default();
+        let mut words = words.iter().copied();
+        while let Some(word) = words.next() {
+            match word.filter(|word| word.starts_with('-') && *word != "-") {
+                None => read.operands.push(word),
+                Some("--") => read.paths.extend(&mut words),
+                Some(long) if long.starts_with("--") => {
+                    read.options.extend(long.split('=').next().map(str::to_owned));
+                    if with_value.contains(&long) {
+                        words.next();
+                    }
+                }
+                Some(short) => {
+                    let mut letters = short.chars().skip(1);
+                    while let Some(option) = letters.next().map(|letter| format!("-{letter}")) {
+                        // The value is the rest of this word, or else the next word.
+                        if with_value.contains(&option.as_str()) && letters.by_ref().count() == 0 {
+                            words.next();
+                        }
+                        read.options.push(option);
+                    }
+                }
+            }
+        }
+        read
+    }
+
+    fn has(&self, any: &[&str]) -> bool {
+        self.options.iter().any(|option| any.contains(&option.as_str()))
+    }
+}

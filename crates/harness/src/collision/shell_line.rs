@@ -1,0 +1,146 @@
+//! Splits a shell line into commands and words, without running or expanding anything.
+//! Spec: §11 "Collisions"
+
+use std::iter::Peekable;
+use std::str::Chars;
+
+/// The deepest nesting of `$(…)` that is read.
+const MOST_DEPTH: u8 = 16;
+
+/// A word without its quotes; `None` if only a shell could know its value.
+pub(super) type Word = Option<String>;
+
+/// A part of a line.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Part {
+    /// A command's words, without its redirections.
+    Command(Vec<Word>),
+    /// The start of a subshell.
+    Open,
+    /// Its end.
+    Close,
+}
+
+/// Splits a line. Returns `None` if a quote or a substitution is not closed.
+pub(super) fn split(line: &str) -> Option<Vec<Part>> {
+    Lexer { chars: line.chars().peekable(), depth: 0 }.parts()
+}
+
+struct Lexer<'a> {
+    chars: Peekable<Chars<'a>>,
+    /// How many substitutions are open.
+    depth: u8,
+}
+
+impl Lexer<'_> {
+    /// Reads to the end of the line, or of the open substitution.
+    fn parts(&mut self) -> Option<Vec<Part>> {
+        let mut parts = Vec::new();
+        let mut words = Vec::new();
+        let mut delimiters = Vec::new();
+        let mut subshells = 0_usize;
+        loop {
+            self.skip_blanks();
+            match self.chars.peek().copied() {
+                Some('#') => while self.chars.next_if(|c| *c != '\n').is_some() {},
+                Some('<' | '>') => delimiters.extend(self.redirection()?),
+                end @ (None | Some('\n' | ';' | '&' | '|' | '(' | ')')) => {
+                    self.chars.next();
+                    parts.extend(
+                        (!words.is_empty()).then(|| Part::Command(std::mem::take(&mut words))),
+                    );
+                    match end {
+                        None => return (self.depth == 0).then_some(parts),
+                        Some('\n') => {
+                            delimiters.drain(..).for_each(|it: String| self.skip_document(&it))
+                        }
+                        Some('(') => {
+                            subshells += 1;
+                            parts.push(Part::Open);
+                        }
+                        Some(')') if subshells == 0 => return (self.depth > 0).then_some(parts),
+                        Some(')') => {
+                            subshells -= 1;
+                            parts.push(Part::Close);
+                        }
+                        Some(_) => {}
+                    }
+                }
+                Some(_) => {
+                    let word = self.word()?;
+                    let is_descriptor = matches!(self.chars.peek(), Some('<' | '>'))
+                        && word.as_ref().is_some_and(|it| it.parse::<u8>().is_ok());
+                    words.extend((!is_descriptor).then_some(word));
+                }
+            }
+        }
+    }
+
+    fn skip_blanks(&mut self) {
+        loop {
+            let mut ahead = self.chars.clone();
+            match ahead.next() {
+                Some(' ' | '\t' | '\r') => {}
+                Some('\\') if ahead.next() == Some('\n') => {}
+                _ => return,
+            }
+            self.chars = ahead;
+        }
+    }
+
+    /// Skips a redirection, and returns its delimiter if it starts a here-document.
+    fn redirection(&mut self) -> Option<Option<String>> {
+        let operator =
+            String::from_iter(std::iter::from_fn(|| self.chars.next_if(|c| "<>&|-".contains(*c))));
+        self.skip_blanks();
+        Some(self.word()?.filter(|_| matches!(operator.as_str(), "<<" | "<<-")))
+    }
+
+    fn skip_document(&mut self, delimiter: &str) {
+        while self.chars.peek().is_some() {
+            if String::from_iter(self.chars.by_ref().take_while(|c| *c != '\n')).trim() == delimiter
+            {
+                return;
+            }
+        }
+    }
+
+    fn word(&mut self) -> Option<Word> {
+        let mut text = String::new();
+        let mut is_known = true;
+        let mut is_quoted = false;
+        while let Some(c) = self.chars.next_if(|c| is_quoted || !" \t\r\n;&|()<>".contains(*c)) {
+            match c {
+                '"' => is_quoted = !is_quoted,
+                '\'' if !is_quoted => {
+                    text.extend(std::iter::from_fn(|| self.chars.next_if(|c| *c != '\'')));
+                    self.chars.next()?;
+                }
+                // Between the parts of a Windows path, a backslash escapes nothing.
+                '\\' if is_quoted || cfg!(windows) => {
+                    text.push(self.chars.next_if(|c| "\"\\$`".contains(*c)).unwrap_or(c));
+                }
+                '\\' => text.extend(self.chars.next().filter(|c| *c != '\n')),
+                '`' => {
+                    is_known = false;
+                    self.chars.find(|c| *c == '`')?;
+                }
+                '$' => {
+                    is_known = false;
+                    if self.chars.next_if_eq(&'(').is_some() {
+                        self.skip_substitution()?;
+                    }
+                }
+                _ => text.push(c),
+            }
+        }
+        (!is_quoted).then(|| is_known.then_some(text))
+    }
+
+    fn skip_substitution(&mut self) -> Option<()> {
+        self.depth = Some(self.depth + 1).filter(|depth| *depth <= MOST_DEPTH)?;
+        self.parts()?;
+        self.depth -= 1;
+        Some(())
+    }
+}

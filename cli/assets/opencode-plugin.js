@@ -136,7 +136,8 @@ export const Messaging = async ({ client, directory, worktree }) => {
       if (conversation.guardedPeer && !guardedTools.includes(tool)) {
         throw new Error("This turn is guarded: only the messaging tools are available.")
       }
-      await conversation.call("PreToolUse", { tool_name: tool, tool_input: args })
+      const verdict = (await conversation.call("PreToolUse", { tool_name: tool, tool_input: args }))?.hookSpecificOutput
+      if (verdict?.permissionDecision === "deny") throw new Error(verdict.permissionDecisionReason)
     },
 
     "tool.execute.after": async ({ sessionID, tool, args }, output) => {

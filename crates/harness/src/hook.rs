@@ -166,7 +166,7 @@ impl Hook<'_> {
                 if let Some(question) = question.as_ref().filter(|_| !self.options.allow_files) {
                     self.ask(question, &seat, print);
                 }
-                self.report_alone(&seat);
+                self.check_tool(&seat, print, rng);
             }
             Moment::Permission { can_answer } => {
                 _ = find().and_then(|seat| self.ask_person(&seat, *can_answer, print))
@@ -282,7 +282,7 @@ impl Hook<'_> {
             daemon.set_deadline(until);
             let mut session = Session::open(daemon, seat, &self.registration(seat, state)?)?;
             self.settle(&mut session, step.proof)?;
-            self.report(&mut session.daemon, seat);
+            self.report(&mut session, shown, rng);
             if wait.since.is_none() {
                 self.post_turn(&mut session);
             }
@@ -413,6 +413,9 @@ impl Hook<'_> {
                 lines = reminder.lines;
             }
             texts.extend(self.waiter_request(session.seat).filter(|_| !has_waiter));
+        }
+        if event.peer.is_none() {
+            texts.append(&mut shown.collisions);
         }
         let waits = items.saturating_sub(u64::try_from(pushed.len()).ok()?);
         let mut budget = self.options.budget;

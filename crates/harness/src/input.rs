@@ -161,6 +161,8 @@ pub struct Event {
     pub names_call: bool,
     /// Whether a subagent makes that call.
     pub is_subagents: bool,
+    /// Whether that call has failed.
+    pub has_failed: bool,
 }
 
 impl Event {
@@ -181,6 +183,7 @@ impl Event {
             call: None,
             names_call: true,
             is_subagents: false,
+            has_failed: false,
         }
     }
 }

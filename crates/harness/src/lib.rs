@@ -9,13 +9,16 @@
 //!   what hooks remember, [`turn`] what an event proves.
 //! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds the folder that it works in.
 //! - [`caller`] who runs a command; [`approval`] which tool calls need the person; [`attach`] which files an agent may attach by their path.
+//! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
 #![forbid(unsafe_code)]
 
 pub mod approval;
 pub mod attach;
 pub mod caller;
 mod codex;
+pub mod collision;
 pub mod folder;
+mod git;
 pub mod hook;
 pub mod input;
 pub mod note;

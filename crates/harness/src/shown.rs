@@ -43,6 +43,8 @@ pub struct Shown {
     pub stops: Stops,
     /// When the last prompt of a worker that the agent was told about began.
     pub stuck_since: Option<Ms>,
+    /// The lines about collisions that the next note shows.
+    pub collisions: Vec<String>,
     /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
     /// Where the conversation is in its turn.

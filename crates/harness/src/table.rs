@@ -159,6 +159,12 @@ pub struct Hooks {
     pub(crate) hold: fn(&str, &str) -> Value,
     /// Builds the output that makes the harness ask the person about a tool call that is pre-approved.
     pub ask: Option<fn(&str) -> Value>,
+    /// Builds the output that refuses a tool call, with a reason for the model.
+    pub(crate) deny: fn(&str) -> Value,
+    /// The tools that edit files.
+    pub(crate) edit_tools: &'static [&'static str],
+    /// The tools that run a shell line.
+    pub(crate) shell_tools: &'static [&'static str],
     /// Whether a headless run would wait forever for the answer to that question.
     pub(crate) ask_needs_window: bool,
     /// When its window shows a permission prompt, if a hook waits for an answer to it.
@@ -199,6 +205,13 @@ impl Hooks {
         shows_lines: true,
         hold: |text, lines| json!({"decision": "block", "reason": text, "systemMessage": lines}),
         ask: None,
+        deny: |reason| {
+            json!({"hookSpecificOutput": {
+                "hookEventName": "PreToolUse", "permissionDecision": "deny", "permissionDecisionReason": reason,
+            }})
+        },
+        edit_tools: &[],
+        shell_tools: &[],
         ask_needs_window: false,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,

@@ -1,7 +1,7 @@
 //! Reads a harness's tool call: its command or path, and the hash by which a later event names it.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_core::output;
+use messaging_core::secrets;
 use messaging_ipc::params::activity::{Detail, Digest, ToolName};
 use serde::Deserialize;
 use serde_json::Value;
@@ -19,7 +19,7 @@ impl ToolCall {
     /// Returns the start of its command or path. It is redacted first, because a cut could hide a credential.
     pub(crate) fn detail(&self) -> Option<Detail> {
         let whole = ToolInput::of(&self.input).detail();
-        Detail::cut(&output::clean(messaging_core::json::utf16_cut(&whole, 16_384)))
+        Detail::cut(&secrets::redact(messaging_core::json::utf16_cut(&whole, 16_384)))
     }
 
     /// Hashes its tool and input, without the `description` that Codex adds only to a permission prompt.
@@ -39,6 +39,8 @@ pub(crate) struct ToolInput {
     command: Option<String>,
     #[serde(alias = "filePath", alias = "filepath", alias = "notebook_path")]
     file_path: Option<String>,
+    #[serde(alias = "dir_path")]
+    workdir: Option<String>,
     url: Option<String>,
     pattern: Option<String>,
 }
@@ -60,6 +62,21 @@ impl ToolInput {
                 .map(str::trim)
                 .collect(),
         )
+    }
+
+    /// Lists the files that an editing tool names.
+    pub(crate) fn files(&self) -> Vec<&str> {
+        self.patched().unwrap_or_else(|| self.file_path.as_deref().into_iter().collect())
+    }
+
+    /// Returns a shell tool's line.
+    pub(crate) fn command(&self) -> &str {
+        self.command.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the folder in which that line starts, relative to the conversation's.
+    pub(crate) fn folder(&self) -> &str {
+        self.workdir.as_deref().unwrap_or_default()
     }
 
     /// Returns the command, paths, URL or pattern.

@@ -1,14 +1,18 @@
-//! Tells the daemon which tool an agent runs, and waits for the person's answer to a permission prompt.
+//! Tells the daemon which tool an agent runs, checks it for collisions, and waits for the person's answer to a permission prompt.
 //! Spec: §11 "Activity and approvals"
 
 use std::time::{Duration, Instant};
 
 use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
+use messaging_core::bounded::List;
+use messaging_core::code::Code;
+use messaging_core::random::Random;
 use messaging_core::{jcs, json};
-use messaging_ipc::call::{ActivityReport, ApprovalAsk};
+use messaging_ipc::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
 use messaging_ipc::params::activity::{
-    ActivityEvent, AskApproval, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, ReportActivity,
+    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
+    MOST_WAIT_SECONDS, ReportActivity,
 };
 use messaging_ipc::results::activity::Decision;
 use messaging_ipc::scalars::{Printable, Str};
@@ -16,49 +20,125 @@ use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::{clock, family};
 use serde_json::{Value, json};
 
+use super::session::Session;
 use super::{CALLS, Hook, Print};
+use crate::collision::{self, Inspector, Intent, text};
 use crate::input::Moment;
 use crate::seat::{Found, worker};
+use crate::shown::Shown;
 
 /// The longest wait for an answer.
 pub(super) const MOST_WAIT: Duration = Duration::from_secs(MOST_WAIT_SECONDS as u64);
 /// How long the daemon may delay a tool.
 const BEFORE_TOOL: Duration = Duration::from_millis(200);
+/// How long a restart of the daemon may hold up a prompt.
+const RESTART: Duration = Duration::from_secs(5);
+/// The most lines about collisions in one note.
+const MOST_LINES: usize = 5;
 /// The time between two looks at the harness's own dialog.
 const TICK: Duration = Duration::from_millis(100);
 
 impl Hook<'_> {
     /// Reports a tool event on a connection of its own, without registering the session.
     pub(super) fn report_alone(&self, seat: &Found) -> Option<()> {
-        let mut daemon =
-            Blocking::connect(self.place, Socket::Agent, Instant::now() + BEFORE_TOOL).ok()?;
-        self.report(&mut daemon, seat)
+        let event = self.activity(seat, &[])?;
+        let report = ReportActivity { key: seat.record.key.clone(), event, take_collisions: false };
+        self.connect_briefly()?.call::<ActivityReport>(&report).ok().map(drop)
     }
 
-    /// Reports the event, if it changes what the agent is doing.
-    pub(super) fn report(&self, daemon: &mut Blocking, seat: &Found) -> Option<()> {
-        let event = match (&self.event.moment, &self.event.call) {
+    /// Reports the event, and keeps the collisions that the daemon returns for the next note.
+    pub(super) fn report(
+        &self,
+        session: &mut Session<'_>,
+        shown: &mut Shown,
+        rng: &mut impl Random,
+    ) -> Option<()> {
+        let event = self.activity(session.seat, &[])?;
+        let report = ReportActivity { key: session.key(), event, take_collisions: true };
+        let collisions = session.daemon.call::<ActivityReport>(&report).ok()?.collisions;
+        shown.collisions.extend(collisions.iter().map(|it| text::line(it, clock::wall(), rng)));
+        shown.collisions.truncate(MOST_LINES);
+        Some(())
+    }
+
+    /// Reports a tool that is about to run, and refuses it if it would overwrite another agent's work.
+    /// Prints nothing after any failure.
+    pub(super) fn check_tool(
+        &self,
+        seat: &Found,
+        print: Print<'_>,
+        rng: &mut impl Random,
+    ) -> Option<()> {
+        let hooks = &self.harness.row().hooks;
+        let call = self.event.call.as_ref()?;
+        let intents = self
+            .event
+            .cwd
+            .as_ref()
+            .map(|cwd| collision::intents(hooks, call, cwd))
+            .unwrap_or_default();
+        let key = seat.record.key.clone();
+        let report = ReportActivity {
+            key: key.clone(),
+            event: self.activity(seat, &intents)?,
+            take_collisions: false,
+        };
+        let mut daemon = self.connect_briefly()?;
+        let overlaps = daemon.call::<ActivityReport>(&report).ok()?.overlaps;
+
+        let mut inspector = Inspector::start();
+        let mut confirmed = Vec::new();
+        let mut ended = Vec::new();
+        for intent in &intents {
+            let Some(overlap) = overlaps.iter().find(|it| it.change == intent.change) else {
+                continue;
+            };
+            let verdict = inspector.judge(intent, &overlap.edits)?;
+            let edits = List::new(verdict.met).ok();
+            confirmed.extend(edits.map(|edits| Confirmed { change: intent.change.clone(), edits }));
+            ended.extend(verdict.ended);
+        }
+        (!confirmed.is_empty() || !ended.is_empty()).then_some(())?;
+
+        // The daemon records the pass before the refusal is printed, so that no agent is refused twice.
+        daemon.set_deadline(Instant::now() + BEFORE_TOOL);
+        let confirm =
+            ConfirmCollisions { key, confirmed: List::first(confirmed), ended: List::first(ended) };
+        let collisions = daemon.call::<CollisionConfirm>(&confirm).ok()?.collisions;
+        collisions.first()?;
+        print(&(hooks.deny)(&text::refusal(&collisions, clock::wall(), rng))).then_some(())
+    }
+
+    fn connect_briefly(&self) -> Option<Blocking> {
+        Blocking::connect(self.place, Socket::Agent, Instant::now() + BEFORE_TOOL).ok()
+    }
+
+    /// Describes the event, if it changes what the agent is doing.
+    fn activity(&self, seat: &Found, intents: &[Intent]) -> Option<ActivityEvent> {
+        Some(match (&self.event.moment, &self.event.call) {
             _ if self.event.peer.is_some() => return None,
             (Moment::BeforeTool { .. } | Moment::SubagentStart, Some(call)) => {
                 ActivityEvent::ToolStart {
                     tool: call.tool.clone(),
                     detail: call.detail()?,
                     digest: call.digest()?,
+                    changes: List::first(intents.iter().map(|it| it.change.clone()).collect()),
                 }
             }
             (Moment::Tool { .. } | Moment::SubagentEnd, Some(call)) => {
-                ActivityEvent::ToolEnd { digest: call.digest()? }
+                let cwd = self.event.cwd.as_ref().filter(|_| !self.event.has_failed);
+                let edited = cwd.map(|cwd| collision::edited(&self.harness.row().hooks, call, cwd));
+                ActivityEvent::ToolEnd {
+                    digest: call.digest()?,
+                    edited: List::first(edited.unwrap_or_default()),
+                }
             }
             (Moment::Start { .. } | Moment::Prompt(_), _) => {
                 ActivityEvent::Turn { pane: self.pane(seat) }
             }
             (Moment::Stop { .. } | Moment::Interrupt, _) => ActivityEvent::Turn { pane: None },
             _ => return None,
-        };
-        daemon
-            .call::<ActivityReport>(&ReportActivity { key: seat.record.key.clone(), event })
-            .ok()
-            .map(drop)
+        })
     }
 
     /// Finds the tmux pane of the agent's window.
@@ -123,10 +203,7 @@ impl Hook<'_> {
                 std::process::exit(0);
             });
         }
-        let mut daemon =
-            Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok()?;
-        daemon.set_deadline(Instant::now() + MOST_WAIT + CALLS);
-        let decision = match daemon.call::<ApprovalAsk>(&ask).ok()? {
+        let decision = match self.decision(&ask)? {
             Decision::Allow => json!({"behavior": "allow"}),
             Decision::Deny { reason } => {
                 let reason =
@@ -136,6 +213,28 @@ impl Hook<'_> {
             Decision::None => return None,
         };
         print(&json!({"hookSpecificOutput": {"hookEventName": self.event.name, "decision": decision}})).then_some(())
+    }
+
+    /// Waits for the answer, and lists the prompt again after a restart of the daemon.
+    fn decision(&self, ask: &AskApproval) -> Option<Decision> {
+        let until = Instant::now() + MOST_WAIT + CALLS;
+        let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
+        let mut daemon = connect()?;
+        loop {
+            daemon.set_deadline(until);
+            match daemon.call::<ApprovalAsk>(ask) {
+                Err(error) if error.code() == Code::DaemonUnavailable => {}
+                answer => return answer.ok(),
+            }
+            // Without a dialog in view, the wait holds up the agent.
+            let back_by = if ask.dialog == Dialog::Meanwhile {
+                until
+            } else {
+                until.min(Instant::now() + RESTART)
+            };
+            let tries = std::iter::repeat_with(|| std::thread::sleep(2 * TICK));
+            daemon = tries.take_while(|()| Instant::now() < back_by).find_map(|()| connect())?;
+        }
     }
 }
 

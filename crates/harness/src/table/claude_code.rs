@@ -41,6 +41,8 @@ pub(super) const ROW: Row = Row {
             HookEvent::new("PermissionRequest", Kind::Permission, PERMISSION_SECONDS),
         ],
         uses_git_bash: true,
+        edit_tools: &["Write", "Edit", "MultiEdit", "NotebookEdit"],
+        shell_tools: &["Bash", "PowerShell"],
         refine,
         // With a `decision`, the window would report a problem.
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
@@ -70,7 +72,7 @@ pub(super) const ROW: Row = Row {
             unless: &["--permission-mode", "--dangerously-skip-permissions"],
         },
         edits_variable: None,
-        commands: "It may edit files, and asks you about commands. To allow one beforehand, add `-- --allowedTools 'Bash(npm test:*)'`.",
+        commands: "It may edit files, and commands need approval. To allow one beforehand, give `spawn` the arguments `-- --allowedTools 'Bash(npm test:*)'`.",
         resume: "--resume",
         allow: Some(("--allowedTools=", "mcp__messaging__")),
         tail: &["-p"],
@@ -97,7 +99,7 @@ fn targets(places: &Places, scope: &Scope) -> Vec<Target> {
     ]
 }
 
-/// Drops the notifications that do not mean that the agent is idle, and marks the prompts that need more than yes or no.
+/// Drops the notifications that do not mean that the agent is idle, and marks failed tools and the prompts that need more than yes or no.
 fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     #[derive(Deserialize)]
     struct Notification {
@@ -106,6 +108,7 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
     if let (Moment::Permission { can_answer }, Some(call)) = (&mut event.moment, &event.call) {
         *can_answer = !["AskUserQuestion", "ExitPlanMode"].contains(&call.tool.as_str());
     }
+    event.has_failed = event.name == "PostToolUseFailure";
     let is_idle =
         || serde_json::from_slice(input).is_ok_and(|it: Notification| it.notification_type == IDLE);
     (event.name != "Notification" || is_idle()).then_some(event)

@@ -44,6 +44,9 @@ pub(super) const ROW: Row = Row {
         hold: |text, lines| json!({"decision": "deny", "reason": text, "systemMessage": lines}),
         ask: Some(|question| json!({"decision": "ask", "systemMessage": question})),
         ask_needs_window: true,
+        deny: |reason| json!({"decision": "deny", "reason": reason}),
+        edit_tools: &["write_file", "replace"],
+        shell_tools: &["run_shell_command"],
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         was_interrupted: Some(was_interrupted),
@@ -60,7 +63,7 @@ pub(super) const ROW: Row = Row {
             unless: &["--approval-mode", "--yolo", "-y"],
         },
         edits_variable: None,
-        commands: "It may edit files. To allow commands, add `-- --allowed-tools 'run_shell_command(npm test)'`.",
+        commands: "It may edit files. To allow commands, give `spawn` the arguments `-- --allowed-tools 'run_shell_command(npm test)'`.",
         resume: "--resume",
         allow: None,
         tail: &[],
@@ -121,6 +124,7 @@ fn refine(mut event: Event, input: &[u8]) -> Option<Event> {
         Moment::Tool { .. } => {
             let Details { tool_name, tool_response, .. } = details();
             event.takes_text = tool_response.is_some_and(|response| response.error.is_none());
+            event.has_failed = !event.takes_text;
             if tool_name.as_deref() == Some(SUBAGENT) {
                 event.moment = Moment::SubagentEnd;
             }

@@ -35,6 +35,8 @@ pub(super) const ROW: Row = Row {
         ],
         refine,
         shares_server: true,
+        edit_tools: &["write", "edit", "apply_patch"],
+        shell_tools: &["bash"],
         ..Hooks::NONE
     },
     wake: Some(Wake::Plugin),

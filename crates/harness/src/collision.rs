@@ -1,0 +1,110 @@
+//! Finds the uncommitted work of other agents that a tool call would overwrite.
+//! Spec: §11 "Collisions"
+//!
+//! The daemon knows who edited which file. Only a match there makes [`Inspector`] ask git whether that work is still there.
+
+mod git_command;
+mod inspect;
+mod shell_line;
+pub(crate) mod text;
+
+use std::path::{Path, PathBuf};
+
+use messaging_ipc::params::activity::MOST_CHANGES;
+use messaging_ipc::scalars::{Printable, Str};
+use messaging_ipc::shapes::{Action, Change, EditedFile, PathText};
+use messaging_runtime::files::real;
+
+pub use inspect::Inspector;
+
+use crate::table::Hooks;
+use crate::tool_input::{ToolCall, ToolInput};
+use crate::workspace::Checkout;
+use git_command::GitUse;
+
+/// A change that a call is about to make.
+#[derive(Debug)]
+pub(crate) struct Intent {
+    pub(crate) change: Change,
+    /// The git command, whose paths may limit the change.
+    git: Option<GitUse>,
+}
+
+/// Lists what a call is about to change in git worktrees. It starts no process.
+pub(crate) fn intents(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<Intent> {
+    let edit = |path: PathBuf| {
+        let checkout = Checkout::containing(path.parent()?)?;
+        let action = Action::Edit { path: below(&checkout.root, &path)? };
+        Some(Intent { change: change(&checkout, action)?, git: None })
+    };
+    let run = |git: GitUse| {
+        let git = GitUse { cwd: real(&git.cwd).ok()?, ..git };
+        let change =
+            change(&Checkout::containing(&git.cwd)?, Action::Git { command: git.command })?;
+        Some(Intent { change, git: Some(git) })
+    };
+    if !hooks.shell_tools.contains(&call.tool.as_str()) {
+        return files(hooks, call, cwd).into_iter().filter_map(edit).collect();
+    }
+    let input = ToolInput::of(&call.input);
+    let uses = git_command::in_line(input.command(), &cwd.join(input.folder()));
+    uses.into_iter().take(MOST_CHANGES).filter_map(run).collect()
+}
+
+/// Lists the files in git worktrees that a call has edited.
+pub(crate) fn edited(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<EditedFile> {
+    let mut inspector = Inspector::start();
+    let file = |full: PathBuf| {
+        let checkout = Checkout::containing(full.parent()?)?;
+        Some(EditedFile {
+            repository: text(&checkout.common_dir()?)?,
+            worktree: text(&checkout.root)?,
+            path: below(&checkout.root, &full)?,
+            head: inspector.head(&checkout.root).and_then(|id| Printable::parse(&id).ok()),
+        })
+    };
+    files(hooks, call, cwd).into_iter().filter_map(file).collect()
+}
+
+/// Lists the files that an editing tool names, with links resolved.
+fn files(hooks: &Hooks, call: &ToolCall, cwd: &Path) -> Vec<PathBuf> {
+    if !hooks.edit_tools.contains(&call.tool.as_str()) {
+        return Vec::new();
+    }
+    let input = ToolInput::of(&call.input);
+    let paths = input.files().into_iter().take(MOST_CHANGES);
+    paths.filter_map(|path| resolve(&cwd.join(path))).collect()
+}
+
+fn change(checkout: &Checkout, action: Action) -> Option<Change> {
+    Some(Change {
+        repository: text(&checkout.common_dir()?)?,
+        worktree: text(&checkout.root)?,
+        action,
+    })
+}
+
+/// Resolves the links of a path whose last parts may not exist.
+fn resolve(path: &Path) -> Option<PathBuf> {
+    text(path)?;
+    path.ancestors().find_map(|start| {
+        let mut resolved = real(start).ok()?;
+        resolved.extend(path.strip_prefix(start).ok()?);
+        Some(resolved)
+    })
+}
+
+/// Writes a path below a root as git does.
+fn below(root: &Path, path: &Path) -> Option<PathText> {
+    let parts: Option<Vec<_>> =
+        path.strip_prefix(root).ok()?.iter().map(|it| it.to_str()).collect();
+    Str::new(parts.filter(|parts| !parts.contains(&".."))?.join("/")).ok()
+}
+
+fn text(path: &Path) -> Option<PathText> {
+    Str::new(path.to_str()?).ok()
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests;

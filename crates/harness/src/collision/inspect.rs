@@ -1,0 +1,255 @@
+//! Asks git whether the work of a recorded edit is still there.
+//! Spec: §11 "Collisions"
+//!
+//! Hooks run outside the harness's sandbox, in a repository whose settings an agent may be rewriting. So only commands
+//! that run no filter are used, which rules out `git status` and `git diff`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use messaging_ipc::shapes::Edit;
+
+use super::git_command::GitUse;
+use super::{Intent, resolve};
+use crate::git::Git;
+use crate::workspace::{Checkout, is_object_id};
+
+/// How long all commands of one inspection may take.
+const PATIENCE: Duration = Duration::from_secs(1);
+/// The paths of one command, which fit on a Windows command line.
+const PATHS_AT_ONCE: usize = 200;
+
+/// A file in a commit.
+#[derive(PartialEq)]
+struct Blob {
+    id: String,
+    bytes: u64,
+}
+
+type Tree = BTreeMap<String, Blob>;
+
+/// One inspection, with one deadline. Its methods return `None` when git fails or is late.
+#[derive(Debug)]
+pub struct Inspector {
+    deadline: Instant,
+    heads: BTreeMap<PathBuf, Option<String>>,
+}
+
+/// What became of the edits that a call may meet.
+#[derive(Debug, Default)]
+pub(crate) struct Verdict {
+    /// The ids of those that it meets.
+    pub(crate) met: Vec<u64>,
+    /// The ids of those that were committed or undone.
+    pub(crate) ended: Vec<u64>,
+}
+
+impl Inspector {
+    /// Starts an inspection that gives up after a second.
+    #[must_use]
+    pub fn start() -> Self {
+        Self::within(PATIENCE)
+    }
+
+    /// Starts one that gives up after `patience`.
+    #[must_use]
+    pub fn within(patience: Duration) -> Self {
+        Self { deadline: Instant::now() + patience, heads: BTreeMap::new() }
+    }
+
+    /// Keeps the edits that are uncommitted, and those about which git cannot tell.
+    pub fn retain_uncommitted(&mut self, edits: &mut Vec<Edit>) {
+        let mut ended = BTreeSet::new();
+        for (worktree, there) in by_worktree(edits.iter()) {
+            match worktree.is_dir() {
+                true => ended.extend(self.sort(worktree, &there).unwrap_or_default().ended),
+                false => ended.extend(there.iter().map(|edit| edit.id)),
+            }
+        }
+        edits.retain(|edit| !ended.contains(&edit.id));
+    }
+
+    /// Finds out which of the edits a call really meets.
+    pub(crate) fn judge(&mut self, intent: &Intent, edits: &[Edit]) -> Option<Verdict> {
+        let own = Path::new(intent.change.worktree.as_str());
+        let mut verdict = Verdict::default();
+        for (worktree, mut there) in by_worktree(edits.iter()) {
+            if worktree != own {
+                verdict.met.extend(self.diverged(own, worktree, &there).unwrap_or_default());
+                continue;
+            }
+            if let Some(git) = &intent.git {
+                there = self.covered(git, own, there)?;
+            }
+            let Verdict { met, ended } = self.sort(own, &there)?;
+            verdict.met.extend(met);
+            verdict.ended = ended;
+        }
+        Some(verdict)
+    }
+
+    /// Returns the commit that a worktree has checked out.
+    pub(super) fn head(&mut self, worktree: &Path) -> Option<String> {
+        if !self.heads.contains_key(worktree) {
+            let id = Checkout::containing(worktree)?.loose_head().or_else(|| {
+                self.lines(worktree, &["rev-parse", "--quiet", "--verify", "HEAD"], &[])?.pop()
+            });
+            self.heads.insert(worktree.to_owned(), id);
+        }
+        self.heads.get(worktree)?.clone()
+    }
+
+    /// Keeps the edits that a git command's paths cover.
+    fn covered<'e>(
+        &self,
+        git: &GitUse,
+        root: &Path,
+        mut edits: Vec<&'e Edit>,
+    ) -> Option<Vec<&'e Edit>> {
+        if git.paths.iter().any(|path| path.starts_with(':') || path.contains(['*', '?', '['])) {
+            let patterns = Vec::from_iter(git.paths.iter().map(String::as_str));
+            let command = [
+                "ls-files",
+                "-z",
+                "--cached",
+                "--others",
+                "--exclude-standard",
+                "--full-name",
+                "--",
+            ];
+            let listed = BTreeSet::from_iter(self.lines(&git.cwd, &command, &patterns)?);
+            edits.retain(|edit| listed.contains(edit.file.path.as_str()));
+        } else if !git.paths.is_empty() {
+            let named =
+                BTreeSet::from_iter(git.paths.iter().filter_map(|it| resolve(&git.cwd.join(it))));
+            edits.retain(|edit| {
+                root.join(edit.file.path.as_str()).ancestors().any(|it| named.contains(it))
+            });
+        }
+        Some(edits)
+    }
+
+    /// Sorts one worktree's edits. One has ended if its file is ignored, equals `HEAD`'s, or a commit has changed it since.
+    fn sort(&mut self, worktree: &Path, edits: &[&Edit]) -> Option<Verdict> {
+        let head = self.head(worktree);
+        let tree = self.tree(worktree, head.as_deref(), edits)?;
+        let changed = self.changed(worktree, &tree, edits)?;
+        let mut trees = BTreeMap::new();
+        let mut verdict = Verdict::default();
+        for edit in edits {
+            let path = edit.file.path.as_str();
+            let then = edit.file.head.as_ref().map(|id| id.as_str());
+            let mut is_there = changed.contains(path);
+            if is_there && then != head.as_deref() {
+                let old = trees.entry(then).or_insert_with(|| self.tree(worktree, then, edits));
+                is_there = old.as_ref()?.get(path) == tree.get(path);
+            }
+            if is_there { &mut verdict.met } else { &mut verdict.ended }.push(edit.id);
+        }
+        Some(verdict)
+    }
+
+    /// Lists the edits in another worktree whose file differs from the merge base.
+    fn diverged(&mut self, own: &Path, other: &Path, edits: &[&Edit]) -> Option<Vec<u64>> {
+        let ours = self.head(own)?;
+        let theirs = self.head(other)?;
+        let base = self.lines(own, &["merge-base", &ours, &theirs], &[])?.pop()?;
+        let changed = self.changed(other, &self.tree(other, Some(&base), edits)?, edits)?;
+        Some(
+            edits
+                .iter()
+                .filter(|it| changed.contains(it.file.path.as_str()))
+                .map(|it| it.id)
+                .collect(),
+        )
+    }
+
+    /// Reads the edits' files in a commit. Before the first commit there are none.
+    fn tree(&self, worktree: &Path, commit: Option<&str>, edits: &[&Edit]) -> Option<Tree> {
+        let Some(commit) = commit else { return Some(Tree::new()) };
+        is_object_id(commit).then_some(())?;
+        let paths = Vec::from_iter(edits.iter().map(|edit| edit.file.path.as_str()));
+        let entry = |line: &String| {
+            let (facts, path) = line.split_once('\t')?;
+            let mut facts = facts.split_whitespace().skip(2);
+            Some((
+                path.to_owned(),
+                Blob { id: facts.next()?.to_owned(), bytes: facts.next()?.parse().ok()? },
+            ))
+        };
+        let command = ["--literal-pathspecs", "ls-tree", "-z", "--long", commit, "--"];
+        Some(self.for_each_path(worktree, &command, &paths)?.iter().filter_map(entry).collect())
+    }
+
+    /// Lists the edits' files that differ from a tree, without the ignored ones.
+    fn changed<'e>(
+        &self,
+        worktree: &Path,
+        tree: &Tree,
+        edits: &[&'e Edit],
+    ) -> Option<BTreeSet<&'e str>> {
+        let mut changed = BTreeSet::new();
+        let mut new = String::new();
+        let mut of_same_size = Vec::new();
+        for path in edits.iter().map(|edit| edit.file.path.as_str()) {
+            let file = worktree.join(path).symlink_metadata().ok().filter(|it| it.is_file());
+            match (tree.get(path), file) {
+                (None, None) => continue,
+                // The `./` keeps a leading colon from being read as magic.
+                (None, Some(_)) => new.extend(["./", path, "\0"]),
+                (Some(blob), Some(file)) if blob.bytes == file.len() => of_same_size.push(path),
+                (Some(_), _) => {}
+            }
+            changed.insert(path);
+        }
+        let ids =
+            self.for_each_path(worktree, &["hash-object", "--no-filters", "--"], &of_same_size)?;
+        for (path, id) in of_same_size.into_iter().zip(ids) {
+            if tree.get(path)?.id == id {
+                changed.remove(path);
+            }
+        }
+        if !new.is_empty() {
+            let ignored =
+                self.run(worktree, &["check-ignore", "-z", "--no-index", "--stdin"], &new)?;
+            for path in ignored.split_terminator('\0') {
+                changed.remove(path.strip_prefix("./").unwrap_or(path));
+            }
+        }
+        Some(changed)
+    }
+
+    fn for_each_path(
+        &self,
+        folder: &Path,
+        command: &[&str],
+        paths: &[&str],
+    ) -> Option<Vec<String>> {
+        let outputs = paths.chunks(PATHS_AT_ONCE).map(|paths| self.lines(folder, command, paths));
+        Some(outputs.collect::<Option<Vec<_>>>()?.concat())
+    }
+
+    fn lines(&self, folder: &Path, command: &[&str], paths: &[&str]) -> Option<Vec<String>> {
+        let end = if command.contains(&"-z") { '\0' } else { '\n' };
+        let output = self.run(folder, &[command, paths].concat(), "")?;
+        Some(output.split_terminator(end).map(str::to_owned).collect())
+    }
+
+    /// Runs git. Status 1 is no failure: it means that nothing was found.
+    fn run(&self, folder: &Path, args: &[&str], input: &str) -> Option<String> {
+        let is_late = || Instant::now() >= self.deadline;
+        let git = Git::at(folder).until(Some(&is_late)).offline();
+        let output = git.output(args, input.as_bytes()).ok()?;
+        matches!(output.status.code(), Some(0 | 1))
+            .then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+}
+
+fn by_worktree<'e>(edits: impl Iterator<Item = &'e Edit>) -> BTreeMap<&'e Path, Vec<&'e Edit>> {
+    let mut grouped = BTreeMap::<_, Vec<_>>::new();
+    for edit in edits {
+        grouped.entry(Path::new(edit.file.worktree.as_str())).or_default().push(edit);
+    }
+    grouped
+}

@@ -81,6 +81,7 @@ const TABLE: &[(Access, &[&str])] = &[
         Access::Person,
         &[
             "agents",
+            "agents files",
             "agents list",
             "agents read",
             "api",

@@ -1,6 +1,7 @@
 //! `messaging agents`: what the person's own agents exchange.
 //! Spec: §11, §8.2 "Your agents"
 
+mod files;
 pub(super) mod list;
 mod note;
 mod peek;
@@ -37,6 +38,7 @@ enum Verb {
     Read(read::Read),
     Note(note::Note),
     Peek(peek::Peek),
+    Files(files::Files),
 }
 
 impl Agents {
@@ -46,6 +48,7 @@ impl Agents {
             Some(Verb::List(command)) => command.run(context).await,
             Some(Verb::Read(command)) => command.run(context).await,
             Some(Verb::Note(command)) => command.run(context).await,
+            Some(Verb::Files(command)) => command.run(context).await,
             Some(Verb::Peek(command)) => command.run(context).await,
         }
     }

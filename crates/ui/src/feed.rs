@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::ids::Ulid;
+use messaging_harness::collision::Inspector;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
@@ -108,6 +109,14 @@ impl Feed {
         client.call::<call::ChangesWatch>(&Nothing {}).await?;
         let mut overview = Overview::read(client, names).await?;
         overview.read_tau(&self.home);
+        if !overview.attention.overlaps.is_empty() {
+            let mut edits = std::mem::take(&mut overview.attention.overlaps);
+            let uncommitted = workers::apart(move || {
+                Inspector::start().retain_uncommitted(&mut edits);
+                Ok(edits)
+            });
+            overview.attention.overlaps = uncommitted.await.unwrap_or_default();
+        }
         let all = overview.attention.workers.clone();
         let has_ended =
             all.iter().any(|it| it.result.is_some() && !self.unmerged.contains_key(&it.task));

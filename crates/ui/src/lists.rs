@@ -193,8 +193,13 @@ impl Builder<'_> {
             .iter()
             .map(|it| row(Subject::Tau(it.address.clone()), "tau", WARN, it.address.as_str()));
         let approvals = overview.approvals.approvals.iter().map(|it| {
-            let text =
-                format!("{}: {} {}", it.agent, it.tool.as_untrusted(), it.detail.as_untrusted());
+            let place = if it.can_deny { "" } else { " (in its terminal)" };
+            let text = format!(
+                "{}{place}: {} {}",
+                it.agent,
+                it.tool.as_untrusted(),
+                it.detail.as_untrusted()
+            );
             row(Subject::Approval(it.id), "permit", WARN, &text)
         });
         let questions = overview.questions().into_iter().map(|(thread, item)| {
@@ -229,12 +234,21 @@ impl Builder<'_> {
             let age = activity.map(|it| time::short(self.now.0.saturating_sub(it.since.0)));
             let said =
                 || agent.status.as_ref().and_then(|it| it.note.clone()).or(agent.title.clone());
+            let doing = match (
+                activity.and_then(Activity::call),
+                self.overview.overlaps(&agent.agent).first(),
+            ) {
+                (None, Some(edit)) => {
+                    cell(&format!("overlaps {}: {}", edit.agent, edit.file.path.as_str()), WARN)
+                }
+                (call, _) => peer(call.or_else(said).as_ref()),
+            };
             let mut cells = vec![
                 cell(&name, PLAIN),
                 state(agent, activity),
                 cell(&age.unwrap_or_default(), DIM),
                 cell(agent.client.as_ref().map_or("", |it| it.as_str()), PLAIN),
-                peer(activity.and_then(Activity::call).or_else(said).as_ref()),
+                doing,
                 count(agent.unread),
                 cell(
                     words::reach(self.overview.entry(&agent.agent).and_then(|it| it.expect)),

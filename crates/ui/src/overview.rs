@@ -20,7 +20,7 @@ use messaging_ipc::results::notice::Counts;
 use messaging_ipc::results::people::{AgentRead, AgentView};
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Approval, DaemonStatus, DirectoryEntry, InboxItem, Notice, NoticeCategory, RealmKind,
+    Approval, DaemonStatus, DirectoryEntry, Edit, InboxItem, Notice, NoticeCategory, RealmKind,
     RequestView, TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::State;
@@ -144,6 +144,18 @@ impl Overview {
             tasks,
             names,
         })
+    }
+
+    /// Lists other agents' uncommitted edits of the files that an agent has edited too.
+    pub(crate) fn overlaps(&self, agent: &SessionName) -> Vec<&Edit> {
+        let (own, mut others): (Vec<_>, Vec<_>) =
+            self.attention.overlaps.iter().partition(|edit| edit.agent == *agent);
+        others.retain(|other| {
+            own.iter().any(|it| {
+                it.file.path == other.file.path && it.file.repository == other.file.repository
+            })
+        });
+        others
     }
 
     /// Adds tau's contact requests. The hub announces each by mail, so the daemon reports a change when one arrives.

@@ -33,6 +33,13 @@ impl Writer<'_> {
                 PLAIN,
             );
         }
+        for edit in overview.overlaps(name) {
+            self.fact(
+                "Overlap",
+                &format!("{} also edits {}", edit.agent, edit.file.path.as_str()),
+                WARN,
+            );
+        }
         self.maybe("Folder", agent.folder.as_ref());
         self.maybe("Branch", agent.branch.as_ref());
         if let Some(entry) = overview.entry(name) {

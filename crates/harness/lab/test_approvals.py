@@ -69,6 +69,8 @@ def test_a_worker_asks_and_the_person_answers_in_the_ui_or_by_command(lab, kind)
 
     agent.model.next().start(touch(agent, "f-denied"))
     assert "already answered" in bob.run("request", "once", prompt["id"], "--yes").stderr
+    prompts(bob)
+    bob.cli("daemon", "restart", "--yes")
     bob.cli("request", "decline", prompts(bob)[0]["id"], REASON)
     turn = agent.model.next()
     assert REASON in turn.new
@@ -135,6 +137,10 @@ def test_long_a_windows_prompt_is_answered_from_outside_or_in_the_window(lab, ki
     prompts(bob)
     os.kill(bob.cli("status")["status"]["pid"], signal.SIGKILL)
     assert window.shows(DIALOG[kind]) and ran(lab) == ["f-allowed", "f-window"]
+    if kind is not Codex:
+        bob.cli("daemon", "start")
+        bob.cli("request", "once", prompts(bob)[0]["id"], "--yes")
+        assert until(lambda: "f-crash" in ran(lab))
 
 
 @kinds(ClaudeCode, Codex, OpenCode)

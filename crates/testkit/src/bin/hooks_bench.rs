@@ -14,11 +14,11 @@
 use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ExitCode, Stdio};
+use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
 use messaging_runtime::process::{open_files_of, resident_bytes_of};
-use messaging_testkit::programs::{self, Daemon, PATIENCE, Problem, Process, Relay, until};
+use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
@@ -81,6 +81,9 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
     if after.memory > before.memory + 8 * 1_024 * 1_024 + calls * NOISE {
         return Err("the calls left memory in use".into());
     }
+    for files in [100, 100_000] {
+        before_a_tool(&bench, &mut ipc, &folder.path().join(files.to_string()), files)?;
+    }
     daemon.process()?.signal(Signal::STOP)?;
     let stopped = bench.measure(few, tool);
     daemon.process()?.signal(Signal::CONT)?;
@@ -88,6 +91,65 @@ fn run(arguments: &[OsString]) -> Result<(), Problem> {
     daemon.stop()?;
     report("daemon gone", &bench.measure(few, tool)?);
     drop(server);
+    Ok(())
+}
+
+/// Measures the hook before an edit in a new repository: alone, and where it must ask git about another agent's edit.
+fn before_a_tool(bench: &Bench<'_>, ipc: &mut Ipc, root: &Path, files: u32) -> Result<(), Problem> {
+    for file in 0..files {
+        let folder = root.join((file / 100).to_string());
+        std::fs::create_dir_all(&folder)?;
+        std::fs::write(folder.join(file.to_string()), "text")?;
+    }
+    let root = messaging_runtime::files::real(root)?;
+    let git = |args: &[&str]| {
+        let start = Instant::now();
+        let identity = ["-c", "user.name=bench", "-c", "user.email=bench@example.org"];
+        let output = Command::new("git").current_dir(&root).args(identity).args(args).output()?;
+        output.status.success().then_some(()).ok_or("git failed")?;
+        Ok::<_, Problem>((start.elapsed(), String::from_utf8(output.stdout)?))
+    };
+    for args in [&["init"][..], &["add", "."], &["commit", "--message=First"], &["status"]] {
+        git(args)?;
+    }
+    let head = git(&["rev-parse", "HEAD"])?.1;
+    let key = format!("the-key-of-the-other-agent-{files}");
+    ipc.call(
+        "session.register",
+        &json!({"key": key, "name": format!("other{files}"), "agent": "mcp"}),
+    )??;
+    let hook = |file: u32| {
+        let input = json!({"cwd": root, "tool_name": "Edit", "tool_input": {"file_path": format!("0/{file}")}});
+        bench.hook("PreToolUse", &input)
+    };
+    let mut times: [Vec<Duration>; 4] = Default::default();
+    for file in 0..50 {
+        let [nothing, alone, status, asking] = &mut times;
+        nothing.push(bench.nothing()?);
+        alone.push(hook(file)?.0);
+        // The same size is the slower case, because the file must be hashed.
+        std::fs::write(root.join(format!("0/{file}")), "edit")?;
+        let edited = json!({"repository": root.join(".git"), "worktree": root, "path": format!("0/{file}"), "head": head.trim()});
+        ipc.call(
+            "activity.report",
+            &json!({"key": key, "event": {"type": "tool_end", "digest": "d", "edited": [edited]}}),
+        )??;
+        status.push(git(&["status", "--porcelain"])?.0);
+        let (took, said) = hook(file)?;
+        said.contains("deny").then_some(()).ok_or("the edit was not refused")?;
+        asking.push(took);
+    }
+    println!("in a repository of {files} files:");
+    let names = [
+        "a process that does nothing",
+        "before a tool, alone",
+        "git status",
+        "before a tool, asking git",
+    ];
+    for (name, mut times) in names.into_iter().zip(times) {
+        times.sort_unstable();
+        report(name, &times);
+    }
     Ok(())
 }
 

@@ -40,7 +40,7 @@ pub(super) fn overlaps(
     changes: Vec<Change>,
 ) -> Result<Vec<Overlap>, StoreError> {
     let mut found = Vec::new();
-    // Each of the eight git commands can meet every edit.
+    // Each git command can meet every edit.
     let mut room = 4 * MOST_EDITS;
     for change in BTreeSet::from_iter(changes) {
         let mut edits = unwarned(warnings, cx, session, &change)?;

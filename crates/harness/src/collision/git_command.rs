@@ -10,9 +10,9 @@ use super::shell_line::{Part, Word, split};
 /// The longest line that is read, in bytes.
 const MOST_BYTES: usize = 1 << 20;
 /// The words that can stand before a command.
-const PREFIXES: [&str; 13] = [
-    "!", "{", "command", "do", "elif", "else", "env", "exec", "if", "then", "time", "until",
-    "while",
+const PREFIXES: [&str; 14] = [
+    "!", "{", "command", "do", "elif", "else", "env", "exec", "if", "then", "time", "timeout",
+    "until", "while",
 ];
 
 /// One such command.
@@ -22,6 +22,8 @@ pub(super) struct GitUse {
     pub(super) cwd: PathBuf,
     /// Its pathspecs. Without any, it acts on the whole worktree.
     pub(super) paths: Vec<String>,
+    /// Whether it takes only what is staged, as a plain commit does.
+    pub(super) is_staged_only: bool,
 }
 
 /// Lists the commands of a line that starts in `cwd`. One that cannot be understood is left out.
@@ -58,11 +60,11 @@ pub(super) fn in_line(line: &str, cwd: &Path) -> Vec<GitUse> {
     found
 }
 
-/// Whether a word is a keyword, a wrapper, or a variable that leaves git in the same repository.
+/// Whether a word is a keyword, a wrapper or its duration, or a variable that leaves git in the same repository.
 fn is_prefix(word: &Option<&str>) -> bool {
     word.is_some_and(|word| match word.split_once('=') {
         Some((name, _)) => !["GIT_DIR", "GIT_WORK_TREE"].contains(&name),
-        None => PREFIXES.contains(&word),
+        None => PREFIXES.contains(&word) || word.starts_with(|c: char| c.is_ascii_digit()),
     })
 }
 
@@ -96,11 +98,12 @@ fn git(mut args: &[Option<&str>], mut cwd: Option<PathBuf>) -> Option<GitUse> {
 }
 
 fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
-    use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Stash, Switch};
-    let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Stash, Switch];
+    use GitCommand::{Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch};
+    let commands = [Add, Checkout, Clean, Commit, Reset, Restore, Rm, Stash, Switch];
     let command = commands.into_iter().find(|it| it.as_str() == name)?;
     let args = Arguments::read(command, args);
-    let is_dry = args.has(&["--dry-run"]) || (matches!(command, Add | Clean) && args.has(&["-n"]));
+    let is_dry =
+        args.has(&["--dry-run"]) || (matches!(command, Add | Clean | Rm) && args.has(&["-n"]));
     if is_dry || args.has(&["-h", "--help", "--pathspec-from-file"]) {
         return None;
     }
@@ -108,6 +111,7 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
     let creates_branch =
         args.has(&["-b", "-B", "-c", "-C", "--create", "--force-create", "--orphan"]);
     let named = [args.operands.as_slice(), &args.paths].concat();
+    let is_staged_only = command == Commit && named.is_empty() && !args.has(&["-a", "--all"]);
     let paths = match command {
         Add | Commit | Restore | Clean if !named.is_empty() => {
             let is_index_only = command == Restore
@@ -116,7 +120,8 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
             (!is_index_only && (command != Clean || is_forced)).then_some(named)?
         }
         Add if args.has(&["-A", "--all", "-u", "--update"]) => Vec::new(),
-        Commit if args.has(&["-a", "--all"]) => Vec::new(),
+        Commit => Vec::new(),
+        Rm if is_forced && !args.has(&["--cached"]) && !named.is_empty() => named,
         Clean if is_forced => vec![Some(".")],
         Reset if args.has(&["--hard"]) => Vec::new(),
         Stash => match args.operands.first() {
@@ -135,7 +140,7 @@ fn command(name: &str, args: &[Option<&str>], cwd: PathBuf) -> Option<GitUse> {
         _ => return None,
     };
     let paths = paths.into_iter().map(|path| path.map(str::to_owned)).collect::<Option<_>>()?;
-    Some(GitUse { command, cwd, paths })
+    Some(GitUse { command, cwd, paths, is_staged_only })
 }
 
 /// A command's arguments, without the values of its options.
@@ -170,7 +175,7 @@ impl<'a> Arguments<'a> {
             GitCommand::Restore => &["-s", "--source"],
             GitCommand::Clean => &["-e", "--exclude"],
             GitCommand::Checkout | GitCommand::Switch => &["-b", "-B", "-c", "-C"],
-            GitCommand::Add | GitCommand::Reset => &[],
+            GitCommand::Add | GitCommand::Reset | GitCommand::Rm => &[],
         };
         let mut read = Self::default();
         let mut words = words.iter().copied();

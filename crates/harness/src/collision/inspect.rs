@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use messaging_ipc::shapes::Edit;
+use messaging_ipc::shapes::{Edit, GitCommand};
 
 use super::git_command::GitUse;
 use super::{Intent, resolve};
@@ -81,6 +81,7 @@ impl Inspector {
             }
             if let Some(git) = &intent.git {
                 there = self.covered(git, own, there)?;
+                there = self.reached(git, own, there)?;
             }
             let Verdict { met, ended } = self.sort(own, &there)?;
             verdict.met.extend(met);
@@ -126,6 +127,39 @@ impl Inspector {
             edits.retain(|edit| {
                 root.join(edit.file.path.as_str()).ancestors().any(|it| named.contains(it))
             });
+        }
+        Some(edits)
+    }
+
+    /// Keeps the edits of untracked files for `git clean`, and of staged files for a plain commit.
+    fn reached<'e>(
+        &mut self,
+        git: &GitUse,
+        root: &Path,
+        mut edits: Vec<&'e Edit>,
+    ) -> Option<Vec<&'e Edit>> {
+        if git.command != GitCommand::Clean && !git.is_staged_only {
+            return Some(edits);
+        }
+        let paths = Vec::from_iter(edits.iter().map(|edit| edit.file.path.as_str()));
+        let listed = self.for_each_path(
+            root,
+            &["--literal-pathspecs", "ls-files", "-z", "--stage", "--"],
+            &paths,
+        )?;
+        let index = BTreeMap::from_iter(listed.iter().filter_map(|line| {
+            let (facts, path) = line.split_once('\t')?;
+            Some((path, facts.split(' ').nth(1)?))
+        }));
+        if git.is_staged_only {
+            let head = self.head(root);
+            let tree = self.tree(root, head.as_deref(), &edits)?;
+            let is_staged = |path: &str| {
+                index.get(path).copied() != tree.get(path).map(|blob| blob.id.as_str())
+            };
+            edits.retain(|edit| is_staged(&edit.file.path));
+        } else {
+            edits.retain(|edit| !index.contains_key(edit.file.path.as_str()));
         }
         Some(edits)
     }

@@ -38,7 +38,8 @@ fn the_git_commands_that_take_work_are_found_however_they_are_written() {
         ("git checkout -fb new", "checkout /r"),
         ("git checkout main -- src", "checkout /r src"),
         ("git restore -SW -s HEAD a", "restore /r a"),
-        ("git add -A && git commit -m x", "add /r"),
+        ("git add -A && git commit -m 'git stash'", "add /r; commit /r"),
+        ("timeout 20s git rm -f a", "rm /r a"),
         ("git add . >/dev/null # git stash", "add /r ."),
         ("git commit -mall a", "commit /r a"),
         (message, "commit /r"),
@@ -63,7 +64,7 @@ fn harmless_commands_and_lines_that_are_not_understood_are_left_alone() {
         "git clean -nf",
         "git restore --staged .",
         "git reset HEAD~1",
-        "git commit -m 'git stash -a'",
+        "git rm --cached a",
         "git add -n .",
         "echo git stash",
         "cat <<EOF\ngit stash\nEOF",
@@ -170,13 +171,17 @@ fn a_git_command_meets_only_the_files_that_its_paths_cover() {
     let mut repository = Repository::new();
     repository.edit("a", "2\n");
     repository.edit("src/b", "2\n");
+    assert_eq!(repository.running("git commit"), [""; 0]);
+    repository.sh("git add a && git rm -q --cached src/b");
+    assert_eq!(repository.running("git commit"), ["a", "src/b"]);
     for (line, met) in [
         ("git checkout .", &["a", "src/b"][..]),
         ("git checkout a", &["a"]),
         ("git checkout feature", &["a", "src/b"]),
         ("cd src && git restore .", &["src/b"]),
         ("cd src && git add ../a gone", &["a"]),
-        ("git -C src clean -f", &["src/b"]),
+        ("git clean -f", &["src/b"]),
+        ("git -C src rm -f b", &["src/b"]),
         ("git add 's*b'", &["src/b"]),
         ("git add . ':!a'", &["src/b"]),
         ("git add sr", &[]),

@@ -42,7 +42,7 @@ pub(crate) fn line(collision: &Collision, now: Ms, rng: &mut impl Random) -> Str
             Action::Edit { .. } => "edit".to_owned(),
             Action::Git { command } => format!("run `git {}` over", command.as_str()),
         };
-        let warned = if *is_refused { "was warned, and may still" } else { "was about to" };
+        let warned = if *is_refused { "was warned, and may still" } else { "went ahead to" };
         return format!(
             "Messaging: agent {other} {warned} {action} your uncommitted work in {files}. Read again before you edit."
         );

@@ -81,6 +81,7 @@ pub enum GitCommand {
     Commit,
     Reset,
     Restore,
+    Rm,
     Stash,
     Switch,
 }
@@ -96,6 +97,7 @@ impl GitCommand {
             Self::Commit => "commit",
             Self::Reset => "reset",
             Self::Restore => "restore",
+            Self::Rm => "rm",
             Self::Stash => "stash",
             Self::Switch => "switch",
         }

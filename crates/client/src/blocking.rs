@@ -29,6 +29,7 @@ const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the conn
 pub struct Blocking {
     socket: local::Blocking,
     lines: Lines,
+    hello: Hello,
     calls: i64,
     until: Instant,
 }
@@ -54,11 +55,18 @@ impl Blocking {
         let path = place.check(socket)?;
         let socket = local::dial(&path, until.saturating_duration_since(Instant::now()))
             .map_err(|error| unreached(&error))?;
-        let mut connection = Self { socket, lines: Lines::new(HELLO_BYTES), calls: 0, until };
+        let mut connection = Self {
+            socket,
+            lines: Lines::new(HELLO_BYTES),
+            hello: Hello::new(0, None),
+            calls: 0,
+            until,
+        };
         let hello = connection.line()?.ok_or(LATE)?;
         let hello = Hello::parse(&hello).map_err(ClientError::Mismatch)?;
         let lines = std::mem::replace(&mut connection.lines, Lines::new(LINE_BYTES));
         connection.lines = lines.widened(LINE_BYTES);
+        connection.hello = hello.clone();
         Ok((connection, hello))
     }
 
@@ -87,7 +95,9 @@ impl Blocking {
                 Ok(Incoming::Answer { id: Some(RequestId::Number(id)), outcome })
                     if id == self.calls =>
                 {
-                    let result = outcome.map_err(|error| ClientError::Refused(Box::new(error)))?;
+                    let result = outcome.map_err(|error| {
+                        ClientError::Refused(Box::new(error)).or_mismatch(&self.hello, C::METHOD)
+                    })?;
                     return json::decode(&result).map_err(|_| ClientError::Unreadable);
                 }
                 Ok(_) => {}

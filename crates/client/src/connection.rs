@@ -132,8 +132,9 @@ impl Client {
     /// `too_large` for a request longer than a line.
     pub async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result, ClientError> {
         let params = jcs::to_value(params).map_err(|_| ClientError::Unreadable)?;
-        let result = self.call_raw(C::METHOD.name(), Some(params), None).await?;
-        json::decode(&result).map_err(|_| ClientError::Unreadable)
+        let result = self.call_raw(C::METHOD.name(), Some(params), None).await;
+        json::decode(&result.map_err(|error| error.or_mismatch(&self.hello, C::METHOD))?)
+            .map_err(|_| ClientError::Unreadable)
     }
 
     /// Calls a method by its name, with parameters as they are and, under a host, its grant.

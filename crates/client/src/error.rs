@@ -6,7 +6,8 @@ use std::fmt;
 
 use messaging_core::code::Code;
 use messaging_ipc::error::RpcError;
-use messaging_ipc::hello::{Mismatch, release};
+use messaging_ipc::hello::{Hello, Mismatch, release};
+use messaging_ipc::methods::Method;
 
 /// Why a call gave no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +43,14 @@ impl ClientError {
             Self::Unfit { code, .. } => *code,
             Self::Refused(error) => error.as_code(),
             Self::Unreadable => Code::Internal,
+        }
+    }
+
+    /// Turns an older daemon's refusal of a method that it lacks into a mismatch, whose remedy is a restart.
+    pub(crate) fn or_mismatch(self, hello: &Hello, method: Method) -> Self {
+        match &self {
+            Self::Refused(error) => hello.lacks(method, error).map_or(self, Self::Mismatch),
+            _ => self,
         }
     }
 

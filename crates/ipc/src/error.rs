@@ -23,6 +23,9 @@ pub struct RpcError {
     pub data: Option<ErrorData>,
 }
 
+/// The refusal of any other method on the agent socket, in every version.
+pub const AGENT_METHODS_ONLY: &str = "this socket serves only agent methods";
+
 /// What a program needs to know about an error.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]

@@ -6,10 +6,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use crate::error::{AGENT_METHODS_ONLY, RpcError};
+use crate::methods::Method;
+
 /// The IPC protocol of this release.
 pub const PROTOCOL: u64 = 1;
 
-/// The release of this build, which a client and its daemon must share exactly.
+/// The oldest version whose clients and daemons work with this one. Its clients accept no other `version` in a hello, so the
+/// hello names this one there, and the true one as `release`.
+pub const OLDEST_COMPATIBLE: &str = "0.1.0";
+
+/// The version of this build.
 ///
 /// A build with debug assertions may be told by `MESSAGING_TEST_RELEASE` to be another release, so that two can meet in a
 /// test; one that ships cannot.
@@ -90,7 +97,11 @@ impl Hello {
 
     /// The hello as its line, with the line feed.
     pub fn line(&self) -> Vec<u8> {
-        crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": self }))
+        let mut params = json!(self);
+        if self.version == env!("CARGO_PKG_VERSION") {
+            params["release"] = std::mem::replace(&mut params["version"], OLDEST_COMPATIBLE.into());
+        }
+        crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": params }))
     }
 
     /// Reads the first line of a connection, of any release.
@@ -103,16 +114,34 @@ impl Hello {
             if !is("jsonrpc", "2.0") || !is("method", "hello") || value.get("id").is_some() {
                 return None;
             }
-            json::decode(value.get("params")?).ok()
+            let hello: Self = json::decode(value.get("params")?).ok()?;
+            Some(match value.pointer("/params/release").and_then(Value::as_str) {
+                Some(release) => Self { version: release.to_owned(), ..hello },
+                None => hello,
+            })
         };
         read().ok_or(Mismatch::NotAHello)
     }
 
+    /// Whether the daemon is of an earlier version that this build works with, although it lacks some methods.
+    #[must_use]
+    pub fn is_older(&self) -> bool {
+        self.version == OLDEST_COMPATIBLE
+    }
+
+    /// Explains a refusal of a method that an older daemon does not know. On its agent socket, it calls such a method forbidden.
+    #[must_use]
+    pub fn lacks(&self, method: Method, error: &RpcError) -> Option<Mismatch> {
+        let is_unknown =
+            error.code == -32_601 || (method.is_agent() && error.message == AGENT_METHODS_ONLY);
+        (self.is_older() && is_unknown).then(|| Mismatch::Release { daemon: self.version.clone() })
+    }
+
     /// Whether this build may talk to the daemon.
     ///
-    /// Errors: [`Mismatch::Release`], unless release and protocol are exactly this build's.
+    /// Errors: [`Mismatch::Release`], unless it has this protocol, and is of this version or of [`OLDEST_COMPATIBLE`].
     pub fn admit(self) -> Result<Self, Mismatch> {
-        if self.version == release() && self.protocol == PROTOCOL {
+        if (self.version == release() || self.is_older()) && self.protocol == PROTOCOL {
             Ok(self)
         } else {
             let daemon = messaging_core::peer_text::one_line(&self.version, 40);
@@ -123,7 +152,10 @@ impl Hello {
 
 #[cfg(test)]
 mod tests {
+    use messaging_core::code::Code;
+
     use super::*;
+    use crate::error::Refusal;
 
     #[test]
     fn a_hello_reads_back() {
@@ -131,6 +163,20 @@ mod tests {
         let line = hello.line();
         assert_eq!(line.last(), Some(&b'\n'));
         assert_eq!(Hello::parse(&line).unwrap().admit(), Ok(hello));
+    }
+
+    #[test]
+    fn version_0_1_0_and_this_one_accept_each_other() {
+        let line: Value = serde_json::from_slice(&Hello::new(1, None).line()).unwrap();
+        assert_eq!([&line["params"]["version"], &line["params"]["release"]], ["0.1.0", release()]);
+        let old = Hello { version: "0.1.0".into(), ..Hello::new(1, None) };
+        let old = Hello::parse(&old.line()).unwrap().admit().unwrap();
+        let forbidden = Refusal::new(Code::Forbidden, "this socket serves only agent methods");
+        for refusal in [Refusal::UnknownMethod, forbidden.clone()].map(RpcError::from) {
+            assert!(old.lacks(Method::WorkerSpawn, &refusal).is_some());
+            assert!(Hello::new(1, None).lacks(Method::WorkerSpawn, &refusal).is_none());
+        }
+        assert!(old.lacks(Method::TeamInvite, &forbidden.into()).is_none());
     }
 
     #[test]

@@ -14,7 +14,7 @@ fn writing_again_gives_the_same_bytes() {
         let held = std::fs::read_to_string(folder().join(name)).unwrap_or_default();
         assert!(
             held == text,
-            "{name} is not what is written: run `cargo run --bin write-vectors -- spec-vectors`"
+            "{name} is not what is written: run `cargo run -p messaging-vectors --bin write-vectors -- spec-vectors`"
         );
     }
 }

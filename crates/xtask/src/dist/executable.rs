@@ -11,8 +11,15 @@ use serde_json::Value;
 use super::system::{self, Platform, output};
 use crate::tree;
 
-const BUILD: [&str; 7] =
-    ["rustc", "--locked", "--release", "--package", "messaging-programs", "--bin", "messaging"];
+const BUILD: [&str; 7] = [
+    "rustc",
+    "--locked",
+    "--profile=dist",
+    "--package",
+    "messaging-programs",
+    "--bin",
+    "messaging",
+];
 
 /// Links the C library statically. The linker, which is the C compiler, also compiles `nss.c`.
 const STATIC: [&str; 5] = [

@@ -30,6 +30,12 @@ jobs:
         uses: taiki-e/install-action@v2
         with:
           tool: cargo-deny
+      - name: Install micromamba
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Check the dependencies for advisories
+        run: cargo deny --locked --workspace check advisories
       - name: Allow the user namespaces that tests create
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - name: Run every check, as root so that no test is skipped

@@ -8,6 +8,7 @@ use std::os::windows::io::AsRawHandle as _;
 use std::path::Path;
 use std::ptr::null_mut;
 
+use tokio::net::windows::named_pipe::{NamedPipeServer, ServerOptions};
 use windows_sys::Win32::Foundation::LocalFree;
 use windows_sys::Win32::Security::Authorization::{
     ConvertSidToStringSidW, ConvertStringSecurityDescriptorToSecurityDescriptorW as FromSddl,
@@ -135,6 +136,18 @@ pub fn create_folder(path: &Path, sddl: &str) -> io::Result<()> {
     };
     // SAFETY: the path ends in a NUL, and the attributes point to a valid descriptor.
     check(unsafe { CreateDirectoryW(path.as_ptr(), &raw const attributes) })
+}
+
+/// Creates an instance of a named pipe that has its access list from the start.
+pub fn create_pipe(options: &ServerOptions, name: &str, sddl: &str) -> io::Result<NamedPipeServer> {
+    let descriptor = descriptor(sddl)?;
+    let mut attributes = SECURITY_ATTRIBUTES {
+        nLength: size::<SECURITY_ATTRIBUTES>(),
+        lpSecurityDescriptor: descriptor.0,
+        bInheritHandle: 0,
+    };
+    // SAFETY: the attributes point to a valid descriptor, and both outlive the call.
+    unsafe { options.create_with_security_attributes_raw(name, (&raw mut attributes).cast()) }
 }
 
 fn descriptor(sddl: &str) -> io::Result<Local> {

@@ -11,6 +11,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use messaging_win32::file::{pipe_client, pipe_server};
+use messaging_win32::security::{create_pipe, user};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::windows::named_pipe::{
     ClientOptions, NamedPipeClient, NamedPipeServer, ServerOptions,
@@ -49,8 +50,7 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Creates a pipe with a fresh name, and writes its pointer. Call it inside a tokio runtime. The pipe has the system's default
-    /// list, by which other users cannot write to it.
+    /// Creates a pipe with a fresh name, and writes its pointer. Call it inside a tokio runtime. Only this user can open it.
     ///
     /// Errors: `AddrInUse` while the pipe of an existing pointer answers; `Unsupported` for a group.
     pub fn bind(path: &Path, _mode: u32, group: Option<u32>) -> io::Result<Self> {
@@ -61,7 +61,7 @@ impl Listener {
             return Err(ErrorKind::AddrInUse.into());
         }
         let pointer = Pointer::fresh(tier(path), std::process::id(), &mut SystemRandom);
-        let first = ServerOptions::new().first_pipe_instance(true).create(&pointer.pipe)?;
+        let first = create(ServerOptions::new().first_pipe_instance(true), &pointer.pipe)?;
         files::replace(path, &serde_json::to_vec(&pointer)?)?;
         Ok(Self { next: Mutex::new(first), pipe: pointer.pipe, path: path.to_owned() })
     }
@@ -70,7 +70,7 @@ impl Listener {
     pub async fn accept(&self) -> io::Result<Stream> {
         let mut next = self.next.lock().await;
         let connected = next.connect().await;
-        let pipe = std::mem::replace(&mut *next, ServerOptions::new().create(&self.pipe)?);
+        let pipe = std::mem::replace(&mut *next, create(&ServerOptions::new(), &self.pipe)?);
         connected.map(|()| Stream(Arc::new(End::Server(pipe))))
     }
 }
@@ -80,6 +80,12 @@ impl Drop for Listener {
         // A pointer that stays is replaced by the next start.
         let _ = std::fs::remove_file(&self.path);
     }
+}
+
+/// Creates an instance for this user. The default list of an elevated process names the administrators instead, and would
+/// refuse the user's ordinary programs.
+fn create(options: &ServerOptions, name: &str) -> io::Result<NamedPipeServer> {
+    create_pipe(options, name, &format!("D:P(A;;GA;;;{})", user()?))
 }
 
 fn tier(path: &Path) -> &str {

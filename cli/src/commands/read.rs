@@ -133,6 +133,14 @@ impl Read {
                 found.task.results(),
             )
         } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }).await {
+            if self.save.is_some() && line.files.is_empty() {
+                let next = "if its text names one, it arrived before your upgrade and was dropped: ask the sender to send it again.";
+                return Err(Fault::new(
+                    Code::NotFound,
+                    "this chat message has no attachment to save",
+                )
+                .next(next));
+            }
             (chat_message(context, &Names::of(link, &line).await, &line), line.attachments())
         } else {
             return Err(fault);

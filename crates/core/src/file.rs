@@ -100,13 +100,23 @@ impl StoredFile {
 
 /// Appends a text part that names the stored files among `parts`, for clients without the extension.
 #[must_use]
-pub fn with_note(mut parts: Value) -> Value {
+pub fn with_note(parts: Value) -> Value {
+    noted(parts, "Upgrade messaging to save attachments of this kind.")
+}
+
+/// Does the same for a chat message. A client without the extension stores only its text, so an upgrade is not enough.
+#[must_use]
+pub fn with_chat_note(parts: Value) -> Value {
+    noted(
+        parts,
+        "This version of messaging drops attachments in chats: upgrade, then ask the sender to send it again.",
+    )
+}
+
+fn noted(mut parts: Value, advice: &str) -> Value {
     let files: Vec<String> = StoredFile::all_in(&parts).map(|file| file.describe()).collect();
     if let Some(parts) = parts.as_array_mut().filter(|_| !files.is_empty()) {
-        let text = format!(
-            "[Attached: {}. Upgrade messaging to save attachments of this kind.]",
-            files.join(", ")
-        );
+        let text = format!("[Attached: {}. {advice}]", files.join(", "));
         parts.push(json!({"text": text, "metadata": {EXTENSION: {"note": true}}}));
     }
     parts

@@ -13,14 +13,16 @@ use messaging_client::Place;
 use messaging_client::files::{self, Error, Observer};
 use messaging_core::code::Code;
 use messaging_core::file::{Hex, Layout, SEGMENT_BYTES, StoredFile, size_text};
-use messaging_core::peer_text::{is_hidden, one_line};
-use messaging_core::{b64, random};
+use messaging_core::peer_text::{one_line, terminal_safe};
+use messaging_core::{b64, output, random};
 use messaging_ipc::shapes::{A2aObject, Content, Part};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::{access, files as disk};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
+/// The longest name, which leaves room for [`DEFUSED`].
+const NAME_BYTES: usize = 249;
 const RAW: &str = "read it with --raw instead.";
 
 /// An open folder. Every name is resolved from it, so a link that is swapped in later leads nowhere.
@@ -61,10 +63,9 @@ enum Body {
     Stored(StoredFile),
 }
 
-/// Names each part by its `filename`, or `part-N` with an ending of its kind.
+/// Names each part by its `filename`, with `part-N-` before a repeated one. Without a safe name it is `part-N`, with an ending of its kind.
 ///
-/// Errors: `invalid_request` for an inline part whose name is unsafe or repeated. A stored file is renamed instead, because there is
-/// no other way to read it.
+/// Errors: `invalid_request` for an inline part that is not base64.
 pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
     let (mut entries, mut names) = (Vec::new(), BTreeSet::new());
     for ((content, part), number) in message.parts().zip(1..) {
@@ -80,24 +81,21 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
             (Content::Url(url), _) => ("url", Body::Inline(url.into())),
             (Content::Data(data), _) => ("json", Body::Inline(data.to_string().into())),
         };
-        let chosen = part.get("filename").and_then(Value::as_str);
-        let chosen =
-            chosen.map(|name| if is_safe(name) { disk::plain_name(name) } else { name.to_owned() });
-        let name = match (chosen.as_deref(), &body) {
-            (Some(name), Body::Stored(_))
-                if is_safe(name) && names.contains(&name.to_lowercase()) =>
-            {
-                format!("part-{number}-{name}")
-            }
-            (Some(name), _) if is_safe(name) => name.to_owned(),
-            (Some(_), Body::Inline(_)) => {
-                return Err(invalid(format!("part {number} has an unsafe file name"), RAW));
-            }
-            _ => format!("part-{number}.{ending}"),
-        };
-        if !names.insert(name.to_lowercase()) {
-            return Err(invalid("two parts have the same file name", RAW));
-        }
+        let chosen = part
+            .get("filename")
+            .and_then(Value::as_str)
+            .filter(|name| is_safe(name))
+            .map(disk::plain_name);
+        let numbered = (number..).map(|number| match &chosen {
+            Some(name) => format!("part-{number}-{}", output::tail(name, 200)),
+            None => format!("part-{number}.{ending}"),
+        });
+        let name = chosen
+            .clone()
+            .into_iter()
+            .chain(numbered)
+            .find(|name| names.insert(name.to_lowercase()))
+            .unwrap_or_default();
         entries.push(Entry { name, is_file: ending == "bin", body });
     }
     Ok(entries)
@@ -107,9 +105,9 @@ pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
 /// no dash that a command could take for an option.
 fn is_safe(name: &str) -> bool {
     Part::is_file_name(name)
-        && name.len() <= 255
+        && name.len() <= NAME_BYTES
         && !name.starts_with(['.', '-', '~'])
-        && !name.chars().any(is_hidden)
+        && terminal_safe(name) == name
 }
 
 impl Folder {
@@ -338,12 +336,12 @@ mod tests {
     }
 
     #[test]
-    fn an_unsafe_name_is_refused_inline_and_replaced_for_a_stored_file() {
+    fn an_unsafe_or_repeated_name_is_replaced_for_inline_and_stored_files_alike() {
         let folder = tempfile::tempdir().unwrap();
         for name in ["../x", "a/b", "..", ".bashrc", "-rf", "~", "a\u{202e}b", "", "a\nb", "C:\\x"]
         {
-            let parts = json!([{"text": "1", "filename": name}]);
-            assert!(save(folder.path(), &message(parts)).is_err(), "{name:?}");
+            let parts = json!([{"raw": "AA==", "filename": name}]);
+            assert_eq!(plan(&message(parts)).unwrap()[0].name, "part-1.bin", "{name:?}");
             let file = StoredFile {
                 id: Hex([0; 16]),
                 key: Hex([0; 32]),
@@ -354,8 +352,13 @@ mod tests {
             };
             assert_eq!(plan(&message(json!([file.to_part()]))).unwrap()[0].name, "part-1.bin");
         }
-        let twice = json!([{"text": "1", "filename": "A"}, {"text": "2", "filename": "a"}]);
-        assert!(save(folder.path(), &message(twice)).is_err());
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
+        let long = "é".repeat(124);
+        let names = ["A", "part-3-a", "a", "done ✔️", &long, &long];
+        let parts = json!(names.map(|name| json!({"text": "1", "filename": name})));
+        assert_eq!(
+            save(folder.path(), &message(parts)).unwrap()[..4],
+            ["A", "part-3-a", "part-4-a", "done ✔️"]
+        );
+        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), names.len());
     }
 }

@@ -97,7 +97,7 @@ pub(crate) fn write(
     }
     let mut payload = payload(&id, draft.text, draft.thread.as_ref(), conv);
     if let Some(parts) = payload.pointer_mut("/message/parts") {
-        *parts = file::with_note(draft.parts());
+        *parts = file::with_chat_note(draft.parts());
     }
     let payload = Rc::new(payload);
     let letters = targets.into_iter().map(|to| (to, Rc::clone(&payload))).collect();

@@ -24,6 +24,7 @@ pub(crate) mod judging;
 pub(crate) mod key_directory;
 pub(crate) mod kv;
 pub(crate) mod lines;
+pub(crate) mod mail_index;
 pub(crate) mod news;
 pub(crate) mod notes;
 pub(crate) mod notices;

@@ -28,6 +28,25 @@ impl View<'_> {
         let used = all.saturating_sub(free).saturating_mul(page);
         Ok(FileBytes { used, free: free.saturating_mul(page) })
     }
+
+    /// Gives free pages back to the system once they are 4 MiB and a quarter of the file. Call it outside a transaction.
+    ///
+    /// The first time, it rewrites the file so that later calls only move pages.
+    pub fn shrink(&self) -> Result<(), StoreError> {
+        let FileBytes { used, free } = self.file_bytes()?;
+        if free < (4 << 20).max(used / 3) {
+            return Ok(());
+        }
+        if self.row("PRAGMA auto_vacuum", (), |row| row.get::<_, i64>(0))? == Some(2) {
+            return self.each("PRAGMA incremental_vacuum", (), |_| Ok(true));
+        }
+        // The copy may be too large for memory.
+        let rewritten = self
+            .conn
+            .execute_batch("PRAGMA auto_vacuum = INCREMENTAL; PRAGMA temp_store = FILE; VACUUM");
+        self.conn.pragma_update(None, "temp_store", "MEMORY")?;
+        Ok(rewritten?)
+    }
 }
 
 #[cfg(test)]
@@ -45,5 +64,22 @@ mod tests {
         write("DELETE FROM t");
         let emptied = store.view().file_bytes().unwrap();
         assert!(emptied.used < 100_000 && emptied.free > 900_000, "{emptied:?}");
+    }
+
+    #[test]
+    fn the_file_shrinks_each_time_and_keeps_its_rows() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("db");
+        let store = Store::open(&path, &Layout::PLAIN, &[]).unwrap();
+        let write = |sql: &'static str| store.write(|tx| tx.execute(sql, ())).unwrap();
+        write("INSERT INTO t VALUES ('kept')");
+        for _ in 0..2 {
+            write("INSERT INTO t VALUES (zeroblob(6000000))");
+            write("DELETE FROM t WHERE rowid > 1");
+            store.view().shrink().unwrap();
+            store.view().fold_log().unwrap();
+            assert!(path.metadata().unwrap().len() < 100_000);
+        }
+        assert_eq!(write("DELETE FROM t"), 1);
     }
 }

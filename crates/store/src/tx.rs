@@ -12,7 +12,7 @@ use crate::remote::{self, Remote};
 /// A way to read rows.
 #[derive(Clone, Copy)]
 pub struct View<'a> {
-    conn: &'a Connection,
+    pub(crate) conn: &'a Connection,
     pub(crate) remote: Option<&'a dyn Remote>,
 }
 

@@ -13,14 +13,14 @@ use messaging_ipc::line::LINE_BYTES;
 use messaging_ipc::results::archive::{Held, HeldMail, HeldPage, MailHits};
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::Direction;
-use messaging_store::{StoreError, View};
+use messaging_store::{StoreError, Tx, View};
 use serde_json::Value;
 
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::people::chats::{self, Names};
 use crate::store::archive::{self, ALL, Cursor, Filter, MAIL, Table};
-use crate::store::{channels, inbox, lines, sent, sent_text};
+use crate::store::{channels, inbox, lines, mail_index, sent, sent_text};
 
 /// Builds the filter of a call. `None` means that nothing can match, as for an unknown channel.
 pub(crate) fn filter<'a>(
@@ -37,7 +37,7 @@ pub(crate) fn filter<'a>(
             person: Some(&address.person),
             agent: Some(&address.session),
             label: address.label.as_ref(),
-            channel: None,
+            ..Filter::default()
         },
         Some(Target::Channel(name)) => match channels::by_local(view, name)? {
             Some(held) => Filter { since, channel: Some(held.record.id), ..Filter::default() },
@@ -55,6 +55,8 @@ pub(crate) fn search(
     limit: usize,
 ) -> Result<MailHits, StoreError> {
     let words: Vec<String> = query.split_whitespace().map(str::to_lowercase).collect();
+    let ids = mail_index::candidates(view, &words)?.map(|ids| Value::from(ids).to_string());
+    let filter = &Filter { ids: ids.as_deref(), ..*filter };
     let (mut hits, mut looked, mut bytes) = (Vec::new(), 0, 0);
     loop {
         let places = archive::places(view, MAIL, filter, true, from.as_ref(), STEP)?;
@@ -79,6 +81,13 @@ pub(crate) fn search(
             return Ok(MailHits { hits, cursor: None });
         }
     }
+}
+
+/// Indexes some more mail for [`search`], and returns whether any is left.
+pub(crate) fn index(tx: &mut Tx<'_>) -> Result<bool, StoreError> {
+    mail_index::catch_up(tx, |message| {
+        views::text(&serde_json::from_str(message).unwrap_or_default())
+    })
 }
 
 /// The next page of everything, oldest first.

@@ -89,6 +89,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     }
     if engine.timers.leavings.is_some_and(|due| due <= now) {
         let more = chats::forget_rest(cx)? | (may_expire && seen::forget(cx.tx, cx.wall())?);
+        let more = more | crate::agents::archive::index(cx.tx)?;
         engine.timers.leavings = more.then_some(now.plus(STEP_MS));
     }
     if engine.timers.retention <= now && !may_expire {
@@ -121,9 +122,11 @@ fn expire(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     endings::time_out(engine, cx)
 }
 
-/// Checkpoints the write-ahead log after a sweep, so that deleted data leaves the log too. If a
+/// Shrinks the file and checkpoints the write-ahead log after a sweep, so that deleted data leaves the log too. If a
 /// reader blocks it, it is retried next minute.
 pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
+    // A failure, as on a full disk, leaves the file as it is until the next sweep.
+    let _ = rows.shrink();
     timers.unfolded = !rows.fold_log().unwrap_or(false);
 }
 

@@ -45,6 +45,8 @@ pub(crate) struct Filter<'a> {
     pub(crate) person: Option<&'a PersonId>,
     pub(crate) agent: Option<&'a SessionName>,
     pub(crate) label: Option<&'a Label>,
+    /// Only these ids, as a JSON array.
+    pub(crate) ids: Option<&'a str>,
 }
 
 /// The places of at most `limit` messages of these tables in one direction of time, from behind `from` on, where one is named.
@@ -92,9 +94,15 @@ fn of_table(
         Some(_) => format!("({at}, id) {beyond} (?5, ?6)"),
         None => "?5 IS NULL AND ?6 IS NULL".to_owned(),
     };
+    let source = match filter.ids {
+        Some(_) => format!(
+            "(SELECT value AS wanted FROM json_each(?9)) CROSS JOIN {name} ON id = wanted WHERE"
+        ),
+        None => format!("{name} WHERE ?9 IS NULL AND"),
+    };
     view.rows(
         &format!(
-            "SELECT {at}, id FROM {name} WHERE {at} >= ?1 AND {more} AND {beyond}
+            "SELECT {at}, id FROM {source} {at} >= ?1 AND {more} AND {beyond}
                AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL OR {label} = ?4)
              ORDER BY {at} {order}, id {order} LIMIT ?7"
         ),
@@ -106,7 +114,8 @@ fn of_table(
             from.map(|place| place.at.as_i64()),
             from.map(|place| place.id.as_str()),
             i64::try_from(limit).unwrap_or(i64::MAX),
-            filter.channel.as_ref().map(Ulid::as_str)
+            filter.channel.as_ref().map(Ulid::as_str),
+filter.ids
         ],
         |row| {
             let mut c = Columns::of(row);

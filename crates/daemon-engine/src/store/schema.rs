@@ -115,7 +115,7 @@ const SCHEMA_5: Growth = Growth {
     ],
 };
 
-/// Adds the files that agents have edited.
+/// Adds the files that agents have edited, and the indexes of mail.
 const SCHEMA_6: Growth = Growth {
     schema: 6,
     steps: &[
@@ -126,6 +126,16 @@ const SCHEMA_6: Growth = Growth {
              ) STRICT",
         ),
         Step::Create("CREATE INDEX IF NOT EXISTS edits_file ON edits(repository, path)"),
+        Step::Create(
+            "CREATE VIRTUAL TABLE IF NOT EXISTS inbox_found USING fts5(
+               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
+             )",
+        ),
+        Step::Create(
+            "CREATE VIRTUAL TABLE IF NOT EXISTS sent_text_found USING fts5(
+               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
+             )",
+        ),
     ],
 };
 

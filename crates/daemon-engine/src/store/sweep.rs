@@ -4,7 +4,7 @@
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx, params};
 
-use super::{causal_budget, lines, sent_text};
+use super::{causal_budget, lines, mail_index, sent_text};
 use crate::config::Retention;
 
 /// What one slice did.
@@ -108,6 +108,7 @@ pub(crate) fn run(tx: &mut Tx<'_>, keep: &Retention, now: Ms) -> Result<Swept, S
         params![SLICE],
     )?);
     swept.took(sent_text::forget(tx, SLICE)?);
+    swept.took(mail_index::forget(tx, SLICE)?);
     swept.took(causal_budget::forget(tx, before(keep.sent_days), SLICE)?);
     Ok(swept)
 }

@@ -91,6 +91,34 @@ fn mail_is_found_by_its_words_whichever_way_it_went() {
 }
 
 #[test]
+fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
+    let (mut bench, api, web) = bench();
+    let texts =
+        ["İstanbul STRAßE", "say \"hi\" OR NOT (x*)", "before\0after", "日本語のテキスト", "ab"];
+    let queries = ["i̇stanbul traß", "\"hi\" (x*)", "after", "本語の", "ab", "nowhere"];
+    for text in texts {
+        bench.send(&api, "bob/web", text);
+        bench.send(&web, "alice/api", text);
+    }
+    let indexed =
+        "SELECT (SELECT count(*) FROM inbox_found) + (SELECT count(*) FROM sent_text_found)";
+    let found = |bench: &mut Bench| {
+        queries.map(|query| ids(&search(bench, json!({"query": query}))["hits"]).len())
+    };
+    let scanned = found(&mut bench);
+    assert_eq!(bench.count(0, indexed), 0);
+    bench.advance(61_000);
+    assert!(
+        bench.count(0, indexed) >= 5
+            && scanned[..5].iter().all(|hits| *hits > 0)
+            && scanned[5] == 0
+    );
+    assert_eq!(found(&mut bench), scanned);
+    bench.advance(31 * 86_400_000);
+    assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text_found"), 0);
+}
+
+#[test]
 fn a_search_goes_on_from_its_cursor_and_finds_each_message_once() {
     let (mut bench, api, _) = bench();
     let mut sent: Vec<String> = (0..7)

@@ -1,0 +1,99 @@
+//! `inbox_found` and `sent_text_found`: which trigrams each message's lowercase text has.
+//! Spec: §8.8
+//!
+//! Messages are indexed in the background, so that delivery does not wait for it. The highest indexed row marks the progress, and
+//! a search looks at every later one.
+
+use std::collections::BTreeSet;
+
+use messaging_store::{StoreError, Tx, View, params};
+
+use super::columns::{Columns, stored};
+
+const TABLES: [&str; 2] = ["inbox", "sent_text"];
+/// The most messages and bytes of one step.
+const STEP: (u32, usize) = (1_000, 1 << 20);
+/// Above this many candidates, hits are so dense that reading in order finds them sooner.
+const MOST_CANDIDATES: usize = 5_000;
+
+fn indexed_up_to(view: &View<'_>, table: &str) -> Result<i64, StoreError> {
+    let sql = format!("SELECT rowid FROM {table}_found ORDER BY rowid DESC LIMIT 1");
+    Ok(view.row(&sql, (), |row| row.get(0))?.unwrap_or(0))
+}
+
+/// Indexes the next messages, with `text_of` reading each one's JSON. Returns whether any are left.
+pub(crate) fn catch_up(
+    tx: &mut Tx<'_>,
+    text_of: impl Fn(&str) -> String,
+) -> Result<bool, StoreError> {
+    let (most_rows, most_bytes) = STEP;
+    let mut has_more = false;
+    for table in TABLES {
+        let mut texts = Vec::new();
+        let mut bytes = 0;
+        let sql =
+            format!("SELECT rowid, message FROM {table} WHERE rowid > ?1 ORDER BY rowid LIMIT ?2");
+        tx.each(&sql, params![indexed_up_to(tx, table)?, most_rows], |row| {
+            let mut columns = Columns::of(row);
+            let rowid = columns.row_id()?;
+            let message = columns.text().unwrap_or_default();
+            bytes += message.len();
+            // The tokenizer stops at a NUL.
+            texts.push((rowid, text_of(&message).to_lowercase().replace('\0', " ")));
+            Ok(bytes < most_bytes)
+        })?;
+        has_more |= bytes >= most_bytes || texts.len() == most_rows as usize;
+        for (rowid, text) in texts {
+            tx.execute(
+                &format!("INSERT INTO {table}_found (rowid, text) VALUES (?1, ?2)"),
+                params![rowid, text],
+            )?;
+        }
+    }
+    Ok(has_more)
+}
+
+/// Removes up to `limit` deleted messages from each index. Returns the larger count.
+pub(crate) fn forget(tx: &mut Tx<'_>, limit: u32) -> Result<usize, StoreError> {
+    let mut most = 0;
+    for table in TABLES {
+        // Newest first, because `sent_text` may give the highest numbers again.
+        let sql = format!(
+            "DELETE FROM {table}_found WHERE rowid IN (SELECT found.rowid FROM {table}_found AS found
+               WHERE NOT EXISTS (SELECT 1 FROM {table} WHERE {table}.rowid = found.rowid) ORDER BY found.rowid DESC LIMIT ?1)"
+        );
+        most = most.max(tx.execute(&sql, params![limit])?);
+    }
+    Ok(most)
+}
+
+/// Lists the ids of the messages that may hold every lowercase word. `None` if the index does not narrow the search.
+pub(crate) fn candidates(
+    view: &View<'_>,
+    words: &[String],
+) -> Result<Option<Vec<String>>, StoreError> {
+    let mut trigrams = BTreeSet::new();
+    for word in words.iter().flat_map(|word| word.split('\0')) {
+        trigrams.extend(Vec::from_iter(word.chars()).windows(3).map(String::from_iter));
+    }
+    let terms = Vec::from_iter(
+        trigrams.iter().take(64).map(|it| format!("\"{}\"", it.replace('"', "\"\""))),
+    );
+    if terms.is_empty() {
+        return Ok(None);
+    }
+    let mut ids = BTreeSet::new();
+    for table in TABLES {
+        let sql = format!(
+            "SELECT id FROM {table}_found(?1) AS found CROSS JOIN {table} ON {table}.rowid = found.rowid
+             UNION ALL SELECT id FROM {table} WHERE rowid > ?2 LIMIT ?3"
+        );
+        let values = params![
+            terms.join(" AND "),
+            indexed_up_to(view, table)?,
+            stored(MOST_CANDIDATES as u64)
+        ];
+        ids.extend(view.rows(&sql, values, |row| row.get::<_, String>(0))?);
+    }
+    Ok((ids.len() < MOST_CANDIDATES).then(|| ids.into_iter().collect()))
+}

@@ -167,7 +167,7 @@ impl Prepared {
             }
         }));
         let (staying, host) = (Arc::clone(&tools), met.clone());
-        tokio::spawn(async move {
+        let home_gone = tokio::spawn(async move {
             // Others see the session from the host's first request on, whichever that is.
             host.spoke().await;
             staying.link().stay().await;
@@ -204,6 +204,7 @@ impl Prepared {
             () = session => {}
             () = stopped => {}
             () = met.gone() => {}
+            _ = home_gone => {}
         }
     }
 }

@@ -70,6 +70,8 @@ pub(crate) struct DaemonLink {
     waiting: Arc<Waiting>,
     /// Wakes whoever waits for something to come in.
     stirred: Arc<Notify>,
+    /// Notified when the session must be registered again: its connection has ended, or its tier has changed.
+    lapsed: Arc<Notify>,
     began: Instant,
     heard: mpsc::Sender<Heard>,
     log: Logger,
@@ -89,8 +91,10 @@ impl Open {
     }
 }
 
-/// How often the connection is checked, and made again if it was lost.
+/// How often a lost connection is made again.
 const RECONNECT: Duration = Duration::from_secs(1);
+/// How often one that works is checked.
+const CONNECTED: Duration = Duration::from_secs(30);
 /// The longest ticket file.
 const TICKET_FILE_BYTES: u64 = 16_384;
 
@@ -114,6 +118,7 @@ impl DaemonLink {
             push: AtomicBool::new(false),
             waiting: Arc::new(waiting),
             stirred: Arc::default(),
+            lapsed: Arc::default(),
             began: Instant::now(),
             heard,
             log,
@@ -132,6 +137,7 @@ impl DaemonLink {
             push: AtomicBool::new(false),
             waiting: Arc::clone(&self.waiting),
             stirred: Arc::default(),
+            lapsed: Arc::default(),
             began: self.began,
             heard,
             log: self.log.clone(),
@@ -143,7 +149,7 @@ impl DaemonLink {
         Some(read(&lock(self.seat.get()?.as_ref()?)))
     }
 
-    /// Keeps the session registered without any tool call, while its agent has a window. Never returns.
+    /// Keeps the session registered without any tool call, while its agent has a window. Returns when the home has been deleted.
     pub(crate) async fn stay(&self) {
         let mut tried = None;
         let (window, mut has_window) = watch::channel(true);
@@ -168,7 +174,21 @@ impl DaemonLink {
                 };
                 is_watched = self.with_seat(start).is_some();
             }
-            let _ = tokio::time::timeout(RECONNECT, has_window.changed()).await;
+            if self.seat.get().is_some()
+                && self.place.home_folder().is_some_and(messaging_runtime::files::is_gone)
+            {
+                return;
+            }
+            let works = |open: &Open| open.lives() && open.session.address.is_some();
+            let pause = if self.open.lock().await.as_ref().is_some_and(works) {
+                CONNECTED
+            } else {
+                RECONNECT
+            };
+            tokio::select! {
+                _ = tokio::time::timeout(pause, has_window.changed()) => {}
+                () = self.lapsed.notified() => tokio::time::sleep(RECONNECT / 2).await,
+            }
         }
     }
 
@@ -179,6 +199,7 @@ impl DaemonLink {
     /// The host takes what it is told by itself: senders may know.
     pub(crate) fn may_push(&self) {
         self.push.store(true, Ordering::SeqCst);
+        self.lapsed.notify_one();
     }
 
     /// Whether it does.
@@ -252,7 +273,12 @@ impl DaemonLink {
     async fn connect(&self) -> Result<Open, ClientError> {
         let (client, events) = Client::connect(&self.place, Socket::Agent).await?;
         let open = self.register(client).await?;
-        tokio::spawn(hear(events, self.heard.clone(), Arc::clone(&self.stirred)));
+        let hearing = hear(events, self.heard.clone(), Arc::clone(&self.stirred));
+        let lapsed = Arc::clone(&self.lapsed);
+        tokio::spawn(async move {
+            hearing.await;
+            lapsed.notify_one();
+        });
         // A reader that is gone is the process ending.
         let _ = self.heard.send(Heard::Connected).await;
         self.log.write(Level::Info, "mcp.connected", &[]);

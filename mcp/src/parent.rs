@@ -7,7 +7,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use messaging_runtime::process::parent_id as parent;
+use messaging_runtime::process::{parent_id as parent, wait_for_exit};
 use tokio::sync::Notify;
 
 /// How often the parent is looked at.
@@ -52,6 +52,7 @@ impl Met {
         loop {
             match self.0.get() {
                 Some(met) if *met != parent() => return,
+                Some(&Some(met)) => return orphaned(met).await,
                 None if looks >= LOOKS => {
                     self.0.get_or_init(parent);
                 }
@@ -61,4 +62,16 @@ impl Met {
             tokio::time::sleep(EVERY).await;
         }
     }
+}
+/// Waits until the parent is no longer `host`, in a thread that does not delay this process's exit.
+async fn orphaned(host: i32) {
+    let (tell, told) = tokio::sync::oneshot::channel();
+    std::thread::spawn(move || {
+        while parent() == Some(host) {
+            wait_for_exit(host.unsigned_abs(), Duration::from_secs(60));
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        tell.send(())
+    });
+    let _ = told.await;
 }

@@ -14,6 +14,7 @@ use messaging_ipc::call::{NewsDismiss, NewsWait};
 use messaging_ipc::params::news::{Dismiss, WaitForNews};
 use messaging_ipc::results::news::Waited;
 use messaging_runtime::family::Family;
+use messaging_runtime::files::is_gone;
 use serde_json::json;
 
 use crate::input::{Event, Harness, Moment};
@@ -74,7 +75,12 @@ fn wake_host(harness: Harness, way: Wake, place: &Place) -> Option<()> {
         let until = Instant::now() + if hooks.shares_server { Duration::ZERO } else { STARTUP };
         loop {
             match find() {
-                None if Instant::now() < until && has_parent() => std::thread::sleep(RETRY),
+                None if Instant::now() < until
+                    && has_parent()
+                    && !place.home_folder().is_some_and(is_gone) =>
+                {
+                    std::thread::sleep(RETRY)
+                }
                 seat => return seat,
             }
         }

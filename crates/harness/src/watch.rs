@@ -16,6 +16,8 @@ use crate::{codex, hook};
 
 /// The time between two looks.
 const TICK: Duration = Duration::from_millis(400);
+/// The time between two looks while no turn runs.
+const IDLE_TICK: Duration = Duration::from_secs(3);
 /// A server that has never had a window reads the process table at each of this many first ticks,
 /// and then once in this many.
 const EAGER_TICKS: u32 = 25;
@@ -48,14 +50,14 @@ fn interrupts(
     was_interrupted: fn(&Found, &Turn) -> bool,
 ) -> ! {
     loop {
-        std::thread::sleep(TICK);
         let shown = look(&seat.shown);
         if let Some(conversation) = &shown.conversation
             && shown.turn.is_running()
             && was_interrupted(seat, &shown.turn)
         {
-            hook::interrupt(harness, place, seat, conversation, shown.turn);
+            hook::interrupt(harness, place, seat, conversation, shown.turn.clone());
         }
+        std::thread::sleep(if shown.turn.is_running() { TICK } else { IDLE_TICK });
     }
 }
 
@@ -85,7 +87,11 @@ fn windows(harness: Harness, place: &Place, seat: &Found, wake: bool, is_open: i
             let path = seat.shown.clone();
             waiter = Some(std::thread::spawn(move || codex::waiter::wait(&place, &path)));
         }
-        std::thread::sleep(TICK);
+        // A window that closes ends the wait at once.
+        match windows.first().filter(|_| tick >= EAGER_TICKS) {
+            Some(window) => messaging_runtime::process::wait_for_exit(window.pid, IDLE_TICK),
+            None => std::thread::sleep(TICK),
+        }
     }
 }
 

@@ -22,6 +22,12 @@ pub struct Process {
 }
 
 impl Process {
+    /// Returns the calling process.
+    #[must_use]
+    pub fn own() -> Option<Self> {
+        Some(System.own_entry()?.process)
+    }
+
     /// Whether it is there still.
     #[must_use]
     pub fn lives(&self) -> bool {

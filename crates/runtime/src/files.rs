@@ -9,9 +9,15 @@ use tempfile::{NamedTempFile, TempDir};
 pub use crate::os::files::{
     REPLACES_OPEN_FILES, allow, create_new, create_private_folder, folder_lock, free_bytes,
     is_on_read_only_disk, lock_against_sqlite, may_write, number_and_links, open_unfollowed,
-    plain_name, private, rename, stamp, survive_size_limit, sync,
+    plain_name, private, rename, shared_kind, stamp, survive_size_limit, sync,
 };
 pub use crate::os::folder::{Folder, open_without_links};
+
+/// Whether a path is known not to exist. An error, as of a disk that is away, does not count.
+#[must_use]
+pub fn is_gone(path: &Path) -> bool {
+    path.try_exists().is_ok_and(|exists| !exists)
+}
 
 /// Returns the folder that holds a path.
 #[must_use]

@@ -16,6 +16,7 @@ pub mod fatal;
 pub mod files;
 pub mod follow;
 pub mod group;
+pub mod hosting;
 pub mod local;
 pub mod lock;
 pub mod log;

@@ -52,6 +52,26 @@ pub fn is_replaced(pid: u32) -> bool {
     System.is_replaced(pid)
 }
 
+/// Blocks until a process exits, or for `patience`. Where the system does not report an exit, blocks for a second.
+pub fn wait_for_exit(pid: u32, patience: Duration) {
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::event::{PollFd, PollFlags, poll};
+        use rustix::process::{Pid, PidfdFlags, pidfd_open};
+        let opened = Pid::from_raw(pid.cast_signed())
+            .and_then(|pid| pidfd_open(pid, PidfdFlags::empty()).ok());
+        let timeout = patience.try_into().ok();
+        if opened.is_some_and(|handle| {
+            poll(&mut [PollFd::new(&handle, PollFlags::IN)], timeout.as_ref()).is_ok()
+        }) {
+            return;
+        }
+    }
+    if exists(pid) {
+        std::thread::sleep(patience.min(Duration::from_secs(1)));
+    }
+}
+
 #[cfg(test)]
 #[cfg(unix)]
 mod tests {

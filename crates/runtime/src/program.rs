@@ -35,6 +35,22 @@ pub fn find(program: &OsStr, folder: &Path) -> Option<PathBuf> {
         .find(|file| is_executable(file))
 }
 
+/// Returns a path of this program that outlasts an upgrade: the link by which `path` finds it or it was started, or else its file.
+/// Homebrew and Nix keep the file in a folder that is named after the version.
+///
+/// Errors: the system does not tell which program this is.
+pub fn lasting_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf> {
+    let own = std::env::current_exe()?;
+    let real = crate::files::real(&own)?;
+    let listed =
+        path.into_iter().flat_map(std::env::split_paths).filter(|folder| folder.is_absolute());
+    let started = std::env::args_os().next().and_then(|first| std::path::absolute(first).ok());
+    let mut candidates = listed.map(|folder| folder.join(file_name(name))).chain(started);
+    let is_link =
+        |file: &PathBuf| *file != real && crate::files::real(file).is_ok_and(|it| it == real);
+    Ok(candidates.find(is_link).unwrap_or(own))
+}
+
 /// Returns the file name of a native program: `name`, with `.exe` on Windows.
 #[must_use]
 pub fn file_name(name: &str) -> String {

@@ -8,6 +8,7 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_ipc::call::Call;
+use messaging_ipc::hello::Mismatch;
 use serde::{Deserialize, Serialize};
 
 /// The time between two tries to reach the daemon.
@@ -35,6 +36,10 @@ impl Daemon {
         self.home.as_deref().map_or_else(|| Place::run(&self.run), Place::home).trusting(self.uid)
     }
 
+    pub(super) fn is_home_gone(&self) -> bool {
+        messaging_runtime::files::is_gone(self.home.as_ref().unwrap_or(&self.run))
+    }
+
     pub(super) fn call<C: Call>(
         &self,
         params: &C::Params,
@@ -53,14 +58,16 @@ impl Daemon {
         patience: Duration,
     ) -> Result<C::Result, ClientError> {
         let until = Instant::now() + patience;
-        let home = self.home.as_ref().unwrap_or(&self.run);
-        let passing = [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal];
+        let is_passing = |error: &ClientError| match error {
+            // That daemon lacks the method.
+            ClientError::Mismatch(Mismatch::Release { .. }) => false,
+            _ => [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal]
+                .contains(&error.code()),
+        };
         loop {
             match self.call::<C>(params, CALL) {
                 Err(error)
-                    if passing.contains(&error.code())
-                        && Instant::now() < until
-                        && home.exists() =>
+                    if is_passing(&error) && Instant::now() < until && !self.is_home_gone() =>
                 {
                     std::thread::sleep(RETRY);
                 }

@@ -181,13 +181,13 @@ impl Keeper {
         self.hand_back(reason, None)
     }
 
-    /// Waits for the order to stop, across restarts of the daemon.
+    /// Waits for the order to stop, across restarts of the daemon. A deleted home is such an order.
     fn watch(&self) {
         let watch = Watch { keeper_key: self.key.clone() };
         while self
             .daemon
             .call::<WorkerWatch>(&watch, DAY)
-            .is_err_and(|error| error.code() != Code::NotFound)
+            .is_err_and(|error| error.code() != Code::NotFound && !self.daemon.is_home_gone())
         {
             thread::sleep(RETRY);
         }

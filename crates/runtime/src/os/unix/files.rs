@@ -22,6 +22,40 @@ pub fn private() -> OpenOptions {
     options
 }
 
+/// Names the network or FUSE file system that a path is on, or would be created on. Locks may not be shared there.
+#[must_use]
+pub fn shared_kind(path: &Path) -> Option<&'static str> {
+    let found = path.ancestors().find_map(|folder| rustix::fs::statfs(folder).ok())?;
+    #[cfg(target_os = "linux")]
+    // The magic numbers of statfs(2).
+    return match i128::from(found.f_type) & 0xffff_ffff {
+        0x6969 => Some("NFS"),
+        0x517b | 0xff53_4d42 | 0xfe53_4d42 => Some("SMB"),
+        0x6573_5546 => Some("FUSE"),
+        0x0102_1997 => Some("9P"),
+        0x5346_414f | 0x6b41_4653 => Some("AFS"),
+        0x00c3_6400 | 0x0bd0_0bd0 | 0x4750_4653 => Some("cluster"),
+        0x786f_4256 => Some("VirtualBox"),
+        _ => None,
+    };
+    #[cfg(not(target_os = "linux"))]
+    {
+        let name = found.f_fstypename.map(i8::cast_unsigned);
+        let kinds = [
+            ("nfs", "NFS"),
+            ("smbfs", "SMB"),
+            ("afpfs", "AFP"),
+            ("webdav", "WebDAV"),
+            ("macfuse", "FUSE"),
+            ("osxfuse", "FUSE"),
+        ];
+        kinds
+            .into_iter()
+            .find(|(start, _)| name.starts_with(start.as_bytes()))
+            .map(|(_, kind)| kind)
+    }
+}
+
 /// Creates a file that must not exist, for this user alone.
 pub fn create_new(path: &Path) -> io::Result<File> {
     private().write(true).create_new(true).open(path)

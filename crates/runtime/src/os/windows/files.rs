@@ -40,6 +40,13 @@ pub fn private() -> OpenOptions {
     options
 }
 
+/// Names the network file system that a path is on, or would be created on. A mapped drive resolves to its share.
+#[must_use]
+pub fn shared_kind(path: &Path) -> Option<&'static str> {
+    let real = path.ancestors().find_map(|folder| std::fs::canonicalize(folder).ok())?;
+    real.to_string_lossy().starts_with(r"\\?\UNC\").then_some("SMB")
+}
+
 /// Creates a file that must not exist, for this user alone where its disk has access lists.
 pub fn create_new(path: &Path) -> io::Result<File> {
     let file = File::create_new(path)?;

@@ -16,6 +16,7 @@ use std::time::Duration;
 use clap::Args;
 use messaging_core::ids::MachineId;
 use messaging_core::{input, limits, url};
+use messaging_egress::Network;
 use messaging_postgres::{Database, Shard};
 use messaging_relay_engine::{GenesisPolicy, RelayLimits};
 use messaging_runtime::log::Level;
@@ -23,7 +24,6 @@ use messaging_runtime::log::Level;
 use crate::directory::{DirectoryFlags, DirectorySettings};
 use crate::files::{FileFlags, FileSettings};
 use crate::tls::TlsFiles;
-use messaging_egress::Network;
 use readers::{Listed, at_least_1, bytes, count, level};
 
 /// Everything that one relay process is told.
@@ -39,6 +39,8 @@ pub struct Config {
     pub relay_id: Option<RelayId>,
     /// The certificate and key, when the relay terminates TLS itself.
     pub tls: Option<TlsFiles>,
+    /// Whether the relay writes those files itself.
+    pub is_self_signed: bool,
     /// Who may found a team.
     pub genesis: GenesisPolicy,
     /// The proxies whose `X-Forwarded-For` is believed.
@@ -207,6 +209,7 @@ impl Config {
             sign_ins_per_hour: SIGN_INS_PER_HOUR,
             relay_id: None,
             tls: None,
+            is_self_signed: false,
             genesis: nobody(),
             trusted_proxies: Vec::new(),
             preauth_connections: PREAUTH_CONNECTIONS,
@@ -226,12 +229,17 @@ impl Config {
         let tls = match (flags.tls_cert, flags.tls_key) {
             (Some(cert), key) => Some(TlsFiles { key: key.unwrap_or_else(|| cert.clone()), cert }),
             (None, Some(_)) => return Err(Wrong("--tls-key needs --tls-cert")),
-            (None, None) => None,
+            (None, None) => flags.tls_self_signed.then(|| TlsFiles::beside(&flags.db)),
         };
         if tls.is_some() && flags.relay_id.as_ref().is_some_and(|id| id.0.starts_with("ws:")) {
-            return Err(Wrong("with --tls-cert, --relay-id must start with wss://"));
+            return Err(Wrong("with TLS, --relay-id must start with wss://"));
         }
         let postgres = flags.postgres.database(&flags.db)?;
+        if postgres.is_some() && flags.tls_self_signed {
+            return Err(Wrong(
+                "--tls-self-signed needs a database file; give every relay of a shard the same --tls-cert",
+            ));
+        }
         if postgres.is_none() && flags.postgres.shard.is_some() {
             return Err(Wrong(
                 "--shard needs --db postgres://…; with SQLite each shard has its own file",
@@ -243,6 +251,7 @@ impl Config {
         let config = Self {
             sign_ins_per_hour: flags.directory.sign_ins_per_hour,
             tls,
+            is_self_signed: flags.tls_self_signed,
             listen: flags.listen,
             directory: flags.directory.settings(place)?,
             relay_id: flags.relay_id,
@@ -385,6 +394,10 @@ pub(crate) struct Flags {
     /// Use this PEM private key for the certificate [default: the --tls-cert file]
     #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_TLS_KEY")]
     tls_key: Option<PathBuf>,
+
+    /// Terminate TLS with a key that is kept beside the database, and print its pin for `messaging team relay --key`
+    #[arg(long, env = "MESSAGING_RELAY_TLS_SELF_SIGNED", conflicts_with = "tls_cert", value_parser = clap::builder::BoolishValueParser::new())]
+    tls_self_signed: bool,
 
     /// Allow these devices to create teams: device ids, `any` or `none`; repeatable [default: none]
     #[arg(

@@ -59,6 +59,12 @@ async fn run(config: Config, log: Logger) -> ExitCode {
         Ok(relay) => relay,
         Err(error) => return refuse(&log, &config, error),
     };
+    if let Some(files) = config.tls.as_ref().filter(|_| config.is_self_signed)
+        && let Some(pin) =
+            messaging_egress::pin_of_pem(&std::fs::read(&files.cert).unwrap_or_default())
+    {
+        let _ = writeln!(std::io::stdout(), "Relay key: {pin}");
+    }
     if let Some((certificate, hangup)) = relay.certificate.clone().zip(hangup) {
         tokio::spawn(certificate.reload_at(hangup, log.clone()));
     }

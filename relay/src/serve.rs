@@ -12,6 +12,7 @@ use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use messaging_egress::ClientAddress;
 use messaging_runtime::files;
 use messaging_runtime::log::{Level, Logger};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -29,7 +30,6 @@ use crate::owner::Started;
 use crate::standby;
 use crate::start::StartError;
 use crate::tls::{self, Certificate};
-use messaging_egress::ClientAddress;
 
 /// A relay that listens: its address is taken, and its store is open unless another relay holds the lease on PostgreSQL.
 pub struct Relay {
@@ -90,6 +90,10 @@ impl Relay {
     ///
     /// Call it inside a tokio runtime with time and IO. Errors: see [`StartError`]; nothing keeps running.
     pub async fn start(config: Config, log: Logger) -> Result<Self, StartError> {
+        if let Some(files) = config.tls.as_ref().filter(|_| config.is_self_signed) {
+            let origin = config.origin(config.listen.port).map_err(|_| StartError::NoRelayId)?;
+            files.self_sign(&origin).map_err(StartError::Tls)?;
+        }
         let certificate = config.tls.as_ref().map(Certificate::load).transpose();
         let certificate = certificate.map_err(StartError::Tls)?.map(Arc::new);
         let (socket, address) = bind(&config.listen).await?;

@@ -3,6 +3,7 @@
 
 mod error;
 mod pem;
+mod self_signed;
 
 use std::io;
 use std::path::{Path, PathBuf};

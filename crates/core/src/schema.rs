@@ -26,7 +26,7 @@ use crate::presence::PresencePayload;
 use crate::receipt::Receipt;
 use crate::relay_auth::{DirReadProof, HostedHello, RosterHello};
 use crate::roster::{Op, RosterHead};
-use crate::ticket::{AdmitCard, InviteTicket, TeamCard};
+use crate::ticket::{AdmitCard, InviteTicket, Pinned, TeamCard};
 use crate::time::Ms;
 use crate::version::Version;
 
@@ -49,7 +49,7 @@ pub fn schemas() -> BTreeMap<&'static str, Value> {
         ("epoch-proof", of::<EpochProof>()),
         ("epoch-witness", of::<EpochWitness>()),
         ("hosted-hello", of::<HostedHello>()),
-        ("invite-ticket", of::<InviteTicket>()),
+        ("invite-ticket", of::<Pinned<InviteTicket>>()),
         ("key-rotation", of::<KeyRotation>()),
         ("keys-statement", of::<KeysStatement>()),
         ("link-request", of::<LinkRequest>()),
@@ -69,7 +69,7 @@ pub fn schemas() -> BTreeMap<&'static str, Value> {
         ("roster-hello", of::<RosterHello>()),
         ("task", of::<Task>()),
         ("task-status", of::<TaskStatus>()),
-        ("team-card", of::<TeamCard>()),
+        ("team-card", of::<Pinned<TeamCard>>()),
         ("tree-head", of::<TreeHead>()),
     ])
 }

@@ -7,8 +7,8 @@ use alloc::format;
 use alloc::string::String;
 
 use schemars::JsonSchema;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use crate::b64;
@@ -101,6 +101,40 @@ pub struct TeamCard {
 
 impl TextForm for TeamCard {
     const PREFIX: &'static str = "messaging-team.";
+}
+
+/// A ticket or a team card with its optional member `relayKey`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Pinned<T> {
+    /// The other members.
+    #[serde(flatten)]
+    pub inner: T,
+    /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate. With it, only that key is accepted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relay_key: Option<Hash>,
+}
+
+impl<T> Pinned<T> {
+    /// Adds a relay's pin, if it has one.
+    pub const fn new(inner: T, relay_key: Option<Hash>) -> Self {
+        Self { inner, relay_key }
+    }
+}
+
+// A derived `flatten` would read `null` as an absent member.
+impl<'de, T: DeserializeOwned> Deserialize<'de> for Pinned<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let raw = Value::deserialize(deserializer)?;
+        let relay_key = raw.get("relayKey").map(json::decode).transpose();
+        let read = json::decode(&raw).ok().zip(relay_key.ok());
+        read.map(|(inner, key)| Self::new(inner, key)).ok_or_else(|| D::Error::custom("ticket"))
+    }
+}
+
+impl<T: TextForm> TextForm for Pinned<T> {
+    const PREFIX: &'static str = T::PREFIX;
 }
 
 /// What an admin needs to add a machine: its keys, and who it says it is.
@@ -250,6 +284,20 @@ mod tests {
         unnamed.as_object_mut().unwrap().remove("name");
         let text = text_of(InviteTicket::PREFIX, &unnamed);
         assert_eq!(InviteTicket::decode(&text).unwrap().name, None);
+    }
+
+    #[test]
+    fn a_pin_is_an_optional_member_and_a_damaged_one_is_never_dropped() {
+        for key in [None, Some(Hash::from_bytes(&[9; 32]))] {
+            let text = Pinned::new(ticket(), key).encode().unwrap();
+            assert_eq!(Pinned::decode(&text), Ok(Pinned::new(ticket(), key)));
+            assert_eq!(InviteTicket::decode(&text), Ok(ticket()));
+        }
+        for wrong in [json!(null), json!("AAAA"), json!(7)] {
+            let mut other = json!(ticket());
+            other["relayKey"] = wrong;
+            refused::<Pinned<InviteTicket>>(&text_of(InviteTicket::PREFIX, &other));
+        }
     }
 
     #[test]

@@ -22,12 +22,14 @@
 
 mod address;
 mod certificate;
+mod pin;
 mod race;
 mod request;
 mod trust;
 
 pub use address::{ClientAddress, Network, NotANetwork, is_public};
 pub use certificate::CertificateFault;
+pub use pin::pin_of_pem;
 pub use race::{connect, race};
 pub use request::{Reply, Request, Unanswered, WAIT, get_plain};
 pub use trust::{NoTrust, Trust};

@@ -4,9 +4,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustls::{ClientConfig, RootCertStore};
+use messaging_core::ids::Hash;
+use rustls::crypto::ring::default_provider;
+use rustls::{ClientConfig, ConfigBuilder, RootCertStore, WantsVerifier};
 use rustls_native_certs::{CertificateResult, load_certs_from_paths, load_native_certs};
 use tokio::sync::OnceCell;
+
+use crate::pin::PinVerifier;
 
 /// The system's certificates, or those of a file and a folder in their place. They are read when they are first needed; a
 /// reading that failed is tried again at the next need. Clones share what was read.
@@ -14,6 +18,7 @@ use tokio::sync::OnceCell;
 pub struct Trust {
     file: Option<PathBuf>,
     folder: Option<PathBuf>,
+    pin: Option<Hash>,
     config: Arc<OnceCell<Arc<ClientConfig>>>,
 }
 
@@ -31,13 +36,26 @@ impl Trust {
     /// `SSL_CERT_DIR` name.
     #[must_use]
     pub fn of(file: Option<PathBuf>, folder: Option<PathBuf>) -> Self {
-        Self { file, folder, config: Arc::default() }
+        Self { file, folder, pin: None, config: Arc::default() }
+    }
+
+    /// Returns a trust in exactly the key with this pin, or without a pin the same trust.
+    #[must_use]
+    pub fn or_pinned(&self, pin: Option<Hash>) -> Self {
+        if pin.is_some() { Self { pin, ..Self::default() } } else { self.clone() }
     }
 
     /// What a TLS client is made with.
     ///
     /// Errors: [`NoTrust`].
     pub async fn config(&self) -> Result<Arc<ClientConfig>, NoTrust> {
+        if let Some(pin) = self.pin {
+            let algorithms = default_provider().signature_verification_algorithms;
+            let builder = builder()?
+                .dangerous()
+                .with_custom_certificate_verifier(Arc::new(PinVerifier { pin, algorithms }));
+            return Ok(Arc::new(builder.with_no_client_auth()));
+        }
         let load = || load(self.file.clone(), self.folder.clone());
         self.config.get_or_try_init(load).await.cloned()
     }
@@ -66,12 +84,11 @@ async fn load(
     if roots.is_empty() {
         return Err(NoTrust::NoRoots);
     }
-    // The provider is named here: a process-wide default would be decided by whoever links first.
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|_| NoTrust::Tls)?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(Arc::new(config))
+    Ok(Arc::new(builder()?.with_root_certificates(roots).with_no_client_auth()))
+}
+
+/// Names the provider, because a process-wide default would depend on which crate sets it first.
+fn builder() -> Result<ConfigBuilder<ClientConfig, WantsVerifier>, NoTrust> {
+    let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()));
+    builder.with_safe_default_protocol_versions().map_err(|_| NoTrust::Tls)
 }

@@ -7,6 +7,7 @@ use std::net::{SocketAddr, TcpListener, ToSocketAddrs as _};
 use std::path::Path;
 
 use clap::Args;
+use messaging_egress::Network;
 use messaging_relay_engine::{DIRECTORY_RELAY, GenesisPolicy, TEAM_RELAY};
 use messaging_runtime::files;
 use messaging_store::{Layout, Store, StoreError};
@@ -19,7 +20,6 @@ use crate::config::{Config, Listen};
 use crate::load::{check_directory, snapshot};
 use crate::serve::files_for;
 use crate::start::StartError;
-use messaging_egress::Network;
 
 /// Validate the configuration, and show each setting with its source
 ///
@@ -63,7 +63,8 @@ impl CheckConfig {
 /// What a start would meet, short of starting: the notes are about what it would survive.
 fn check(config: &Config) -> Result<Vec<String>, StartError> {
     let mut notes = Vec::new();
-    if let Some(files) = &config.tls {
+    if let Some(files) = config.tls.as_ref().filter(|it| !config.is_self_signed || it.key.exists())
+    {
         files.load().map_err(StartError::Tls)?;
     }
     crate::files::Objects::open(&config.files.store).map_err(StartError::Files)?;

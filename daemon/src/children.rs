@@ -1,11 +1,13 @@
-//! Runs the tau hub and the SCP server as child processes, so that a fault in either never stops mail.
+//! Runs the tau hub, the SCP server and a hosted relay as child processes, so that a fault in one never stops local mail.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
 use messaging_core::input;
 use messaging_daemon_engine::events::LogEvent;
+use messaging_runtime::hosting::Hosting;
 use messaging_runtime::log::Logger;
 use messaging_runtime::{follow, program};
 use serde_json::Value;
@@ -23,8 +25,24 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// A server that the daemon runs.
 pub(crate) enum Server {
     Tau,
+    /// The relay of `messaging team host`.
+    Relay,
     /// With this protocol.
     Scp(String),
+}
+
+impl Server {
+    /// Returns its arguments, or `None` while the settings do not ask for it.
+    fn arguments(&self, home: &Path) -> Option<Vec<OsString>> {
+        let in_home = |words: &[&str]| {
+            words.iter().map(OsString::from).chain(["--home".into(), home.into()]).collect()
+        };
+        match self {
+            Self::Tau => is_enabled(home).then(|| in_home(&["tau", "hub"])),
+            Self::Scp(protocol) => Some(in_home(&["scp", "serve", "--protocol", protocol])),
+            Self::Relay => Some(Hosting::read(home)?.arguments(home)),
+        }
+    }
 }
 
 /// Keeps a server running while the settings ask for it, until the daemon stops. Each reload replaces it.
@@ -59,10 +77,9 @@ pub(crate) async fn supervise(
 /// Never returns. The running child is kept in `slot`, so that the caller can end it.
 async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Option<Child>) {
     let mut pause = PAUSE;
-    let is_tau = matches!(server, Server::Tau);
-    while !is_tau || is_enabled(home) {
+    while let Some(arguments) = server.arguments(home) {
         let began = Instant::now();
-        *slot = start(server, home).ok();
+        *slot = start(server, &arguments, home).ok();
         if let Some(child) = slot {
             let _ = child.wait().await;
         }
@@ -70,10 +87,12 @@ async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Opt
             pause = PAUSE;
         }
         let seconds = pause.as_secs();
-        log::write(
-            log,
-            &if is_tau { LogEvent::TauEnded { seconds } } else { LogEvent::ScpEnded { seconds } },
-        );
+        let ended = match server {
+            Server::Tau => LogEvent::TauEnded { seconds },
+            Server::Relay => LogEvent::HostedRelayEnded { seconds },
+            Server::Scp(_) => LogEvent::ScpEnded { seconds },
+        };
+        log::write(log, &ended);
         sleep(pause).await;
         if began.elapsed() < PAUSE + pause {
             pause = (pause * 2).min(LONGEST_PAUSE);
@@ -91,21 +110,19 @@ fn is_enabled(home: &Path) -> bool {
     })
 }
 
-fn start(server: &Server, home: &Path) -> std::io::Result<Child> {
+fn start(server: &Server, arguments: &[OsString], home: &Path) -> std::io::Result<Child> {
+    let (name, errors) = match server {
+        Server::Relay => ("messaging-relay", std::fs::File::create(Hosting::log(home))?.into()),
+        Server::Tau | Server::Scp(_) => ("messaging", Stdio::null()),
+    };
     let own = program::this_program()?;
-    let mut command = Command::from(program::named(own.get_program().as_ref(), "messaging"));
-    command
-        .args(match server {
-            Server::Tau => vec!["tau", "hub"],
-            Server::Scp(protocol) => vec!["scp", "serve", "--protocol", protocol],
-        })
-        .arg("--home")
-        .arg(home)
-        .env(follow::VARIABLE, std::process::id().to_string());
-    command
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .kill_on_drop(true)
-        .spawn()
+    let mut command = Command::from(program::named(own.get_program().as_ref(), name));
+    // Variables for another relay on this computer must not change the hosted one.
+    for (variable, _) in std::env::vars_os() {
+        if variable.as_encoded_bytes().starts_with(b"MESSAGING_RELAY_") {
+            command.env_remove(variable);
+        }
+    }
+    command.args(arguments).env(follow::VARIABLE, std::process::id().to_string());
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(errors).kill_on_drop(true).spawn()
 }

@@ -25,17 +25,19 @@ pub(crate) fn load(home: &Home) -> Result<(Config, Vec<ConfigKey>), StartError> 
     Config::read(&Value::Object(members)).map_err(StartError::Config)
 }
 
-/// Writes the three values of a membership into the file as it stands now: what a person changed
+/// Writes a membership into the file as it stands now: what a person changed
 /// in it since the start is kept.
 ///
 /// Errors: the file is not wire JSON any more, or cannot be written. It is then unchanged.
 pub(crate) fn save_membership(
     home: &Home,
     relay: &RelayUrl,
+    relay_key: Option<Hash>,
     person: &PersonId,
     label: &Label,
 ) -> Result<(), StartError> {
-    write(home, &Config::with_membership(&read(home)?, relay, person, label))
+    let members = Config::with_membership(&read(home)?, relay, person, label);
+    write(home, &Config::with_relay_key(members, relay_key))
 }
 
 /// Writes the names of a personal team into the file as it stands now.
@@ -117,6 +119,7 @@ mod tests {
         save_membership(
             home,
             &RelayUrl::parse("wss://relay.example/v1/connect").unwrap(),
+            None,
             &PersonId::parse("alice").unwrap(),
             &Label::parse("laptop").unwrap(),
         )

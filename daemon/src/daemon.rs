@@ -9,9 +9,8 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use messaging_core::code::Failure;
-use messaging_daemon_engine::StartError as EngineError;
 use messaging_daemon_engine::events::{Level, LogEvent};
-use messaging_daemon_engine::{Boot, DaemonEngine, In, LAYOUT, Tier};
+use messaging_daemon_engine::{Boot, DaemonEngine, In, LAYOUT, StartError as EngineError, Tier};
 use messaging_directory_client::WebAsk;
 use messaging_ipc::hello::{Deployment, Hello, release};
 use messaging_ipc::shapes::DaemonHealth;
@@ -112,7 +111,7 @@ impl Daemon {
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
-        let servers = [Some(Server::Tau), config.scp.clone().map(Server::Scp)];
+        let servers = [Some(Server::Tau), Some(Server::Relay), config.scp.clone().map(Server::Scp)];
         let (deployment, notify) = (config.deployment, config.notify.clone());
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let (max_bytes, refuses_secrets) = (config.max_file_bytes, config.refuse_secrets);
@@ -174,6 +173,7 @@ impl Daemon {
             log: log.clone(),
             health,
             tau_reloads: watch::Sender::new(()),
+            relay_reloads: watch::Sender::new(()),
             file_access,
         };
         owner.lend_file_access();
@@ -224,7 +224,11 @@ impl Daemon {
         } = self;
         let (never, supervise) = (tokio::sync::watch::Sender::new(()), crate::children::supervise);
         let start = |server| {
-            let reloads = if matches!(server, Server::Tau) { &owner.tau_reloads } else { &never };
+            let reloads = match server {
+                Server::Tau => &owner.tau_reloads,
+                Server::Relay => &owner.relay_reloads,
+                Server::Scp(_) => &never,
+            };
             tokio::spawn(supervise(
                 server,
                 owner.home.root().to_owned(),
@@ -234,6 +238,13 @@ impl Daemon {
             ))
         };
         let children: Vec<_> = servers.into_iter().map(start).collect();
+        let home_gone = deleted(owner.home.root().to_owned(), log.clone());
+        let stop = async {
+            tokio::select! {
+                () = stop => {}
+                () = home_gone => {}
+            }
+        };
         let shared = Shared {
             inbox: inbox.clone(),
             hello: Arc::from(Hello::new(std::process::id(), deployment).line()),
@@ -277,6 +288,14 @@ impl Daemon {
             std::mem::forget(lock);
         }
     }
+}
+
+/// Waits until the home has been deleted: nobody could reach or stop the daemon then.
+async fn deleted(home: PathBuf, log: Logger) {
+    while !messaging_runtime::files::is_gone(&home) {
+        tokio::time::sleep(Duration::from_secs(5)).await;
+    }
+    log::write(&log, &LogEvent::HomeGone {});
 }
 
 /// Waits until a flag is raised, or can be raised no more.

@@ -63,6 +63,11 @@ pub enum StartError {
         /// Its pid, when the pid file names one.
         pid: Option<u32>,
     },
+    /// The home is on a shared file system, and a daemon elsewhere may be using it.
+    Claimed {
+        /// That daemon's computer.
+        host: String,
+    },
     /// The store is of another generation, implementation or a later reader.
     StoreRefused(Refusal),
     /// `config.json` breaks a rule; the failure names the key.
@@ -165,7 +170,7 @@ impl StartError {
                 status::USAGE
             }
             StartError::NotPrivate { .. } | StartError::NotInGroup => status::FORBIDDEN,
-            StartError::Owned { .. } => status::ALREADY_OWNED,
+            StartError::Owned { .. } | StartError::Claimed { .. } => status::ALREADY_OWNED,
             StartError::StoreRefused(_) => status::STORE_REFUSED,
             StartError::Config(_)
             | StartError::DuplicateKey(_)
@@ -191,7 +196,9 @@ impl StartError {
             | StartError::DuplicateKey(_)
             | StartError::NotJson { .. } => Code::InvalidRequest,
             StartError::NotPrivate { .. } | StartError::NotInGroup => Code::Forbidden,
-            StartError::Owned { .. } | StartError::StoreRefused(_) => Code::InvalidState,
+            StartError::Owned { .. } | StartError::Claimed { .. } | StartError::StoreRefused(_) => {
+                Code::InvalidState
+            }
             StartError::Config(failure)
             | StartError::Identity(failure)
             | StartError::Pairing(failure) => failure.code,
@@ -218,6 +225,7 @@ impl StartError {
                 "add the daemon's user to that group, or remove ipc.agentGroup from config.json"
                     .into()
             }
+            StartError::Claimed { .. } => "give each computer a home on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in the home".into(),
             StartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
             StartError::StoreRefused(_) => {
                 "stop the daemon, move the home aside, and set it up again".into()
@@ -262,6 +270,9 @@ impl fmt::Display for StartError {
             }
             StartError::Owned { pid: Some(pid) } => {
                 write!(f, "another daemon owns this home (pid {pid})")
+            }
+            StartError::Claimed { host } => {
+                write!(f, "the home is on a shared file system, and a daemon on {host} owns it")
             }
             StartError::Owned { pid: None } => f.write_str("another daemon owns this home"),
             StartError::StoreRefused(reason) => write!(f, "messaging.db: {reason}"),

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{SinkExt, StreamExt};
+use messaging_core::ids::Hash;
 use messaging_daemon_engine::{In, LinkFault, LinkId};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, mpsc};
@@ -29,7 +30,7 @@ use dial::dial;
 #[derive(Debug)]
 pub(crate) enum LinkCommand {
     /// Close what is open and dial `url`.
-    Dial { link: LinkId, url: String, max_frame: usize },
+    Dial { link: LinkId, url: String, relay_key: Option<Hash>, max_frame: usize },
     /// Send one text on `link`, if that is the one that is open.
     Send { link: LinkId, text: String },
     /// Close `link`.
@@ -50,9 +51,9 @@ pub(crate) async fn serve(
             None => commands.recv().await.ok_or(Gone)?,
         };
         // A send or close for a link that is not open any more has nothing to do.
-        let LinkCommand::Dial { link, url, max_frame } = command else { continue };
+        let LinkCommand::Dial { link, url, relay_key, max_frame } = command else { continue };
         match (Call { link, commands: &mut commands, inbox: &inbox })
-            .run(&url, max_frame, &ways)
+            .run(&url, relay_key, max_frame, &ways)
             .await?
         {
             End::Down { close, why } => inbox.put(In::LinkDown { link, close, why }).await?,
@@ -87,9 +88,15 @@ struct Call<'a> {
 }
 
 impl Call<'_> {
-    async fn run(self, url: &str, max_frame: usize, ways: &Connector) -> Result<End, Gone> {
+    async fn run(
+        self,
+        url: &str,
+        relay_key: Option<Hash>,
+        max_frame: usize,
+        ways: &Connector,
+    ) -> Result<End, Gone> {
         let socket = tokio::select! {
-            dialled = timeout(DIAL_TIMEOUT, dial(url, max_frame, ways)) => match dialled {
+            dialled = timeout(DIAL_TIMEOUT, dial(url, relay_key, max_frame, ways)) => match dialled {
                 Ok(Ok(socket)) => socket,
                 Ok(Err(why)) => return Ok(why.into()),
                 Err(_) => return Ok(LinkFault::TimedOut.into()),

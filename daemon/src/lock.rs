@@ -10,6 +10,8 @@
 //! Nothing in this process may open the lock database but SQLite: closing any other handle on
 //! the file would drop the lock (POSIX locks belong to the process, not to the handle).
 
+mod claim;
+
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -24,6 +26,8 @@ use crate::private_file;
 /// The home's lock, held until it is dropped or the process ends.
 #[derive(Debug)]
 pub struct HomeLock {
+    // First, so that it is removed while the locks are held.
+    _claim: claim::Claim,
     held: Vec<Held>,
     _home: File,
 }
@@ -49,7 +53,13 @@ impl HomeLock {
             });
         }
         let held = home.locked().into_iter().map(|folder| Held::take(&folder));
-        Ok(HomeLock { held: held.collect::<Result<_, _>>()?, _home: folder })
+        let held: Vec<Held> = held.collect::<Result<_, _>>()?;
+        let claim = claim::Claim::take(home.root())?;
+        for Held { pid_file, .. } in &held {
+            private_file::write_private(pid_file, format!("{}\n", std::process::id()).as_bytes())
+                .map_err(system)?;
+        }
+        Ok(HomeLock { _claim: claim, held, _home: folder })
     }
 
     /// Removes the pid file and frees the lock: the last act of a clean stop.
@@ -79,10 +89,7 @@ impl Held {
             }
             Err(_) => return Err(system(std::io::ErrorKind::InvalidData.into())),
         };
-        let held = Held { pid_file, _transaction: transaction };
-        private_file::write_private(&held.pid_file, format!("{}\n", std::process::id()).as_bytes())
-            .map_err(system)?;
-        Ok(held)
+        Ok(Held { pid_file, _transaction: transaction })
     }
 }
 

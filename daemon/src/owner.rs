@@ -126,6 +126,8 @@ pub(crate) struct Owner {
     pub(crate) health: watch::Sender<DaemonHealth>,
     /// Changes with each `tau.reload`.
     pub(crate) tau_reloads: watch::Sender<()>,
+    /// Tells the supervisor of the hosted relay to read its settings again.
+    pub(crate) relay_reloads: watch::Sender<()>,
     /// What transfers of files need of the engine.
     pub(crate) file_access: watch::Sender<Option<Access>>,
 }
@@ -208,8 +210,12 @@ impl Owner {
                 lent.as_ref().map(|it| (&it.url, &it.realm, it.key.machine(), it.is_connected));
             let is_changed =
                 before != now.map(|(url, realm, key)| (url, realm, key.machine(), is_connected));
+            let relay_key = self.engine.machine().relay_key();
+            let is_changed =
+                is_changed || lent.as_ref().is_some_and(|it| it.relay_key != relay_key);
             if is_changed {
                 *lent = now.map(|(url, realm, key)| Access {
+                    relay_key,
                     url: url.clone(),
                     realm: *realm,
                     key: key.clone(),
@@ -252,9 +258,9 @@ impl Owner {
                     lines.end();
                 }
             }
-            Out::Dial { link, url, max_frame } => {
+            Out::Dial { link, url, relay_key, max_frame } => {
                 let url = url.as_str().to_owned();
-                self.to_link(LinkCommand::Dial { link, url, max_frame });
+                self.to_link(LinkCommand::Dial { link, url, relay_key, max_frame });
             }
             Out::LinkSend { link, text } => self.to_link(LinkCommand::Send { link, text }),
             Out::LinkClose { link } => self.to_link(LinkCommand::Close { link }),
@@ -270,8 +276,9 @@ impl Owner {
                 let ok = keys::erase_pairing(&self.home).is_ok();
                 own.push_back(In::Saved { token, ok });
             }
-            Out::SaveConfig { token, relay, person, label } => {
-                let ok = config::save_membership(&self.home, &relay, &person, &label).is_ok();
+            Out::SaveConfig { token, relay, relay_key, person, label } => {
+                let ok =
+                    config::save_membership(&self.home, &relay, relay_key, &person, &label).is_ok();
                 own.push_back(In::Saved { token, ok });
             }
             Out::SaveNames { token, person, label } => {
@@ -285,6 +292,7 @@ impl Owner {
             }
             Out::Wake { call, host, ids } => self.waker.begin(call, host, ids),
             Out::ReloadTau => self.tau_reloads.send_replace(()),
+            Out::ReloadRelay => self.relay_reloads.send_replace(()),
             Out::Notify(notification) => self.notifier.send(&notification),
             Out::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.judge(call, argv, timeout_seconds, question);

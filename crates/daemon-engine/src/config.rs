@@ -47,6 +47,8 @@ pub fn broken_at(text: &[u8]) -> Option<(usize, usize)> {
 pub struct Config {
     /// The team's relay; written on joining.
     pub relay: Option<RelayUrl>,
+    /// `relayKey`: the only key to accept from that relay.
+    pub relay_key: Option<Hash>,
     /// This machine's person; written on joining.
     pub person: Option<RosterPerson>,
     /// This machine's label; written on joining.
@@ -167,6 +169,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             relay: None,
+            relay_key: None,
             person: None,
             label: None,
             team_id: None,
@@ -228,7 +231,15 @@ impl Config {
         file
     }
 
-    /// The same for a personal team, which has no relay.
+    /// Sets or removes the relay's pin, and keeps everything else of the file.
+    #[must_use]
+    pub fn with_relay_key(mut file: Map<String, Value>, key: Option<Hash>) -> Map<String, Value> {
+        file.remove("relayKey");
+        file.extend(key.map(|key| ("relayKey".to_owned(), json!(key))));
+        file
+    }
+
+    /// Sets the names of a personal team, which has no relay.
     #[must_use]
     pub fn with_names(
         file: &Map<String, Value>,

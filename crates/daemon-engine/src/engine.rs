@@ -196,6 +196,12 @@ impl DaemonEngine {
         Some((self.relay()?, self.realm.id()?, &self.ready().ok()?.keys.identity.signing))
     }
 
+    /// Returns the pin of the team's relay.
+    #[must_use]
+    pub const fn relay_key(&self) -> Option<messaging_core::ids::Hash> {
+        self.config.relay_key
+    }
+
     /// Whether something in the store cannot be read.
     pub(crate) fn is_damaged(&self) -> bool {
         self.store_health.is_damaged()

@@ -297,6 +297,10 @@ log_events! {
     TauEnded "tau.ended" Warn { seconds: u64 }
     /// The SCP server ended by itself, and is started again after `seconds`.
     ScpEnded "scp.ended" Warn { seconds: u64 }
+    /// The relay that this device hosts ended by itself, and is started again after `seconds`.
+    HostedRelayEnded "host.relay_ended" Warn { seconds: u64 }
+    /// The home was deleted, so the daemon stops.
+    HomeGone "home.gone" Warn {}
     /// The relay was given this host's wake ticket, or was not.
     WakeArmed "wake.armed" Info { outcome: &'static str }
     /// The relay was told to forget it.

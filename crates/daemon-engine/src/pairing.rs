@@ -37,6 +37,8 @@ pub enum Purpose {
 pub struct Place {
     /// The relay's connect URL.
     pub relay: RelayUrl,
+    /// The relay's pin.
+    pub relay_key: Option<Hash>,
     /// The team.
     pub team: Hash,
     /// The person.
@@ -62,6 +64,7 @@ impl PairingFile {
             Some(FOUND) => Purpose::Found,
             Some(PAIR) => Purpose::Pair(Place {
                 relay: member(value, "relay")?,
+                relay_key: value.get("relayKey").map(|_| member(value, "relayKey")).transpose()?,
                 team: member(value, "team")?,
                 person: member(value, "person")?,
                 label: member(value, "label")?,
@@ -84,12 +87,14 @@ impl PairingFile {
         });
         let purpose = match &self.purpose {
             Purpose::Found => json!({"purpose": FOUND}),
-            Purpose::Pair(Place { relay, team, person, label }) => json!({
+            Purpose::Pair(Place { relay, team, person, label, .. }) => json!({
                 "purpose": PAIR, "relay": relay, "team": team, "person": person, "label": label,
             }),
         };
         if let (Value::Object(members), Value::Object(more)) = (&mut value, purpose) {
             members.extend(more);
+            let key = self.place().and_then(|place| place.relay_key);
+            members.extend(key.map(|key| ("relayKey".to_owned(), json!(key))));
         }
         value
     }
@@ -140,6 +145,7 @@ mod tests {
 
     fn both() -> [PairingFile; 2] {
         let place = Place {
+            relay_key: Some(Hash::from_bytes(&[7; 32])),
             relay: "wss://relay.example/v1/connect".parse().unwrap(),
             team: Hash::from_bytes(&[1; 32]),
             person: "bob".parse().unwrap(),

@@ -354,6 +354,14 @@ macro_rules! for_each_method {
                 $crate::params::team::CreatePersonal => $crate::results::team::Created, team::create_personal, "ours, §4";
             TeamSetRelay "team.setRelay" [Admin] Local Free Grant Roster Device
                 $crate::params::team::SetRelay => $crate::results::team::RelaySet, team::set_relay, "ours, §4";
+            TeamCreatePinned "team.createPinned" [Admin] Local Free Grant Roster Anyone
+                $crate::params::team::WithKey<$crate::params::team::Create> => $crate::results::team::Created, team::create_pinned, "ours, §7";
+            TeamPairPinned "team.pairPinned" [Admin] Local Free Grant Roster Anyone
+                $crate::params::team::WithKey<$crate::params::team::Pair> => $crate::results::team::Paired, team::pair_pinned, "ours, §7";
+            TeamSetPinnedRelay "team.setPinnedRelay" [Admin] Local Free Grant Roster Device
+                $crate::params::team::WithKey<$crate::params::team::SetRelay> => $crate::results::team::RelaySet, team::set_pinned_relay, "ours, §7";
+            TeamReloadHost "team.reloadHost" [Admin] Local Free Grant Roster Anyone
+                $crate::params::Nothing => $crate::results::Done, team::reload_host, "ours, §7";
             TauReload "tau.reload" [Admin] Local Free Grant Any Anyone
                 $crate::params::Nothing => $crate::results::Done, tau::reload, "ours, §8.2";
             GuestRegister "guest.register" [Admin] Local Free Grant Any Anyone
@@ -544,6 +552,10 @@ mod tests {
                 "directory.join",
                 "team.createPersonal",
                 "team.setRelay",
+                "team.createPinned",
+                "team.pairPinned",
+                "team.setPinnedRelay",
+                "team.reloadHost",
                 "tau.reload",
                 "guest.register"
             ]

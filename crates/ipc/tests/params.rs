@@ -77,6 +77,10 @@ fn example(method: Method) -> Value {
         CollisionConfirm => json!({"key": key, "ended": [1], "confirmed": [
             {"change": {"repository": "/r/.git", "worktree": "/r", "action": {"type": "git", "command": "stash"}}, "edits": [2]}]}),
         AgentsFiles => json!({"agent": "api"}),
+        TeamCreatePinned => json!({"relayKey": "A".repeat(43), "params": example(TeamCreate)}),
+        TeamPairPinned => json!({"relayKey": "A".repeat(43), "params": example(TeamPair)}),
+        TeamSetPinnedRelay => json!({"relayKey": "A".repeat(43), "params": example(TeamSetRelay)}),
+        TeamReloadHost => json!({}),
         ActivityList => json!({"key": key}),
         AgentsAttention | ApprovalList => json!({}),
         ApprovalAsk => {

@@ -2,7 +2,7 @@
 //!
 //! Real engines over real stores (in memory), and around them a clock, a network, disks, clients and people that are played
 //! from one seed. A run is healed at its end; then nothing may be lost, shown twice or claimed falsely, and everybody agrees
-//! on who is in the team. A seed that fails, fails again: `cargo run --release --bin simulate -- --seed N --trace`.
+//! on who is in the team. A seed that fails, fails again: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.
 //!
 //! # What is played
 //! [`agenda`] virtual time, [`clock`] clocks that are wrong, [`dice`] chance, [`network`] connections that break.

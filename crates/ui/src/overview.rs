@@ -295,7 +295,11 @@ async fn if_served<C: Call>(
     params: &C::Params,
 ) -> Result<Option<C::Result>, ClientError> {
     match client.call::<C>(params).await {
-        Err(error @ ClientError::Refused(_)) if error.code() != Code::DaemonUnavailable => Ok(None),
+        Err(error @ (ClientError::Refused(_) | ClientError::Mismatch(_)))
+            if error.code() != Code::DaemonUnavailable =>
+        {
+            Ok(None)
+        }
         result => result.map(Some),
     }
 }

@@ -26,6 +26,7 @@ const SEGMENT_TIME: Duration = Duration::from_secs(300);
 #[derive(Clone, Debug)]
 pub(crate) struct Access {
     pub(crate) url: RelayUrl,
+    pub(crate) relay_key: Option<Hash>,
     pub(crate) realm: Hash,
     pub(crate) key: SigningKey,
     /// Whether the link is up. A change ends the pause of every upload.
@@ -117,7 +118,7 @@ impl Relay {
         );
         let stream =
             async { connecting.await.ok().and_then(Result::ok).ok_or(Unanswered::Unreachable) };
-        match request.ask(stream, &self.connector.trust, wait).await {
+        match request.ask(stream, &self.connector.trust.or_pinned(access.relay_key), wait).await {
             Ok(reply) if (200..300).contains(&reply.status) => Ok(reply),
             Ok(reply) => Err(setback(&reply, size)),
             Err(Unanswered::TooLarge) => Err(Setback::Final(altered())),

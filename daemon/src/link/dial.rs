@@ -2,7 +2,9 @@
 //!
 //! Spec: §7 "Connecting", "TLS"
 
+use messaging_core::ids::Hash;
 use messaging_daemon_engine::LinkFault;
+use messaging_egress::CertificateFault;
 use tokio_tungstenite::client_async_tls_with_config;
 use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -17,24 +19,32 @@ use crate::tls;
 /// Opens a WebSocket. The caller bounds the time.
 pub(super) async fn dial(
     url: &str,
+    relay_key: Option<Hash>,
     max_frame: usize,
     ways: &Connector,
 ) -> Result<Socket, LinkFault> {
     let request = request(url)?;
     let secure = request.uri().scheme_str() == Some("wss");
+    if relay_key.is_some() && !secure {
+        return Err(LinkFault::OtherKey);
+    }
     let host = request.uri().host().ok_or(LinkFault::Protocol)?;
     let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
     let port = request.uri().port_u16().unwrap_or(if secure { 443 } else { 80 });
     let stream = ways.connect(&host, port, secure).await?;
     // Frames are small and awaited; Nagle would hold each back for the last one's answer.
     let _ = stream.set_nodelay(true);
-    let connector = if secure { tls::connector(&ways.trust).await? } else { tls::plain() };
+    let connector =
+        if secure { tls::connector(&ways.trust.or_pinned(relay_key)).await? } else { tls::plain() };
     match client_async_tls_with_config(request, stream, Some(limits(max_frame)), Some(connector))
         .await
     {
         Ok((socket, _)) => Ok(socket),
         Err(Error::Http(response)) if response.status().as_u16() == 503 => Err(LinkFault::Full),
         Err(Error::Http(_)) => Err(LinkFault::Upgrade),
+        Err(Error::Io(error)) if relay_key.is_some() && CertificateFault::of(&error).is_some() => {
+            Err(LinkFault::OtherKey)
+        }
         // rustls reports a certificate it does not accept as an I/O error of this kind.
         Err(Error::Io(error)) if error.kind() == std::io::ErrorKind::InvalidData => {
             Err(tls::fault_of(&error))

@@ -42,7 +42,9 @@ impl Authority {
 async fn outcome(ways: Connector, host: &str, port: u16) -> Result<Rig, LinkFault> {
     let mut rig = Rig::with(ways).await;
     let url = format!("wss://{host}:{port}/v1/connect");
-    rig.commands.send(LinkCommand::Dial { link: LinkId(1), url, max_frame: MAX_FRAME }).unwrap();
+    rig.commands
+        .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
+        .unwrap();
     match rig.report().await {
         In::LinkUp { link: LinkId(1) } => Ok(rig),
         In::LinkDown { why, .. } => Err(why),

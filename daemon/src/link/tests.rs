@@ -1,9 +1,5 @@
 //! The link against a relay's side that does what a test likes.
 
-use super::dial::SUB_PROTOCOL;
-use super::*;
-use crate::owner::Arrival;
-use crate::proxy::Proxies;
 use futures_util::FutureExt as _;
 use messaging_egress::Trust;
 use tokio::net::TcpListener;
@@ -11,6 +7,11 @@ use tokio::task::JoinHandle;
 use tokio_tungstenite::tungstenite::handshake::server::{Request as Upgrade, Response};
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
+
+use super::dial::SUB_PROTOCOL;
+use super::*;
+use crate::owner::Arrival;
+use crate::proxy::Proxies;
 
 pub(super) const MAX_FRAME: usize = 1_000;
 
@@ -40,7 +41,12 @@ impl Rig {
     }
 
     fn dial(&self, link: u64) {
-        let dial = LinkCommand::Dial { link: LinkId(link), url: self.url(), max_frame: MAX_FRAME };
+        let dial = LinkCommand::Dial {
+            relay_key: None,
+            link: LinkId(link),
+            url: self.url(),
+            max_frame: MAX_FRAME,
+        };
         self.commands.send(dial).unwrap();
     }
 
@@ -102,7 +108,9 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
     let mut rig = Rig::new().await;
     let gone = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     let url = format!("ws://{gone}/v1/connect");
-    rig.commands.send(LinkCommand::Dial { link: LinkId(1), url, max_frame: MAX_FRAME }).unwrap();
+    rig.commands
+        .send(LinkCommand::Dial { relay_key: None, link: LinkId(1), url, max_frame: MAX_FRAME })
+        .unwrap();
     rig.expect_down(1, None, LinkFault::Refused).await;
 
     for (status, why) in
@@ -120,7 +128,7 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
 async fn plain_text_never_leaves_the_machine() {
     let ways = Connector { proxies: Proxies::default(), trust: Trust::default() };
     assert_eq!(
-        dial("ws://192.0.2.1:1/v1/connect", 10, &ways).await.err(),
+        dial("ws://192.0.2.1:1/v1/connect", None, 10, &ways).await.err(),
         Some(LinkFault::NotLoopback)
     );
 }

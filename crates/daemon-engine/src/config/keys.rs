@@ -8,6 +8,7 @@ use crate::events::ConfigKey;
 /// Every key of §8.5, by its path. An object that is a prefix of one is walked into.
 pub(super) const KEYS: &[&str] = &[
     "relay",
+    "relayKey",
     "person",
     "label",
     "teamId",

@@ -22,6 +22,7 @@ use crate::identity::KeychainChoice;
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Written {
     relay: Option<RelayUrl>,
+    relay_key: Option<Hash>,
     person: Option<RosterPerson>,
     label: Option<Label>,
     team_id: Option<Hash>,
@@ -198,6 +199,7 @@ impl Written {
         let keychain = self.identity.keychain(cfg!(target_os = "macos"))?;
         let kept = |days: Option<u64>, default, min, key| within(days, default, min, 365, key);
         Ok(Config {
+            relay_key: self.relay_key.filter(|_| self.relay.is_some()),
             relay: self.relay,
             person: self.person,
             label: self.label,

@@ -7,7 +7,7 @@ use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
 use messaging_ipc::error::LABEL_TAKEN;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
-use messaging_ipc::params::team::{Add, OneMachine, Pair};
+use messaging_ipc::params::team::{Add, OneMachine, Pair, WithKey};
 use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Prepared};
 
 use super::team::{admin, admit_nobody_while_restored, member, roster};
@@ -35,7 +35,19 @@ pub(super) fn pair(
     params: Pair,
 ) -> Handled<Paired> {
     let Pair { relay, team, person, label } = params;
-    let place = Place { relay, team, person, label };
+    let place = Place { relay, relay_key: None, team, person, label };
+    Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
+}
+
+/// Does the same for a relay that is known by its key.
+pub(super) fn pair_pinned(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    WithKey { relay_key, params }: WithKey<Pair>,
+) -> Handled<Paired> {
+    let Pair { relay, team, person, label } = params;
+    let place = Place { relay, relay_key: Some(relay_key), team, person, label };
     Ok(now_or_later(flows::pair(engine, cx, call.reply.clone(), place)?))
 }
 

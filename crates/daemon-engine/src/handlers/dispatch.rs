@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::call::{self, Call as Typed};
-use messaging_ipc::error::{AGENTS_SHELL, Refusal};
+use messaging_ipc::error::{AGENT_METHODS_ONLY, AGENTS_SHELL, Refusal};
 use messaging_ipc::for_each_method;
 use messaging_ipc::methods::{Caller, KeyScope, Method, RealmRule};
 use messaging_ipc::params::{self, Params};
@@ -83,7 +83,7 @@ fn admit(
     method: Option<Method>,
 ) -> Result<Method, Refusal> {
     if tier == Tier::Agent && !method.is_some_and(Method::is_agent) {
-        return Err(Refusal::new(Code::Forbidden, "this socket serves only agent methods"));
+        return Err(Refusal::new(Code::Forbidden, AGENT_METHODS_ONLY));
     }
     let method = method.ok_or(Refusal::UnknownMethod)?;
     // Under a host it is the host's grant that says whether the person wants it.

@@ -5,13 +5,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_core::invite;
 use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
-use messaging_core::ticket::{InviteTicket, TeamCard, TextForm};
+use messaging_core::ticket::{InviteTicket, Pinned, TeamCard, TextForm};
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use messaging_ipc::error::{ADMINS_ONLY, LAST_ADMIN, NO_RELAY};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{
-    Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole,
+    Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole, WithKey,
 };
 use messaging_ipc::results::Done;
 use messaging_ipc::results::team::{
@@ -24,8 +24,9 @@ use super::{Answer, Call, Handled, field};
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::input::Out;
 
-pub(super) use super::admit::{add, claim, pair, pair_cancel, prepare, rekey};
+pub(super) use super::admit::{add, claim, pair, pair_cancel, pair_pinned, prepare, rekey};
 
 /// Founds a team: this machine is its first admin.
 pub(super) fn create(
@@ -34,7 +35,18 @@ pub(super) fn create(
     call: &Call,
     params: Create,
 ) -> Handled<Created> {
-    flows::found(engine, cx, call.reply.clone(), &params)?;
+    flows::found(engine, cx, call.reply.clone(), &params, None)?;
+    Ok(Answer::Later)
+}
+
+/// Founds a team at a relay that is known by its key.
+pub(super) fn create_pinned(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    WithKey { relay_key, params }: WithKey<Create>,
+) -> Handled<Created> {
+    flows::found(engine, cx, call.reply.clone(), &params, Some(relay_key))?;
     Ok(Answer::Later)
 }
 
@@ -56,8 +68,31 @@ pub(super) fn set_relay(
     call: &Call,
     params: SetRelay,
 ) -> Handled<RelaySet> {
-    flows::set_relay(engine, cx, call.reply.clone(), params.relay)?;
+    flows::set_relay(engine, cx, call.reply.clone(), params.relay, None)?;
     Ok(Answer::Later)
+}
+
+/// Does the same for a relay that is known by its key.
+pub(super) fn set_pinned_relay(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    WithKey { relay_key, params }: WithKey<SetRelay>,
+) -> Handled<RelaySet> {
+    flows::set_relay(engine, cx, call.reply.clone(), params.relay, Some(relay_key))?;
+    Ok(Answer::Later)
+}
+
+/// Has the shell start, restart or stop the relay that this device hosts. The answer does not wait for that.
+pub(super) fn reload_host(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    _: Nothing,
+) -> Handled<Done> {
+    super::worker::refuse_under_host(engine)?;
+    cx.emit(Out::ReloadRelay);
+    Ok(Answer::Now(Done::OK))
 }
 
 /// Joins a team by a ticket.
@@ -67,7 +102,7 @@ pub(super) fn join(
     call: &Call,
     params: Join,
 ) -> Handled<Joined> {
-    let ticket = InviteTicket::decode(params.ticket.expose())
+    let ticket = Pinned::<InviteTicket>::decode(params.ticket.expose())
         .map_err(|_| field("ticket", "the invite ticket is incomplete or damaged"))?;
     flows::join(engine, cx, call.reply.clone(), ticket, &params.label)?;
     Ok(Answer::Later)
@@ -96,6 +131,7 @@ pub(super) fn invite(
         expires: new.expires,
         name: roster.name().cloned(),
     };
+    let ticket = Pinned::new(ticket, engine.config.relay_key);
     flows::append(engine, cx, new.op, AppendPurpose::Invite { reply: call.reply.clone(), ticket });
     Ok(Answer::Later)
 }
@@ -127,8 +163,11 @@ pub(super) fn list(
     let roster = roster(engine)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team)?;
     let name = roster.name().cloned().ok_or_else(no_team)?;
-    let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() }.encode();
-    let card = relay.clone().map(card).transpose()?;
+    let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() };
+    let card = relay
+        .clone()
+        .map(|relay| Pinned::new(card(relay), engine.config.relay_key).encode())
+        .transpose()?;
     let stays = engine.realm.stays();
     let since = |machine: &MachineId| stays.get(machine).map_or(Ms(0), |stay| stay.since);
     let now = cx.wall();

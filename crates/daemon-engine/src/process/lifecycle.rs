@@ -112,12 +112,13 @@ fn restore_config(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(),
     if engine.config.relay.is_some() || engine.standing() != MemberStatus::Member {
         return Ok(());
     }
-    if let Some(kv::IdentityConfig { relay: Some(relay), person, label }) =
+    if let Some(kv::IdentityConfig { relay: Some(relay), relay_key, person, label }) =
         kv::identity_config(cx.tx)?
     {
         engine.config.relay = Some(relay.clone());
+        engine.config.relay_key = relay_key;
         let token = engine.save_tokens.next();
-        cx.emit(Out::SaveConfig { token, relay, person, label });
+        cx.emit(Out::SaveConfig { token, relay, relay_key, person, label });
     }
     Ok(())
 }

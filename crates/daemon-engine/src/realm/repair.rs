@@ -14,7 +14,7 @@ use crate::realm::Realm;
 use crate::store::kv;
 
 /// Tables that are made from others.
-pub const DERIVED: &[&str] = &["lines_found", "lines_terms"];
+pub const DERIVED: &[&str] = &["lines_found", "lines_terms", "inbox_found", "sent_text_found"];
 
 /// Whether what a start reads of the store can be read, and the search index matches the lines.
 #[must_use]

@@ -1,7 +1,7 @@
 //! `kv`: single facts of the home.
 //! Spec: §8.8
 
-use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl};
+use messaging_core::ids::{Hash, Label, MachineId, PersonId, RelayUrl};
 use messaging_store::{StoreError, Tx, View, params};
 use serde::{Deserialize, Serialize};
 
@@ -44,11 +44,13 @@ pub(crate) const DIRECTORY_AT: &str = "alarm.directory";
 /// Since when another copy of this home is known to run, while it does.
 pub(crate) const TWIN_AT: &str = "alarm.twin";
 
-/// The three values that joining writes to the configuration.
+/// The values that joining writes to the configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct IdentityConfig {
     /// None for a personal team.
     pub(crate) relay: Option<RelayUrl>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) relay_key: Option<Hash>,
     pub(crate) person: PersonId,
     pub(crate) label: Label,
 }

@@ -349,17 +349,18 @@ impl Bench {
                 }
                 self.turn(at, [In::Saved { token, ok }]);
             }
-            Out::SaveConfig { token, relay, .. } => {
+            Out::SaveConfig { token, relay, relay_key, .. } => {
                 let ok = self.daemons[at].can_save;
                 if ok {
                     self.daemons[at].config.relay = Some(relay);
+                    self.daemons[at].config.relay_key = relay_key;
                 }
                 self.turn(at, [In::Saved { token, ok }]);
             }
             Out::SaveNames { token, .. } => {
                 self.turn(at, [In::Saved { token, ok: self.daemons[at].can_save }]);
             }
-            Out::ReloadTau => panic!("no bench has a tau hub"),
+            Out::ReloadTau | Out::ReloadRelay => panic!("no bench runs a server"),
             Out::Notify(notification) => self.daemons[at].notified.push(notification),
             Out::Judge { call, question, .. } => {
                 let question = serde_json::from_str(question.as_untrusted()).unwrap();
@@ -629,6 +630,7 @@ pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
     let store = Store::memory(&LAYOUT, &[]).unwrap();
     let me = verified.member(keys.machine()).unwrap();
     let config = kv::IdentityConfig {
+        relay_key: None,
         relay: RelayUrl::parse(URL).ok(),
         person: PersonId::from(&me.person),
         label: me.label.clone(),

@@ -11,7 +11,7 @@ mod pace;
 mod roster;
 mod twin;
 
-use messaging_core::ids::{RelayUrl, Req, Ulid};
+use messaging_core::ids::{Hash, RelayUrl, Req, Ulid};
 use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROSTER_FRAME_BYTES};
 use messaging_core::random;
 use messaging_core::relay_auth::HostedHello;
@@ -248,17 +248,17 @@ impl Link {
     }
 
     /// Dials for a guest. A link that is open is given up.
-    pub(crate) fn guest(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl) {
+    pub(crate) fn guest(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
         self.sync = None;
         self.guest = Some(url.clone());
-        self.dial(cx, url);
+        self.dial(cx, url, relay_key);
     }
 
-    fn dial(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl) {
+    fn dial(&mut self, cx: &mut Ctx<'_, '_>, url: RelayUrl, relay_key: Option<Hash>) {
         self.id = LinkId(self.id.0 + 1);
         self.tries = self.tries.saturating_add(1);
         cx.log(LogEvent::RelayConnecting { attempt: self.tries });
-        cx.emit(Out::Dial { link: self.id, url, max_frame: ROSTER_FRAME_BYTES });
+        cx.emit(Out::Dial { link: self.id, url, relay_key, max_frame: ROSTER_FRAME_BYTES });
         self.become_phase(cx, Phase::Dialing { by: cx.mono().plus(CONNECT_MS) });
     }
 
@@ -380,7 +380,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         && until.max(engine.link.rest_until) <= now
     {
         match place(engine) {
-            Some(url) => engine.link.dial(cx, url),
+            Some(url) => engine.link.dial(cx, url, engine.config.relay_key),
             None => engine.link.become_phase(cx, Phase::Off),
         }
     }

@@ -122,6 +122,8 @@ pub enum LinkFault {
     Protocol,
     /// The operating system refused.
     Io,
+    /// The server did not prove that it has the pinned key.
+    OtherKey,
 }
 
 impl LinkFault {
@@ -153,6 +155,7 @@ impl LinkFault {
             Self::Silent => "the relay stopped responding",
             Self::FrameTooLarge => "the relay sent an oversized frame",
             Self::Protocol => "the relay violated the protocol",
+            Self::OtherKey => "the relay does not have the pinned key",
             Self::Io => "the connection failed",
         }
     }
@@ -283,6 +286,8 @@ pub enum Out {
         link: LinkId,
         /// The full connect address.
         url: RelayUrl,
+        /// The only key to accept from the relay; without one, certificate authorities decide.
+        relay_key: Option<Hash>,
         /// The largest frame to accept, bytes.
         max_frame: usize,
     },
@@ -323,6 +328,8 @@ pub enum Out {
         token: SaveToken,
         /// The relay.
         relay: RelayUrl,
+        /// Its pin. `None` removes the old one.
+        relay_key: Option<Hash>,
         /// This machine's person.
         person: PersonId,
         /// This machine's label.
@@ -359,6 +366,8 @@ pub enum Out {
         /// The envelopes that wait, at most 16.
         ids: Vec<Ulid>,
     },
+    /// Starts, restarts or stops the relay that this device hosts.
+    ReloadRelay,
     /// Notifies the person, as the `notify` settings say.
     Notify(Notification),
     /// Runs the judge's command, and answers with [`In::Judged`].

@@ -50,6 +50,20 @@ pub struct SetRelay {
 
 impl Params for SetRelay {}
 
+/// The parameters of a method that names a relay, and the only key to accept from that relay.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct WithKey<T> {
+    /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate.
+    pub relay_key: Hash,
+    /// The parameters of the method without a pin.
+    pub params: T,
+}
+
+impl Params for WithKey<Create> {}
+impl Params for WithKey<Pair> {}
+impl Params for WithKey<SetRelay> {}
+
 /// Joins a team by a ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]

@@ -1,6 +1,6 @@
 //! Processes killed at random moments: nothing is lost, nothing is shown twice, no stage is a lie.
 //!
-//! `cargo run --release --bin chaos -- --rounds 200` is the same, longer.
+//! `cargo run --release -p messaging-testkit --bin chaos -- --rounds 200` is the same, longer.
 //! `--life all` is the second one, longer.
 //! Spec: §7 "Store failures", §8.4
 

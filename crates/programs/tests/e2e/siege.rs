@@ -1,4 +1,4 @@
-//! What a relay must bear, in small: `cargo run --release --bin siege` is the same, longer.
+//! What a relay must bear, in small: `cargo run --release -p messaging-testkit --bin siege` is the same, longer.
 //! Spec: §7 "Store failures", "Limits", "Delivery"
 
 use std::time::Duration;

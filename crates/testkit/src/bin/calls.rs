@@ -1,7 +1,7 @@
 //! Measures what a person waits for at the command line, and an agent's program at the daemon's socket.
 //!
 //! ```text
-//! cargo build --release --bin calls --bin messaging --bin trivial
+//! cargo build --release -p messaging-testkit -p messaging-programs --bin calls --bin messaging --bin trivial
 //! target/release/calls [--calls N] [--folder PATH]
 //! ```
 //!

@@ -1,7 +1,7 @@
 //! Kills real daemons and a real relay while they work, and says what did not hold.
 //!
 //! ```text
-//! cargo run --release --bin chaos -- [--rounds N] [--seed N] [--program PATH] [--life all|ACT]
+//! cargo run --release -p messaging-testkit --bin chaos -- [--rounds N] [--seed N] [--program PATH] [--life all|ACT]
 //! ```
 //!
 //! With `--life` one machine is killed in the middle of an act (rotation, claim, join, snapshot, sweep, upgrade), N times each.

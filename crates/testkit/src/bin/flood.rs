@@ -1,7 +1,7 @@
 //! One member floods another, and the recipient's daemon is asked meanwhile how it is.
 //!
 //! ```text
-//! cargo run --release --bin flood -- [--messages N] [--store DIR]
+//! cargo run --release -p messaging-testkit --bin flood -- [--messages N] [--store DIR]
 //! ```
 //!
 //! The recipient and the daemon of the sender's machine are real processes. The flood comes past the sender's daemon,

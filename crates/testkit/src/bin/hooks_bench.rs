@@ -1,7 +1,7 @@
 //! Measures what a hook costs an agent at each of its steps, and what many of them leave behind.
 //!
 //! ```text
-//! cargo run --release --bin hooks-bench [-- --calls N] [--folder PATH]
+//! cargo run --release -p messaging-testkit --bin hooks-bench [-- --calls N] [--folder PATH]
 //! ```
 //!
 //! A relay, a daemon and an agent's server run as real programs; this process is the harness. It calls the real `messaging

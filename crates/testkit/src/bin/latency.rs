@@ -1,7 +1,7 @@
 //! Measures how long mail takes between two real daemons and a relay on this machine, beside what its disk can do at all.
 //!
 //! ```text
-//! cargo run --release --bin latency [-- --messages N] [--rested | --agents N] [--folder PATH] [--json]
+//! cargo run --release -p messaging-testkit --bin latency [-- --messages N] [--rested | --agents N] [--folder PATH] [--json]
 //! ```
 //!
 //! One message at a time: sent, shown to the recipient's agent, read by it at once. Told are the times from the call to the
@@ -22,6 +22,14 @@
 #[path = "latency/agents.rs"]
 mod agents;
 
+use std::ffi::OsString;
+use std::hint::black_box;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
+use std::time::{Duration, Instant};
+
 use messaging_core::domain::Domain;
 use messaging_core::jcs;
 use messaging_core::keys::{EncSecret, Identity};
@@ -31,13 +39,6 @@ use messaging_loadgen::steal::{Steal, Ticks};
 use messaging_loadgen::yardsticks::{self, Yardsticks};
 use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Relay, until};
 use serde_json::{Value, json};
-use std::ffi::OsString;
-use std::hint::black_box;
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc;
-use std::time::{Duration, Instant};
 
 const USAGE: &str =
     "usage: latency [--messages N] [--rested | --agents N] [--folder PATH] [--json]";

@@ -1,10 +1,10 @@
 //! Does to a relay what an operator fears, and says what did not hold.
 //!
 //! ```text
-//! cargo run --release --bin siege -- kills [--rounds N] [--seed N]
-//! cargo run --release --bin siege -- follow URL [--seed N]      # until its input ends
-//! cargo run --release --bin siege -- herd [--clients N] [--mail N] [--seed N]
-//! cargo run --release --bin siege -- mutants [--seconds N] [--kind N] [--seed N]
+//! cargo run --release -p messaging-testkit --bin siege -- kills [--rounds N] [--seed N]
+//! cargo run --release -p messaging-testkit --bin siege -- follow URL [--seed N]      # until its input ends
+//! cargo run --release -p messaging-testkit --bin siege -- herd [--clients N] [--mail N] [--seed N]
+//! cargo run --release -p messaging-testkit --bin siege -- mutants [--seconds N] [--kind N] [--seed N]
 //! ```
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]

@@ -1,7 +1,7 @@
 //! Measures a tau spine: durable envelopes a second beside V and the disk's commits, and its memory.
 //!
 //! ```text
-//! cargo run --release --bin tau-bench
+//! cargo run --release -p messaging-testkit --bin tau-bench
 //! ```
 //!
 //! Each round posts 960 envelopes with 1 kB of text, signed beforehand, and then empties the mailbox. A sender may post 60 an

@@ -1,7 +1,7 @@
 //! Measures `messaging ui` on a home with 200,000 messages: the first full frame, a key, and CPU time while idle.
 //!
 //! ```text
-//! cargo run --release --bin ui-bench
+//! cargo run --release -p messaging-testkit --bin ui-bench
 //! ```
 //!
 //! Times run from the start or the key to the text on an emulated screen. The same run measures a home with three messages.
@@ -56,7 +56,47 @@ fn run() -> Result<(), Problem> {
     }
     drop(store);
     daemon.start_again()?;
-    measure("200,000 messages", &mut daemon)
+    measure("200,000 messages", &mut daemon)?;
+
+    daemon.stop()?;
+    let store = Store::open(&daemon.home().join("messaging.db"), &LAYOUT, &[])
+        .map_err(|error| error.to_string())?;
+    for table in ["inbox", "sent", "sent_text"] {
+        store.write(|tx| tx.execute(&format!("DELETE FROM {table} WHERE id LIKE '0100%'"), ()))?;
+        multiply(&store, table, 100_000)?;
+    }
+    store.write(|tx| {
+        tx.execute("INSERT INTO inbox_found (inbox_found) VALUES ('delete-all')", ())
+    })?;
+    drop(store);
+    daemon.start_again()?;
+    search(&daemon)
+}
+
+/// Measures `mail search` without a hit: at once, and after the daemon has indexed the mail.
+fn search(daemon: &Daemon) -> Result<(), Problem> {
+    let time = |words: &[&str]| {
+        let start = Instant::now();
+        let output = Process::command(&std::env::current_exe()?, "messaging")
+            .arg("--home")
+            .arg(daemon.home())
+            .args(words)
+            .output()?;
+        output
+            .status
+            .success()
+            .then(|| start.elapsed().as_secs_f64() * 1e3)
+            .ok_or(Problem::from("a command failed"))
+    };
+    let miss = ["mail", "search", "ordinary", "zebra"];
+    println!("mail search among 200,000 messages, before they are indexed: {:.0} ms", time(&miss)?);
+    std::thread::sleep(Duration::from_secs(100));
+    for words in [&miss[..], &["mail", "search", "ordinary"], &["status"]] {
+        let mut times = (0..ROUNDS).map(|_| time(words)).collect::<Result<Vec<_>, _>>()?;
+        times.sort_by(f64::total_cmp);
+        println!("{}: {:.1} ms", words.join(" "), times[ROUNDS / 2]);
+    }
+    Ok(())
 }
 
 /// Copies a table's only row under new ids.

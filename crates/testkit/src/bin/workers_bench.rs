@@ -1,7 +1,7 @@
 //! Measures how fast a worker starts and hands back, and the memory of 16 running workers.
 //!
 //! ```text
-//! cargo run --release --bin workers-bench
+//! cargo run --release -p messaging-testkit --bin workers-bench
 //! ```
 //!
 //! Each round also runs `sh -c true` and a synced write of 4 KiB, so the figures can be compared within one run.

@@ -1,11 +1,8 @@
 //! A daemon as a process: its loop, its clients, its link, its disk.
 
-use super::files::{Files, Write};
-use super::relay::brief;
-use super::{ClientId, Crash, Event, Happened, Party, RELAY_URL, World};
-use crate::agenda::At;
-use crate::clock::Clock;
-use crate::network::{Arrival, Carried, End, LinkId as NetworkLink};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use messaging_daemon_engine::config::Config;
 use messaging_daemon_engine::{
     Boot, ConnId, DaemonEngine, In, LAYOUT, LinkFault, LinkId, Out, Tier,
@@ -13,8 +10,13 @@ use messaging_daemon_engine::{
 use messaging_directory_client::{WebAnswer, WebId};
 use messaging_ipc::request::Request;
 use messaging_store::{FaultPlan, Loop, MAX_BATCH, Store, View};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+
+use super::files::{Files, Write};
+use super::relay::brief;
+use super::{ClientId, Crash, Event, Happened, Party, RELAY_URL, World};
+use crate::agenda::At;
+use crate::clock::Clock;
+use crate::network::{Arrival, Carried, End, LinkId as NetworkLink};
 
 /// A daemon's process, up or down, and the home it runs from.
 pub struct DaemonHost {
@@ -371,7 +373,7 @@ impl World {
                 self.save(machine, token, Write::Pairing(Some(pairing.to_value())));
             }
             Out::ErasePairing { token } => self.save(machine, token, Write::Pairing(None)),
-            Out::SaveConfig { token, relay, person, label } => {
+            Out::SaveConfig { token, relay, person, label, .. } => {
                 let Some(daemon) = self.daemons.get(machine) else { return };
                 let held = daemon.files.config_map();
                 let config = Config::with_membership(held, &relay, &person, &label);
@@ -405,7 +407,9 @@ impl World {
             Out::CheckKeeper { .. } => {
                 self.watch.violation(format!("machine {machine} has a worker"))
             }
-            Out::ReloadTau => self.watch.violation(format!("machine {machine} reloads tau")),
+            Out::ReloadTau | Out::ReloadRelay => {
+                self.watch.violation(format!("machine {machine} reloads a server"))
+            }
             Out::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
             Out::Judge { .. } => self.watch.violation(format!("machine {machine} has a judge")),
             Out::Wake { .. } => self.watch.violation(format!("machine {machine} wakes somebody")),

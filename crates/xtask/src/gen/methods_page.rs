@@ -1,8 +1,10 @@
 //! `docs/methods.md`: the method table of the daemon's sockets, as `ipc::methods` has it.
 
-use super::Page;
-use messaging_ipc::methods::{Caller, KeyScope, Method, RealmRule, Tier};
 use std::fmt::Write as _;
+
+use messaging_ipc::methods::{Caller, KeyScope, Method, RealmRule, Tier};
+
+use super::Page;
 
 const HEAD: &str = "\
 <!-- Written by `cargo xtask gen` from `ipc/methods`. -->
@@ -21,7 +23,7 @@ strict: unknown members are refused. `messaging api METHOD PARAMS` calls any met
 An example session (`>` marks the client's lines):
 
 ```text
-  {\"jsonrpc\":\"2.0\",\"method\":\"hello\",\"params\":{\"daemon\":\"messagingd\",\"pid\":4925,\"protocol\":1,\"version\":\"0.1.0\"}}
+  {\"jsonrpc\":\"2.0\",\"method\":\"hello\",\"params\":{\"daemon\":\"messagingd\",\"pid\":4925,\"protocol\":1,\"release\":\"0.2.0\",\"version\":\"0.1.0\"}}
 > {\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"session.register\",\"params\":{\"key\":\"<22 or more random characters>\",\"agent\":\"myapp\"}}
   {\"jsonrpc\":\"2.0\",\"id\":1,\"result\":{\"key\":\"...\",\"name\":\"myapp\",\"takenOver\":false,\"unread\":0}}
 > {\"jsonrpc\":\"2.0\",\"id\":2,\"method\":\"contacts.list\",\"params\":{}}

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::roster::{Applied, Op, Role, Roster, RosterHead};
-use messaging_core::ticket::{InviteTicket, TextForm};
+use messaging_core::ticket::{InviteTicket, Pinned, TextForm};
 use messaging_core::time::Ms;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::results::Done;
@@ -26,7 +26,7 @@ use crate::turn::ctx::{Ctx, split_refusal};
 #[derive(Debug)]
 pub(crate) enum AppendPurpose {
     /// An invite was opened; its ticket goes to the caller.
-    Invite { reply: Reply, ticket: InviteTicket },
+    Invite { reply: Reply, ticket: Pinned<InviteTicket> },
     /// An invite was revoked.
     Revoke { reply: Reply },
     /// A machine was admitted without a ticket.
@@ -154,8 +154,9 @@ pub(crate) fn appended(
     Ok(())
 }
 
-fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, ticket: &InviteTicket) {
-    let text = ticket.encode().ok().and_then(|text| Secret::parse(&text).ok());
+fn invited(cx: &mut Ctx<'_, '_>, reply: &Reply, pinned: &Pinned<InviteTicket>) {
+    let ticket = &pinned.inner;
+    let text = pinned.encode().ok().and_then(|text| Secret::parse(&text).ok());
     match text {
         Some(text) => reply.result(
             cx,

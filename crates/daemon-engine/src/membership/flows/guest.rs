@@ -324,7 +324,7 @@ fn dial(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, mut guest: Guest) {
     guest.step = Step::Dialing;
     guest.refused = None;
     guest.idle_dials = guest.idle_dials.saturating_add(1);
-    engine.link.guest(cx, guest.intent.relay.clone());
+    engine.link.guest(cx, guest.intent.relay.clone(), guest.intent.relay_key);
     engine.flows.guest = Some(guest);
 }
 
@@ -453,8 +453,8 @@ fn adopt(
     }
     Intent::forget(cx)?;
     let token = engine.save_tokens.next();
-    let Intent { relay, person, label, .. } = guest.intent.clone();
-    cx.emit(Out::SaveConfig { token, relay, person, label });
+    let Intent { relay, relay_key, person, label, .. } = guest.intent.clone();
+    cx.emit(Out::SaveConfig { token, relay, relay_key, person, label });
     guest.unsettled = false;
     guest.step = Step::Configuring(token);
     engine.flows.guest = Some(guest);

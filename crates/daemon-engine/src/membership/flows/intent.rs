@@ -13,6 +13,8 @@ use crate::turn::ctx::Ctx;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Intent {
     pub(super) relay: RelayUrl,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) relay_key: Option<Hash>,
     pub(super) team: Hash,
     pub(super) person: PersonId,
     pub(super) label: Label,
@@ -44,6 +46,7 @@ impl Intent {
     pub(super) fn config(&self) -> kv::IdentityConfig {
         kv::IdentityConfig {
             relay: Some(self.relay.clone()),
+            relay_key: self.relay_key,
             person: self.person.clone(),
             label: self.label.clone(),
         }

@@ -2,9 +2,9 @@
 //! Spec: §4 "Invites", §8.9, §8.2, §3
 
 use messaging_core::code::{Code, Failure};
-use messaging_core::ids::{Label, PersonId, RosterPerson, TeamName};
+use messaging_core::ids::{Hash, Label, PersonId, RosterPerson, TeamName};
 use messaging_core::roster::{Member, Role, Roster, sign_genesis};
-use messaging_core::ticket::InviteTicket;
+use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_core::time::Ms;
 use messaging_ipc::error::{HAS_KEYS, TURNED_AWAY};
 use messaging_ipc::params::team::Create;
@@ -25,6 +25,7 @@ pub(crate) fn found(
     cx: &mut Ctx<'_, '_>,
     reply: Reply,
     params: &Create,
+    relay_key: Option<Hash>,
 ) -> CallResult<()> {
     check_free(engine)?;
     let keys = founders_keys(engine, cx)?;
@@ -33,6 +34,7 @@ pub(crate) fn found(
     let team = *chain.team_id().ok_or_else(unfounded)?;
     let intent = Intent {
         relay: params.relay.clone(),
+        relay_key,
         team,
         person: PersonId::from(&params.person),
         label: params.label.clone(),
@@ -81,7 +83,7 @@ pub(crate) fn join(
     engine: &mut DaemonEngine,
     cx: &mut Ctx<'_, '_>,
     reply: Reply,
-    ticket: InviteTicket,
+    Pinned { inner: ticket, relay_key, .. }: Pinned<InviteTicket>,
     label: &Label,
 ) -> CallResult<()> {
     check_free(engine)?;
@@ -96,7 +98,7 @@ pub(crate) fn join(
     if let Some((intent, keys)) = unfinished {
         // The device may be a member already, even if the ticket has expired, so that is checked
         // first.
-        let intent = Intent { relay: ticket.relay.clone(), ..intent };
+        let intent = Intent { relay: ticket.relay.clone(), relay_key, ..intent };
         let guest = Guest::new(Goal::Join { ticket }, intent, keys, Some(reply), now);
         guest::proceed(engine, cx, guest.unsettled())?;
         return Ok(());
@@ -107,6 +109,7 @@ pub(crate) fn join(
     let keys = own_keys(engine, cx);
     let intent = Intent {
         relay: ticket.relay.clone(),
+        relay_key,
         team: ticket.team,
         person,
         label: label.clone(),

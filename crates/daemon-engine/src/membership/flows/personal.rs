@@ -90,7 +90,7 @@ pub(super) fn saved(
             let (keys, roster) = *unsaved;
             let (person, label) = (created.person.clone(), created.label.clone());
             engine.home.keys = Some(keys);
-            let config = kv::IdentityConfig { relay: None, person, label };
+            let config = kv::IdentityConfig { relay: None, relay_key: None, person, label };
             realm::adopt(engine, cx, roster, &config)?;
             pairing::outgrown(engine, cx);
             let token = engine.save_tokens.next();

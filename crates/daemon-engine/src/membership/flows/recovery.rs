@@ -36,6 +36,7 @@ pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
     let config = &engine.config;
     Some(Intent {
         relay: config.relay.clone()?,
+        relay_key: config.relay_key,
         team: config.team_id?,
         person: PersonId::from(config.person.as_ref()?),
         label: config.label.clone()?,

@@ -11,7 +11,7 @@
 //! nothing is stored before the last.
 
 use messaging_core::code::Code;
-use messaging_core::ids::{RelayUrl, Req};
+use messaging_core::ids::{Hash, RelayUrl, Req};
 use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{HeadRelation, RosterHead};
 use messaging_core::time::Mono;
@@ -32,6 +32,7 @@ use crate::turn::input::{Out, SaveToken};
 pub(super) struct Relocation {
     reply: Reply,
     result: RelaySet,
+    relay_key: Option<Hash>,
     answer_by: Mono,
     stage: Stage,
 }
@@ -58,15 +59,17 @@ pub(crate) fn set_relay(
     cx: &mut Ctx<'_, '_>,
     reply: Reply,
     relay: RelayUrl,
+    relay_key: Option<Hash>,
 ) -> CallResult<()> {
     if engine.flows.relocation.is_some() {
         return Err(Halt::refused(Code::InvalidState, "another relay change is in progress"));
     }
     link::hang_up(engine, cx);
-    engine.link.guest(cx, relay.clone());
+    engine.link.guest(cx, relay.clone(), relay_key);
     engine.flows.relocation = Some(Relocation {
         reply,
         result: RelaySet { relay, previous: engine.config.relay.clone() },
+        relay_key,
         answer_by: cx.mono().plus(ANSWER_MS),
         stage: Stage::Dialing,
     });
@@ -149,7 +152,7 @@ impl Relocation {
         let (relay, person, label) =
             (self.result.relay.clone(), me.person.clone(), me.label.clone());
         let token = engine.save_tokens.next();
-        cx.emit(Out::SaveConfig { token, relay, person, label });
+        cx.emit(Out::SaveConfig { token, relay, relay_key: self.relay_key, person, label });
         self.stage = Stage::Saving(token);
         engine.flows.relocation = Some(self);
     }
@@ -195,9 +198,11 @@ pub(super) fn saved(
         return Ok(());
     }
     engine.config.relay = Some(relocation.result.relay.clone());
+    let relay_key = relocation.relay_key;
+    engine.config.relay_key = relay_key;
     if let Some(config) = kv::identity_config(cx.tx)? {
         let relay = engine.config.relay.clone();
-        kv::set_identity_config(cx.tx, &kv::IdentityConfig { relay, ..config })?;
+        kv::set_identity_config(cx.tx, &kv::IdentityConfig { relay, relay_key, ..config })?;
     }
     engine.link.forget_error();
     link::join_realm(engine, cx);

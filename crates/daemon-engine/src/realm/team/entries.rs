@@ -189,6 +189,7 @@ pub(crate) fn adopt(
     engine.realm = Realm::of(Team { roster: verified, ..Team::default() });
     engine.home.machine = Some(machine);
     engine.config.relay.clone_from(&config.relay);
+    engine.config.relay_key = config.relay_key;
     notices::begin(engine, cx)
 }
 

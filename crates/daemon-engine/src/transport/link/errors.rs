@@ -34,6 +34,8 @@ pub enum Cause {
     NoTeamId,
     /// The relay is missing roster entries, and refuses mail from members who have them.
     Behind,
+    /// The server at the relay's address does not have the pinned key.
+    OtherKey,
 }
 
 /// The cause behind the words of `relay.lastError`; none when there is nothing to do but wait.
@@ -57,6 +59,8 @@ pub fn cause_of(words: &str) -> Option<Cause> {
         Some(Cause::CertificateExpired)
     } else if of(Fault::CaAsServer) {
         Some(Cause::CertificateIsCa)
+    } else if of(Fault::OtherKey) {
+        Some(Cause::OtherKey)
     } else if words == OTHER_ORIGIN {
         Some(Cause::OtherRelay)
     } else if words == TURNED_AWAY {

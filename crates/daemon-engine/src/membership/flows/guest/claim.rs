@@ -32,6 +32,7 @@ pub(crate) fn claim(
     let (held, place) = pairing::waiting(engine)?;
     let intent = Intent {
         relay: place.relay.clone(),
+        relay_key: place.relay_key,
         team: place.team,
         person: PersonId::from(&place.person),
         label: place.label.clone(),

@@ -1,0 +1,111 @@
+//! Keeps a second daemon out of a home where locks are not shared, by a file that only one can create.
+//! Spec: §8.1
+//!
+//! A claim of another computer never expires: that computer may be asleep, and would go on writing when it wakes.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use messaging_core::peer_text::one_line;
+use messaging_runtime::family::{self, Process};
+use messaging_runtime::{files, process};
+use serde::{Deserialize, Serialize};
+
+use crate::exit::StartError;
+
+/// The file `run/messagingd.owner`, which is removed when this is dropped.
+#[derive(Debug)]
+pub(super) struct Claim(PathBuf);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Owner {
+    host: String,
+    /// The boot, and after a space the container, in which the process id means something.
+    world: String,
+    process: Option<Process>,
+    /// Whether it sees the home on a shared file system.
+    shared: bool,
+}
+
+impl Claim {
+    /// Claims the home whose locks this process holds.
+    pub(super) fn take(home: &Path) -> Result<Self, StartError> {
+        let path = home.join("run/messagingd.owner");
+        let me = Owner {
+            host: process::host_name(),
+            world: family::world().unwrap_or_default(),
+            process: Process::own(),
+            shared: files::shared_kind(home).is_some(),
+        };
+        if let Ok(bytes) = std::fs::read(&path) {
+            match serde_json::from_slice::<Owner>(&bytes) {
+                Ok(other) if other.may_run(&me) => {
+                    return Err(StartError::Claimed { host: one_line(&other.host, 64) });
+                }
+                // Another daemon may be writing it just now.
+                Err(_) if me.shared => {
+                    return Err(StartError::Claimed { host: "another computer".to_owned() });
+                }
+                _ => std::fs::remove_file(&path).map_err(super::system)?,
+            }
+        }
+        match files::write_new(&path, &serde_json::to_vec(&me).unwrap_or_default()) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                Err(StartError::Owned { pid: None })
+            }
+            Err(error) if me.shared => Err(super::system(error)),
+            // A full local disk must not keep the daemon from starting.
+            _ => Ok(Self(path)),
+        }
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_file(&self.0);
+    }
+}
+
+impl Owner {
+    /// Whether it may still run, although `me` holds the locks.
+    fn may_run(&self, me: &Self) -> bool {
+        let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
+        match self.host == me.host {
+            _ if !self.shared && !me.shared => false,
+            true if self.world == me.world => self.process.is_some_and(|it| it.lives()),
+            true => is_same_boot,
+            false => true,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_holds_where_either_side_is_shared_until_its_process_is_known_to_be_gone() {
+        let me = Owner {
+            host: "desk".into(),
+            world: "boot ns".into(),
+            process: Process::own(),
+            shared: true,
+        };
+        let local = Owner { shared: false, ..me.clone() };
+        let dead = Owner {
+            process: me.process.map(|it| Process { start: it.start + 1, ..it }),
+            ..me.clone()
+        };
+        for (other, may_run) in [
+            (me.clone(), true),
+            (local.clone(), true),
+            (dead.clone(), false),
+            (Owner { host: "laptop".into(), ..dead.clone() }, true),
+            (Owner { world: "boot container".into(), ..dead }, true),
+            (Owner { world: "earlier ns".into(), ..me.clone() }, false),
+        ] {
+            assert_eq!(other.may_run(&me), may_run, "{other:?}");
+            assert_eq!(other.may_run(&local), may_run && other.shared, "{other:?}");
+        }
+    }
+}

@@ -159,6 +159,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "team card",
             "team claim",
             "team create",
+            "team host",
             "team invite",
             "team join",
             "team list",
@@ -192,6 +193,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "team leave",
             "team relay",
             "ui",
+            "uninstall",
         ],
     ),
 ];

@@ -48,6 +48,7 @@ mod task;
 mod tau;
 mod team;
 pub(crate) mod ui;
+mod uninstall;
 mod version;
 mod watch;
 mod workers;
@@ -65,6 +66,7 @@ type Grammar = fn(clap::Command) -> clap::Command;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Init(init::Init),
+    Uninstall(uninstall::Uninstall),
     Status(status::Status),
     Ui(ui::Ui),
     Watch(watch::Watch),
@@ -135,8 +137,9 @@ pub(crate) enum Command {
 
 impl Command {
     /// What each command takes, by its name: to read one, the others need not be built.
-    pub(crate) const GRAMMARS: [(&str, Grammar); 51] = [
+    pub(crate) const GRAMMARS: [(&str, Grammar); 52] = [
         ("init", init::Init::augment_args),
+        ("uninstall", uninstall::Uninstall::augment_args),
         ("status", status::Status::augment_args),
         ("ui", ui::Ui::augment_args),
         ("watch", watch::Watch::augment_args),
@@ -192,6 +195,7 @@ impl Command {
     /// Runs the command.
     pub(crate) async fn run(self, context: &Context, siblings: Siblings) -> Result<Report, Fault> {
         match self {
+            Self::Uninstall(command) => command.run(context).await,
             Self::Init(command) => command.run(context).await,
             Self::Status(command) => command.run(context).await,
             Self::Ui(command) => command.run(context).await,

@@ -18,7 +18,17 @@ const GROUPS: [(&str, &[&str]); 10] = [
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),
     (
         "This device",
-        &["setup", "config", "daemon", "device", "identity", "mailbox", "snapshot", "export"],
+        &[
+            "setup",
+            "config",
+            "daemon",
+            "device",
+            "identity",
+            "mailbox",
+            "snapshot",
+            "export",
+            "uninstall",
+        ],
     ),
     ("For programs", &["watch", "api", "hook"]),
     ("Help", &["help", "man", "completions", "version"]),

@@ -122,7 +122,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::CertificateUnknown => (
             "certificate_unknown",
             "the relay's certificate has an unknown issuer",
-            "add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
+            "for a self-signed relay, give its pin with --key. Otherwise add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
         ),
         Cause::CertificateWrong => (
             "certificate_wrong",
@@ -138,6 +138,11 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
             "certificate_is_ca",
             "the relay uses a CA certificate as its server certificate",
             "ask the relay's operator for a certificate with CA:FALSE (for `openssl req -x509`, add `-addext basicConstraints=critical,CA:FALSE`).",
+        ),
+        Cause::OtherKey => (
+            "relay_key_mismatch",
+            "the server at the relay's address has another key than the pinned one",
+            "ask the relay's host for its address and key over a channel that you trust, then run `messaging team relay URL --key PIN`. If nothing was changed, do not trust this network.",
         ),
         Cause::OtherRelay => (
             "relay_mismatch",

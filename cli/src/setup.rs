@@ -20,6 +20,7 @@ mod toml;
 mod trust;
 
 pub(crate) use edit::Refused;
+pub(crate) use files::Kept;
 pub(crate) use files::sha256;
 pub(crate) use form::Want;
 pub(crate) use installed::Installed;

@@ -4,6 +4,7 @@
 mod ancestry;
 mod files;
 mod harnesses;
+mod platform;
 mod running;
 mod tau;
 
@@ -127,17 +128,20 @@ impl Doctor {
         checks.push(files::config(&home));
         checks.push(files::keys(&home));
         checks.extend(ancestry::check(context.caller()));
-        let ours = greeting.is_ok_and(|hello| hello.admit().is_ok());
+        let ours = greeting.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());
         let link = if ours { Some(context.connect().await?) } else { None };
+        let mut status = None;
         if let Some(link) = &link {
             let overview = Overview::ask(link, false).await?;
             checks.extend(running::all(&overview, &context.screen));
+            status = Some(overview.status);
         } else {
             checks.push(files::store(&home, pid.is_some() || hidden));
         }
         checks.push(files::store_log(&home));
         checks.push(files::log(&home, context.screen.now));
         checks.extend(harnesses::all(context, link.as_ref()).await);
+        checks.extend(platform::all(context, &home, status.as_ref()));
         checks.extend(tau::all(&home).await);
         Ok(self.report(context, &checks))
     }
@@ -149,7 +153,7 @@ impl Doctor {
         let first = checks
             .iter()
             .filter(|check| check.state == State::Fail)
-            .min_by_key(|check| check.code == absence)
+            .min_by_key(|check| (check.code == absence, check.id != "host"))
             .or_else(|| checks.iter().find(|check| check.state == State::Warn));
         let mut text = String::new();
         for check in checks {
@@ -178,6 +182,14 @@ fn is_hidden(error: &ClientError) -> bool {
 fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check {
     let id = "daemon";
     match greeting {
+        Ok(hello) if hello.is_older() => {
+            let message = format!(
+                "the daemon is still version {}, but this program is version {}",
+                hello.version,
+                release()
+            );
+            Check::warn(id, message, "run `messaging daemon restart`.").coded("daemon_mismatch")
+        }
         // Two builds of one version have the same hello.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {
             let message =

@@ -12,7 +12,7 @@ mod startup;
 mod switch;
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Label, RelayUrl, RosterPerson};
+use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_ipc::call;
 use messaging_ipc::error::TURNED_AWAY;
 use messaging_ipc::params::Nothing;
@@ -61,6 +61,9 @@ pub(crate) struct Init {
     /// Put the team on this relay, so that you can invite others
     #[arg(long, value_name = "URL", value_parser = messaging_core::input::relay_url)]
     relay: Option<RelayUrl>,
+    /// Accept only the relay with this pin, instead of asking certificate authorities
+    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = super::team::relay::pin, requires = "relay")]
+    key: Option<Hash>,
     /// Do not install the user service; agents then start the daemon
     #[arg(long)]
     no_service: bool,
@@ -78,7 +81,13 @@ impl Init {
             Some(ticket) => Some(Invite::read(ticket).await?),
             None => None,
         };
-        let wish = Wish { person: self.person, label: self.label, invite, relay: self.relay };
+        let wish = Wish {
+            person: self.person,
+            label: self.label,
+            invite,
+            relay: self.relay,
+            key: self.key,
+        };
         let mut startup = Startup::plan(context, !self.no_service).await?;
         let membership = Membership::plan(context, wish).await?;
         let mut harnesses =
@@ -87,6 +96,9 @@ impl Init {
         let notifies = !self.no_notify && offers_notifications(context, &startup)?;
         steps
             .extend(notifies.then(|| "Turn on desktop notifications, without message text".into()));
+        if let Some(found) = shared_home(&context.home()?) {
+            context.note(&format!("Warning: {found}. Next: {LOCAL_HOME}"));
+        }
         if !steps.is_empty() && !confirm(context, &steps).await? {
             return Ok(Report::declined());
         }
@@ -105,6 +117,7 @@ impl Init {
         let mut facts = team_facts(&status);
         facts.maybe("Archive", archive.as_deref().map(super::setup::path_of));
         facts.add("Daemon", startup.outcome());
+        facts.maybe("At logout", startup.at_logout(context));
         harnesses.describe(&mut facts, self.no_setup);
         let identity = status.identity.as_ref();
         let document = json!({
@@ -129,6 +142,17 @@ impl Init {
     }
 }
 
+/// The remedy for a home on a shared file system.
+pub(super) const LOCAL_HOME: &str = "keep the home on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
+
+/// Describes the risk of a home on a network or FUSE file system.
+pub(super) fn shared_home(home: &std::path::Path) -> Option<String> {
+    let kind = messaging_runtime::files::shared_kind(home)?;
+    Some(format!(
+        "the home is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
+    ))
+}
+
 /// Whether this is a desktop, the person has not chosen yet, and the daemon has still to read its settings.
 fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fault> {
     Ok(context.environment.desktop
@@ -137,7 +161,7 @@ fn offers_notifications(context: &Context, startup: &Startup) -> Result<bool, Fa
 }
 
 /// Shows the plan and asks. A ticket may have come through a pipe, so the question goes to the terminal itself if need be.
-async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
+pub(super) async fn confirm(context: &Context, steps: &[String]) -> Result<bool, Fault> {
     const SENTENCE: &str = "Nothing has been changed yet.";
     let plan = steps.iter().fold("Plan:\n".to_owned(), |plan, step| plan + "  " + step + "\n");
     if context.globals.yes {
@@ -167,7 +191,7 @@ fn next_steps(status: &DaemonStatus, harnesses: &Harnesses) -> String {
     let mut text = format!("\nNext:\n{}", harnesses.first_step());
     let team = match &status.team {
         Some(_) if status.is_personal() => {
-            ("messaging team relay URL", "add a relay, to work with other people")
+            ("messaging team host", "host a relay, to work with other people")
         }
         Some(team) if team.role == messaging_core::roster::Role::Admin => {
             ("messaging team invite NAME", "invite a teammate")

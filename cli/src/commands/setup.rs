@@ -342,7 +342,8 @@ pub(super) fn on_path(context: &Context, name: &str) -> Option<PathBuf> {
 fn found(context: &Context, name: &str) -> Result<String, Fault> {
     // Harnesses cannot start the batch files that npm puts on PATH on Windows.
     let file = messaging_runtime::program::file_name(name);
-    let beside = || Some(std::env::current_exe().ok()?.with_file_name(&file));
+    let beside =
+        || Some(messaging_runtime::program::lasting_path(None, name).ok()?.with_file_name(&file));
     let found = on_path(context, &file).or_else(|| beside().filter(|file| file.is_file()));
     found.and_then(|file| file.to_str().map(str::to_owned)).ok_or_else(|| {
         Fault::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))

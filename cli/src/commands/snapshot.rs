@@ -11,6 +11,7 @@ use messaging_ipc::params::daemon::Snapshot as Ask;
 use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
 use messaging_runtime::files as disk;
+use messaging_runtime::hosting::Hosting;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -76,8 +77,14 @@ impl Snapshot {
         copied?;
         staged.keep(&to)?;
         let bytes: u64 = files.iter().map(|file| file.bytes).sum();
+        let hosts = context.home().is_ok_and(|home| Hosting::certificate(&home).exists());
+        let relay = if hosts {
+            "The hosted relay's key and data are not included: back up the `relay` folder too.\n"
+        } else {
+            ""
+        };
         let text = format!(
-            "{} files, {bytes} bytes\nKeys are not included: back up identity.json and the `cli` folder separately.\n{KEYCHAIN}",
+            "{} files, {bytes} bytes\nKeys are not included: back up identity.json and the `cli` folder separately.\n{KEYCHAIN}{relay}",
             files.len()
         );
         let json = json!({

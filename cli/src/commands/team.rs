@@ -6,6 +6,7 @@ mod cancel;
 mod card;
 mod claim;
 mod create;
+mod host;
 mod invite;
 mod join;
 mod leave;
@@ -45,6 +46,7 @@ use crate::render::Report;
 pub(crate) enum Team {
     Create(create::Create),
     Join(join::Join),
+    Host(host::Host),
     Relay(relay::Relay),
     Invite(invite::Invite),
     Revoke(revoke::Revoke),
@@ -68,6 +70,7 @@ impl Team {
         match self {
             Self::Create(command) => command.run(context).await,
             Self::Join(command) => command.run(context).await,
+            Self::Host(command) => command.run(context).await,
             Self::Relay(command) => command.run(context).await,
             Self::Invite(command) => command.run(context).await,
             Self::Revoke(command) => command.run(context).await,

@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use tempfile::Builder;
 
@@ -116,6 +117,24 @@ pub(crate) struct Former {
     pub(crate) made: Vec<PathBuf>,
 }
 
+/// The content of `undo.json`.
+#[derive(Deserialize)]
+struct Undo {
+    #[serde(default)]
+    path: PathBuf,
+    existed: bool,
+    /// The hash of the text that setup wrote.
+    sha256: String,
+    #[serde(default)]
+    made: Vec<PathBuf>,
+}
+
+impl Undo {
+    fn read(folder: &Path) -> Option<Self> {
+        serde_json::from_str(&read(&folder.join("undo.json")).ok()??).ok()
+    }
+}
+
 impl Kept {
     /// What the home keeps about a file.
     pub(crate) fn of(home: &Path, path: &Path) -> Self {
@@ -133,18 +152,24 @@ impl Kept {
 
     /// What the file was, if `now` is what was written then.
     pub(crate) fn former(&self, now: &str) -> Option<Former> {
-        let list: Value =
-            serde_json::from_str(&read(&self.folder.join("undo.json")).ok()??).ok()?;
-        if list.get("sha256")?.as_str()? != sha256(now) {
-            return None;
-        }
-        let text = match list.get("existed")?.as_bool()? {
+        let undo = Undo::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
+        let text = match undo.existed {
             true => Some(read(&self.folder.join("undo")).ok()??),
             false => None,
         };
-        let made = list.get("made").and_then(Value::as_array).into_iter().flatten();
-        let made = made.filter_map(Value::as_str).map(PathBuf::from).collect();
-        Some(Former { text, made })
+        Some(Former { text, made: undo.made })
+    }
+
+    /// Returns the folders that were made for a file, if setup created the file.
+    pub(crate) fn created(&self) -> Option<Vec<PathBuf>> {
+        let undo = Undo::read(&self.folder)?;
+        (!undo.existed).then_some(undo.made)
+    }
+
+    /// Lists the files that setup has changed and not restored.
+    pub(crate) fn paths(home: &Path) -> Vec<PathBuf> {
+        let folders = fs::read_dir(home.join("setup")).into_iter().flatten().flatten();
+        folders.filter_map(|folder| Some(Undo::read(&folder.path())?.path)).collect()
     }
 
     /// Keeps what a file is now and what it was, before it becomes `after`.

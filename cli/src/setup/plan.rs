@@ -11,6 +11,7 @@ use super::diff::diff;
 use super::edit::Refused;
 use super::files::{self, Former, Kept, Problem};
 use super::form::{Edit as _, Want};
+use super::installed::Installed;
 use super::options::Added;
 use super::toml;
 
@@ -84,7 +85,18 @@ impl Plan {
             let file = |text: String| (stays || !text.is_empty()).then_some(text);
             let clean = file(target.form.remove(text, harness, &added).map_err(refused)?);
             let former = now.as_deref().and_then(|now| kept.former(now));
-            let former = former.unwrap_or_else(|| Former { text: clean, made: Vec::new() });
+            let mut former = former.unwrap_or_else(|| Former { text: clean, made: Vec::new() });
+            if let Some(text) = former.text.as_mut().filter(|_| target.form == Form::Codex) {
+                let installed =
+                    Installed::read(harness, scope, places).ok().flatten().unwrap_or_default();
+                *text = toml::remove_hooks(text, &installed.trust_keys(), &added);
+            }
+            // A file that setup created goes again if the harness has left nothing in it.
+            if former.text.as_ref().is_some_and(|text| ["", "{}"].contains(&text.trim()))
+                && let Some(made) = kept.created()
+            {
+                former = Former { text: None, made };
+            }
             let after = match want {
                 None => former.text.clone(),
                 Some(want) => {

@@ -22,6 +22,9 @@ const VARIABLES: [&str; 7] = [
     "CODEX_HOME",
 ];
 
+/// The name under which setup records that it switched hooks on.
+const FEATURE: &str = "features.hooks";
+
 /// Returns the file with the server in it. Wanted hooks are switched on, unless somebody switched them off.
 pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, Refused> {
     let mut doc = read(text)?;
@@ -49,6 +52,7 @@ pub(crate) fn set(text: &str, want: &Want, added: &mut Added) -> Result<String, 
         let features = table(doc.as_table_mut(), "features", false)?;
         if features.get("hooks").is_none() && features.get("codex_hooks").is_none() {
             features.insert("hooks", value(true));
+            added.insert(FEATURE.to_owned());
         }
     }
     Ok(print(&doc, text))
@@ -107,7 +111,7 @@ fn pass_variables(server: &mut dyn TableLike) -> Result<(), Refused> {
 
 /// Approves each of our tools, or takes out the approvals that setup added.
 fn approve(server: &mut dyn TableLike, want: &Want, added: &mut Added) -> Result<(), Refused> {
-    if !want.allow && added.is_empty() {
+    if !want.allow && added.iter().all(|name| name == FEATURE) {
         return Ok(());
     }
     let tools = table(server, "tools", false)?;
@@ -154,6 +158,33 @@ pub(crate) fn remove(text: &str) -> Result<String, Refused> {
         doc.remove(SERVERS);
     }
     Ok(print(&doc, text))
+}
+
+/// Removes the entries by which Codex trusts these hooks, and the feature if setup added it and no other hook is trusted.
+pub(super) fn remove_hooks(text: &str, keys: &[String], added: &Added) -> String {
+    let Ok(mut doc) = read(text) else { return text.to_owned() };
+    if let Some(hooks) = doc.get_mut("hooks").and_then(Item::as_table_like_mut) {
+        if let Some(state) = hooks.get_mut("state").and_then(Item::as_table_like_mut) {
+            keys.iter().for_each(|key| drop(state.remove(key)));
+            if state.is_empty() {
+                hooks.remove("state");
+            }
+        }
+        if hooks.is_empty() {
+            doc.remove("hooks");
+        }
+    }
+    let is_unused = added.contains(FEATURE) && !doc.contains_key("hooks");
+    if let Some(features) = doc.get_mut("features").and_then(Item::as_table_like_mut)
+        && is_unused
+        && features.get("hooks").and_then(Item::as_bool) == Some(true)
+    {
+        features.remove("hooks");
+        if features.is_empty() {
+            doc.remove("features");
+        }
+    }
+    print(&doc, text)
 }
 
 fn parse(text: &str) -> Result<DocumentMut, Refused> {

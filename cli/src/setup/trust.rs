@@ -90,18 +90,26 @@ impl Installed {
                 return Some(Blocked::Folder(folder.clone()));
             }
         }
-        let files = [self.hooks_file.clone(), real(&self.hooks_file)];
         let is_trusted = |(event, hook): &(&str, Found)| {
-            let event = snake_case(event);
-            files.iter().any(|file| {
-                let key = format!("{}:{event}:{}:{}", file.display(), hook.group, hook.hook);
-                let state = |name| at(&["hooks", "state", &key, name]);
+            self.keys_of(event, hook).iter().any(|key| {
+                let state = |name| at(&["hooks", "state", key, name]);
                 state("enabled").and_then(Item::as_bool) != Some(false)
                     && state("trusted_hash").and_then(Item::as_str)
-                        == Some(&codex_hash(&event, hook))
+                        == Some(&codex_hash(&snake_case(event), hook))
             })
         };
         (!self.hooks.iter().all(is_trusted)).then_some(Blocked::Hooks)
+    }
+
+    /// Lists the keys under which Codex may have recorded its trust in our hooks.
+    pub(super) fn trust_keys(&self) -> Vec<String> {
+        self.hooks.iter().flat_map(|(event, hook)| self.keys_of(event, hook)).collect()
+    }
+
+    fn keys_of(&self, event: &str, hook: &Found) -> [String; 2] {
+        [self.hooks_file.clone(), real(&self.hooks_file)].map(|file| {
+            format!("{}:{}:{}:{}", file.display(), snake_case(event), hook.group, hook.hook)
+        })
     }
 }
 

@@ -106,6 +106,7 @@ impl Key {
             return Ok(key);
         }
         let next = match text {
+            "relayKey" => "run `messaging team relay URL --key PIN`, which checks the relay first.",
             "relay" => "run `messaging team relay URL`, which checks the relay first.",
             _ => "use another home (--home) for another name, team or directory.",
         };
@@ -175,7 +176,7 @@ mod tests {
     #[test]
     fn every_key_is_editable_unless_it_records_membership() {
         for key in Config::KEYS {
-            let is_fixed = ["relay", "person", "label", "deployment"].contains(key)
+            let is_fixed = ["relay", "relayKey", "person", "label", "deployment"].contains(key)
                 || key.starts_with("realm.");
             assert_eq!(Key::editable(key).is_err(), is_fixed, "{key}");
         }

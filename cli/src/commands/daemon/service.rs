@@ -11,6 +11,7 @@ use std::process::{Command, Stdio};
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
 use messaging_runtime::files as disk;
+use messaging_runtime::program::lasting_path;
 
 use crate::context::Context;
 use crate::environment::Environment;
@@ -35,6 +36,8 @@ pub(in crate::commands) struct Service {
     /// The unit's name or the agent's label.
     name: String,
     pub(in crate::commands) file: PathBuf,
+    /// The program that it should start.
+    pub(in crate::commands) program: PathBuf,
     /// What the file should hold.
     pub(in crate::commands) text: String,
 }
@@ -49,12 +52,13 @@ impl Service {
     ) -> Result<Self, Fault> {
         let manager = named.unwrap_or(Manager::OWN);
         let home: PathBuf = context.home()?.components().collect();
-        let program = std::env::current_exe().map_err(|_| {
-            Fault::local(
-                "cannot find the path of this program",
-                "write the service file yourself; see deploy/.",
-            )
-        })?;
+        let program =
+            lasting_path(context.environment.path.as_deref(), "messaging").map_err(|_| {
+                Fault::local(
+                    "cannot find the path of this program",
+                    "write the service file yourself; see deploy/.",
+                )
+            })?;
         let with_suffix = |suffix: &str| {
             let name = format!("{}{suffix}", manager.plain_name());
             let file = manager.file(&context.environment, &name)?;
@@ -62,6 +66,7 @@ impl Service {
                 manager,
                 name,
                 file,
+                program: program.clone(),
                 text: manager.filled(&program, &home, suffix)?,
             })
         };
@@ -106,8 +111,48 @@ impl Service {
         Ok(true)
     }
 
+    /// Whether a service file starts the program by its lasting path.
+    pub(in crate::commands) fn names_this_program(&self, text: &str) -> bool {
+        let word = self.manager.word(&self.program).unwrap_or_default();
+        text.contains(&word) || text.contains(&word.replace("$$", "$"))
+    }
+
+    /// Removes the file, and the link that enables it.
+    pub(in crate::commands) fn remove(&self) -> Result<(), Fault> {
+        let link = self.enabling_link().filter(|link| link.is_symlink());
+        let removed = [&self.file].into_iter().chain(&link).try_for_each(fs::remove_file);
+        removed.map_err(|_| {
+            Fault::local("the service file could not be removed", "remove it yourself.")
+        })
+    }
+
+    /// Stops the service, removes it and the folders that are then empty, and has the manager forget it.
+    pub(in crate::commands) fn uninstall(&self) -> Result<(), Fault> {
+        // Without a running manager there is nothing to stop.
+        match self.manager {
+            Manager::Systemd => systemctl(&["stop", &self.name]),
+            Manager::Launchd => {
+                succeeds("launchctl", &["bootout", &format!("{}/{}", gui_domain(), self.name)])
+            }
+            Manager::Startup => false,
+        };
+        self.remove()?;
+        if let Some(link) = self.enabling_link() {
+            // `default.target.wants`, `user`, `systemd` and `.config`.
+            link.ancestors().skip(1).take(4).for_each(|folder| drop(fs::remove_dir(folder)));
+            systemctl(&["daemon-reload"]);
+        }
+        Ok(())
+    }
+
+    /// Whether the service ends when the user logs out. With lingering, systemd keeps it.
+    pub(in crate::commands) fn ends_at_logout(&self, environment: &Environment) -> bool {
+        let lingers = |login| Path::new("/var/lib/systemd/linger").join(login).exists();
+        self.manager != Manager::Systemd || !environment.login.as_ref().is_some_and(lingers)
+    }
+
     /// The link that `systemctl enable` makes.
-    pub(super) fn enabling_link(&self) -> Option<PathBuf> {
+    fn enabling_link(&self) -> Option<PathBuf> {
         let wants = self.file.parent()?.join("default.target.wants");
         Some(wants.join(self.file.file_name()?)).filter(|_| self.manager == Manager::Systemd)
     }
@@ -260,7 +305,7 @@ impl Manager {
     }
 
     /// What becomes of the daemon when its user logs out.
-    pub(super) const fn at_logout(self) -> &'static str {
+    pub(in crate::commands) const fn at_logout(self) -> &'static str {
         match self {
             Self::Systemd => {
                 "The service stops when your last session ends. To keep it running: loginctl enable-linger"

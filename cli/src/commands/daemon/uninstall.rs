@@ -1,8 +1,6 @@
 //! `messaging daemon uninstall`.
 //! Spec: §8.1 "Process"
 
-use std::fs;
-
 use messaging_core::peer_text::terminal_safe;
 use serde_json::json;
 
@@ -43,12 +41,7 @@ impl Uninstall {
                 if there { format!("{place}\n") } else { format!("{place}: not installed\n") };
             return Ok(Report::new(json!({"file": shown, "removed": false, "there": there}), said));
         }
-        let failed =
-            |_| Fault::local("the service file could not be removed", "remove it yourself.");
-        fs::remove_file(&service.file).map_err(failed)?;
-        if let Some(link) = service.enabling_link().filter(|link| link.is_symlink()) {
-            fs::remove_file(link).map_err(failed)?;
-        }
+        service.remove()?;
         let stop = service.stop_command();
         let document = json!({"file": shown, "removed": true, "there": true, "stop": stop});
         Ok(Report::new(document, format!("{place}: removed\nTo stop it: {stop}\n")))

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use messaging_core::ids::{Label, RelayUrl, RosterPerson, TeamName};
+use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::InviteTicket;
 use messaging_ipc::call;
@@ -28,6 +28,7 @@ pub(super) struct Wish {
     pub(super) label: Option<Label>,
     pub(super) invite: Option<Invite>,
     pub(super) relay: Option<RelayUrl>,
+    pub(super) key: Option<Hash>,
 }
 
 /// An invite ticket, as text and decoded.
@@ -118,6 +119,8 @@ pub(super) struct Membership {
     state: State,
     /// Whether an earlier run has joined a team, and was interrupted before it switched to it.
     is_switching: bool,
+    /// Whether `--key` differs from the stored pin.
+    has_new_key: bool,
 }
 
 impl Membership {
@@ -143,7 +146,10 @@ impl Membership {
             }
             None => State::of_settings(context)?,
         };
-        let membership = Self { wish, person, label, state, is_switching: switching.is_some() };
+        let stored_key = ConfigFile::read(&context.home()?)?.get(&["relayKey"])?;
+        let has_new_key = wish.key.is_some_and(|key| stored_key != Some(key.as_str().into()));
+        let membership =
+            Self { wish, person, label, state, has_new_key, is_switching: switching.is_some() };
         membership.check(&membership.state)?;
         Ok(membership)
     }
@@ -204,7 +210,7 @@ impl Membership {
     fn new_relay(&self, state: &State) -> Option<&RelayUrl> {
         let is_present =
             |url: &RelayUrl| matches!(state, State::Team { relay, .. } if relay == url.as_str());
-        self.wish.relay.as_ref().filter(|url| !is_present(url))
+        self.wish.relay.as_ref().filter(|url| self.has_new_key || !is_present(url))
     }
 
     /// Does it, going by what the running daemon says. Returns the folder of a team that was archived.
@@ -249,7 +255,7 @@ impl Membership {
             _ => {}
         }
         if let Some(relay) = self.new_relay(&state) {
-            team::relay::set(&link, relay.clone()).await?;
+            team::relay::set(&link, relay.clone(), self.wish.key).await?;
         }
         Ok(None)
     }

@@ -4,6 +4,8 @@
 use std::path::Path;
 use std::time::Duration;
 
+use messaging_client::{Socket, hello};
+
 use crate::commands::daemon::service::Service;
 use crate::commands::setup::path_of;
 use crate::context::Context;
@@ -16,6 +18,8 @@ pub(super) struct Startup {
     /// The user service, or why there is none.
     service: Result<Service, String>,
     must_install: bool,
+    /// Whether the daemon that runs is of an older version.
+    is_outdated: bool,
 }
 
 impl Startup {
@@ -35,7 +39,9 @@ impl Startup {
             Ok(_) => (Err("no service manager runs for this user".to_owned()), false),
             Err(fault) => (Err(fault.message.into_owned()), false),
         };
-        Ok(Self { is_running, service, must_install })
+        let is_outdated = is_running
+            && hello(&context.place()?, Socket::Admin).await.is_ok_and(|it| it.is_older());
+        Ok(Self { is_running, service, must_install, is_outdated })
     }
 
     /// What would be done.
@@ -47,6 +53,10 @@ impl Startup {
         install
             .into_iter()
             .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
+            .chain(
+                self.is_outdated
+                    .then(|| "Restart the daemon, which is an older version".to_owned()),
+            )
             .collect()
     }
 
@@ -58,6 +68,9 @@ impl Startup {
                 Ok(_) => self.service = Err(format!("`{}` failed", service.start_command())),
                 Err(fault) => self.service = Err(fault.message.into_owned()),
             }
+        }
+        if self.is_outdated {
+            control::stop(context).await?;
         }
         self.start(context).await
     }
@@ -78,6 +91,13 @@ impl Startup {
 
     pub(super) fn service_file(&self) -> Option<&Path> {
         self.service.as_ref().ok().map(|service| service.file.as_path())
+    }
+
+    /// Says so if the service ends at logout.
+    pub(super) fn at_logout(&self, context: &Context) -> Option<&'static str> {
+        let service =
+            self.service.as_ref().ok().filter(|it| it.ends_at_logout(&context.environment))?;
+        Some(service.manager.at_logout())
     }
 
     /// What happens after a reboot.

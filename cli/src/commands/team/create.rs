@@ -2,10 +2,10 @@
 //! Spec: §11, §4
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Label, RelayUrl, RosterPerson, TeamName};
+use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::input::relay_url;
 use messaging_ipc::call;
-use messaging_ipc::params::team::Create as Params;
+use messaging_ipc::params::team::{Create as Params, WithKey};
 
 use crate::context::Context;
 use crate::fault::Fault;
@@ -26,6 +26,9 @@ pub(crate) struct Create {
     /// Use the relay at this host name or URL; ws:// and http:// work only for localhost
     #[arg(long, value_name = "URL", value_parser = relay_url)]
     relay: RelayUrl,
+    /// Accept only the relay with this pin, instead of asking certificate authorities
+    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = super::relay::pin)]
+    key: Option<Hash>,
     /// Set the team's name
     #[arg(long, value_name = "TEAM")]
     name: TeamName,
@@ -52,10 +55,13 @@ impl Create {
         let link = context.connect().await?;
         let relay = self.relay.clone();
         let params = Params { relay: self.relay, team: self.name, person: self.person, label };
-        let created = link
-            .call::<call::TeamCreate>(&params)
-            .await
-            .map_err(|fault| unheard(fault).at_relay(&relay))?;
+        let created = match self.key {
+            None => link.call::<call::TeamCreate>(&params).await,
+            Some(relay_key) => {
+                link.call::<call::TeamCreatePinned>(&WithKey { relay_key, params }).await
+            }
+        };
+        let created = created.map_err(|fault| unheard(fault).at_relay(&relay))?;
         let mut facts = Facts::default();
         facts.add("Team", created.team);
         facts.add("You", format!("{}@{}", created.person, created.label));

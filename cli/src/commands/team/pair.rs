@@ -2,9 +2,9 @@
 //! Spec: §11, §8.2 "Admitting a machine without a ticket"
 
 use messaging_core::ids::{Label, RosterPerson};
-use messaging_core::ticket::TeamCard;
+use messaging_core::ticket::{Pinned, TeamCard};
 use messaging_ipc::call;
-use messaging_ipc::params::team::Pair as Params;
+use messaging_ipc::params::team::{Pair as Params, WithKey};
 
 use crate::context::Context;
 use crate::fault::Fault;
@@ -38,10 +38,16 @@ impl Pair {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
         super::check_name(&self.person)?;
         let label = super::label(self.label)?;
-        let TeamCard { relay, team, .. } = crate::input::card(&self.team).await?;
+        let Pinned { inner: TeamCard { relay, team, .. }, relay_key, .. } =
+            crate::input::card(&self.team).await?;
         let link = context.connect().await?;
         let params = Params { relay, team, person: self.person, label };
-        let paired = link.call::<call::TeamPair>(&params).await?;
+        let paired = match relay_key {
+            None => link.call::<call::TeamPair>(&params).await?,
+            Some(relay_key) => {
+                link.call::<call::TeamPairPinned>(&WithKey { relay_key, params }).await?
+            }
+        };
         let note = format!(
             "Give this card to an admin, who should see the device id {} when adding it.\nNext: once the device \
              is added, run `messaging team claim`.",

@@ -2,16 +2,18 @@
 //! Spec: §11, §4
 
 use messaging_core::code::Code;
-use messaging_core::ids::RelayUrl;
+use messaging_core::ids::{Hash, RelayUrl};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::SetRelay;
+use messaging_ipc::params::team::{SetRelay, WithKey};
 use messaging_ipc::results::team::RelaySet;
 use messaging_ipc::shapes::RelayState;
 
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::{self, Report};
+
+const CONNECTING: &str = "connecting to the relay";
 
 /// Put the team on a relay, or follow a relay that moved
 ///
@@ -20,6 +22,7 @@ use crate::render::{self, Report};
 ///
 /// Examples:
 ///   messaging team relay wss://relay.example
+///   messaging team relay wss://100.64.0.7:8443 --key nCj0rQ3mYcF6kqT1xV8bZ2hLw5sA9dEoUiGp4R7tMyI
 ///   messaging team relay ws://127.0.0.1:8080
 ///
 /// See also: messaging team invite, messaging status
@@ -29,11 +32,14 @@ pub(crate) struct Relay {
     /// Relay URL: wss://…, or ws://… for localhost
     #[arg(value_name = "URL", value_parser = messaging_core::input::relay_url)]
     url: RelayUrl,
+    /// Accept only the relay with this pin, instead of asking certificate authorities
+    #[arg(long, value_name = "PIN", allow_hyphen_values = true, value_parser = pin)]
+    key: Option<Hash>,
 }
 
 impl Relay {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let set = set(&context.connect().await?, self.url).await?;
+        let set = set(&context.connect().await?, self.url, self.key).await?;
         let next = match &set.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",
             Some(_) => "Next: run the same command on the team's other devices.",
@@ -43,10 +49,32 @@ impl Relay {
     }
 }
 
+/// Reads a pin, also as curl and openssl write it.
+pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
+    let text =
+        messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');
+    Hash::parse(&text.replace('+', "-").replace('/', "_"))
+        .map_err(|_| "expected the 43 characters that the relay or `messaging team host` printed")
+}
+
 /// Changes the team's relay, and waits a moment for the new connection.
-pub(in crate::commands) async fn set(link: &Link<'_>, relay: RelayUrl) -> Result<RelaySet, Fault> {
+pub(in crate::commands) async fn set(
+    link: &Link<'_>,
+    relay: RelayUrl,
+    key: Option<Hash>,
+) -> Result<RelaySet, Fault> {
     let params = SetRelay { relay };
-    let set = match link.wait::<call::TeamSetRelay>("connecting to the relay", &params).await {
+    let set = match key {
+        None => link.wait::<call::TeamSetRelay>(CONNECTING, &params).await,
+        Some(relay_key) => {
+            link.wait::<call::TeamSetPinnedRelay>(
+                CONNECTING,
+                &WithKey { relay_key, params: params.clone() },
+            )
+            .await
+        }
+    };
+    let set = match set {
         Ok(set) => set,
         Err(fault) => return Err(explain(link, fault).await.at_relay(&params.relay)),
     };

@@ -1,0 +1,91 @@
+//! Checks what depends on this computer: the home's file system, the service, a hosted relay, and macOS's permissions.
+//! Spec: §11
+
+use std::io::ErrorKind;
+use std::net::TcpListener;
+use std::path::Path;
+
+use messaging_ipc::shapes::{DaemonStatus, RelayState};
+use messaging_runtime::hosting::Hosting;
+
+use super::Check;
+use crate::commands::config::ConfigFile;
+use crate::commands::daemon::service::Service;
+use crate::commands::init::{LOCAL_HOME, shared_home};
+use crate::commands::setup::path_of;
+use crate::context::Context;
+
+/// Returns the checks that apply here. `status` is the daemon's, if it runs.
+pub(super) fn all(context: &Context, home: &Path, status: Option<&DaemonStatus>) -> Vec<Check> {
+    let setting = |path: &[&str]| ConfigFile::read(home).ok()?.get(path).ok()?;
+    let is_cut_off =
+        status.is_some_and(|it| it.relay.url.is_some() && it.relay.state != RelayState::Connected);
+    let service = Service::of(context, None).ok().and_then(|it| Some((it.installed().ok()??, it)));
+    let mut checks = Vec::new();
+    checks.extend(
+        shared_home(home)
+            .map(|found| Check::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
+    );
+    checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
+    match Hosting::read(home) {
+        Some(hosting) => checks.extend(status.map(|_| hosted(home, &hosting))),
+        None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(Check::warn(
+            "host",
+            "if the relay gives no answer, its computer may be asleep, or its address may have changed",
+            "ask its host to run `messaging doctor`. Your mail waits in the outbox.",
+        )),
+        None => {}
+    }
+    if cfg!(target_os = "macos") && is_cut_off && service.is_some() {
+        let message =
+            "macOS 15 and later keep a launchd agent off the local network until you allow it";
+        checks.push(Check::warn(
+            "network",
+            message,
+            "see System Settings > Privacy & Security > Local Network.",
+        ));
+    }
+    if cfg!(target_os = "macos") && setting(&["notify", "desktop"]) == Some(true.into()) {
+        checks.push(Check::ok(
+            "notifications",
+            "on; macOS shows them only if Script Editor may notify",
+        ));
+    }
+    checks
+}
+
+fn installed(text: &str, service: &Service) -> Check {
+    let file = path_of(&service.file);
+    if service.names_this_program(text) {
+        return Check::ok("service", file);
+    }
+    let message = format!(
+        "{file} does not start {}; its path may not survive an upgrade",
+        path_of(&service.program)
+    );
+    Check::warn("service", message, "run `messaging init` again.").coded("service_outdated")
+}
+
+/// Tells a relay that listens from one whose address is gone.
+fn hosted(home: &Path, hosting: &Hosting) -> Check {
+    let listen = hosting.listen;
+    if TcpListener::bind((listen.ip(), 0))
+        .is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    {
+        let next = "reconnect to that network, or run `messaging team host --address NEW`.";
+        return Check::fail(
+            "host",
+            format!("this computer no longer has the address {}", listen.ip()),
+            next,
+        )
+        .coded("address_missing");
+    }
+    match TcpListener::bind(listen) {
+        Err(_) => Check::ok("host", format!("the relay listens on {listen}")),
+        Ok(_) => Check::fail(
+            "host",
+            "the hosted relay is not running",
+            format!("see {}.", path_of(&Hosting::log(home))),
+        ),
+    }
+}

@@ -1,0 +1,131 @@
+//! Chooses the address of a hosted relay, and the local one that it listens on.
+//! Spec: §7 "TLS"
+
+use std::io::ErrorKind;
+use std::net::{IpAddr, SocketAddr, TcpListener, ToSocketAddrs as _};
+
+use messaging_core::code::Code;
+use messaging_core::ids::RelayUrl;
+use messaging_core::{input, url};
+
+use crate::fault::Fault;
+use crate::{prompt, render};
+
+const PORT: u16 = 8_443;
+
+/// Reads `HOST[:PORT]`, also after `wss://` or `https://`.
+pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
+    let text = input::value(text).trim_start_matches("wss://").trim_start_matches("https://");
+    let text = text.trim_end_matches("/v1/connect").trim_end_matches('/');
+    let address = match text.parse::<IpAddr>() {
+        Ok(ip) => SocketAddr::new(ip, PORT).to_string(),
+        Err(_) if text.contains(':') && !text.ends_with(']') => text.to_owned(),
+        Err(_) => format!("{text}:{PORT}"),
+    };
+    let is_wildcard = address.parse().is_ok_and(|it: SocketAddr| it.ip().is_unspecified());
+    let relay = input::relay_url(&format!("wss://{address}")).ok();
+    relay
+        .filter(|_| !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0"))
+        .ok_or("expected a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
+}
+
+/// Lists this computer's addresses, and asks for one.
+pub(super) async fn choose() -> Result<RelayUrl, Fault> {
+    let interfaces = if_addrs::get_if_addrs().unwrap_or_default();
+    let usable = interfaces.iter().filter(|it| !it.is_loopback() && !it.is_link_local());
+    let mut found = Vec::from_iter(usable.map(|it| (it.ip(), &it.name)));
+    found.sort_by_key(|(ip, _)| (!is_tailscale(*ip), ip.is_ipv6()));
+    if !prompt::can_ask() {
+        let listed = Vec::from_iter(found.iter().map(|(ip, _)| ip.to_string()));
+        let own =
+            if listed.is_empty() { "none but loopback".to_owned() } else { listed.join(", ") };
+        let message = "an address is required, but there is no terminal to prompt on";
+        return Err(Fault::usage(
+            message,
+            format!("add --address HOST[:PORT]. This computer has: {own}."),
+        ));
+    }
+    prompt::write("Which address can your teammates reach?\n");
+    for ((ip, name), number) in found.iter().zip(1..) {
+        let note = if is_tailscale(*ip) { "Tailscale" } else { "likely to change" };
+        prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::line(name)));
+    }
+    let answer =
+        prompt::ask(if found.is_empty() { "Address: " } else { "Number or address [1]: " }).await?;
+    let address =
+        match if answer.trim().is_empty() { Ok(1) } else { answer.trim().parse::<usize>() } {
+            Ok(number) => {
+                found.get(number.wrapping_sub(1)).map(|(ip, _)| ip.to_string()).unwrap_or_default()
+            }
+            Err(_) => answer,
+        };
+    parse(&address).map_err(|expected| {
+        Fault::usage(format!("invalid address: {expected}"), "run the command again.")
+    })
+}
+
+fn is_tailscale(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => matches!(ip.octets(), [100, 64..128, ..]),
+        IpAddr::V6(ip) => matches!(ip.segments(), [0xfd7a, 0x115c, 0xa1e0, ..]),
+    }
+}
+
+/// Returns the local address to listen on, after trying it. `own` is where the hosted relay listens now.
+pub(super) fn listener(
+    relay: &RelayUrl,
+    given: Option<SocketAddr>,
+    own: Option<SocketAddr>,
+) -> Result<SocketAddr, Fault> {
+    let origin = url::origin(relay.as_str()).unwrap_or_default();
+    let address = origin.trim_start_matches("wss://");
+    let resolved =
+        || address.to_socket_addrs().or_else(|_| format!("{address}:443").to_socket_addrs());
+    let mut candidates =
+        given.map_or_else(|| resolved().into_iter().flatten().collect(), |given| vec![given]);
+    // A computer's own name often has a loopback address too, which nobody else can reach.
+    candidates.sort_by_key(|it| (it.ip().is_loopback(), it.is_ipv6()));
+    let mut failure =
+        Fault::usage(format!("the host name of {address} was not found"), "check --address.");
+    for candidate in candidates {
+        let kind = match TcpListener::bind(candidate) {
+            Ok(_) => return Ok(candidate),
+            Err(error) => error.kind(),
+        };
+        let next = match kind {
+            ErrorKind::AddrInUse if own.is_some_and(|own| own.port() == candidate.port()) => {
+                return Ok(candidate);
+            }
+            ErrorKind::AddrInUse => "choose another port, or stop the program that uses it.",
+            ErrorKind::PermissionDenied => "choose a port of 1024 or above.",
+            _ => "use an address of this computer, or name the local one with --listen IP:PORT.",
+        };
+        failure = Fault::new(Code::InvalidState, format!("cannot listen on {candidate}: {kind}"))
+            .next(next);
+    }
+    Err(failure)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_read_as_people_type_it() {
+        for (typed, origin) in [
+            (" 100.64.0.7 ", "100.64.0.7:8443"),
+            ("fd7a::1", "[fd7a::1]:8443"),
+            ("[fd7a::1]", "[fd7a::1]:8443"),
+            ("https://Laptop.example:9000/", "laptop.example:9000"),
+            ("wss://localhost:8443/v1/connect", "localhost:8443"),
+        ] {
+            assert_eq!(
+                url::origin(parse(typed).unwrap().as_str()).unwrap(),
+                format!("wss://{origin}")
+            );
+        }
+        for bad in ["", "0.0.0.0", "[::]:1", "ws://localhost", "a:b", "a:0", "a/b", "a b"] {
+            assert!(parse(bad).is_err(), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! `messaging uninstall`.
+//! Spec: §11
+
+use std::path::{Path, PathBuf};
+
+use messaging_core::code::Code;
+use messaging_harness::worker::Worktree;
+use messaging_ipc::call;
+use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
+use messaging_ipc::shapes::Worker;
+use messaging_runtime::hosting::Hosting;
+use serde_json::{Value, json};
+
+use super::config::ConfigFile;
+use super::daemon::service::Service;
+use super::setup::{describe, path_of, places, word};
+use crate::context::Context;
+use crate::control;
+use crate::fault::Fault;
+use crate::mailbox::Mailbox;
+use crate::render::{self, Report};
+use crate::setup::{Action, Harness, Installed, Kept, Plan, Scope, Trouble};
+
+/// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
+///
+/// It shows the plan and asks once. Keys and mail are kept unless you add --purge. Worktrees are always kept, and those
+/// with unmerged work are listed. The programs themselves are not removed.
+///
+/// Examples:
+///   messaging uninstall
+///   messaging uninstall --purge
+///
+/// See also: messaging export, messaging team leave, messaging init
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct Uninstall {
+    /// Also delete the home, with your private keys and all mail; this cannot be undone
+    #[arg(long)]
+    purge: bool,
+}
+
+impl Uninstall {
+    pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
+        let home = context.home()?;
+        let purges = self.purge && home.exists();
+        if purges && !home.join("run/messagingd.lock.db").exists() && !home.join("setup").is_dir() {
+            let message =
+                format!("{} is not a home of messaging, so it will not be deleted", path_of(&home));
+            return Err(
+                Fault::new(Code::InvalidState, message).next("check --home and MESSAGING_HOME.")
+            );
+        }
+        let plans = harness_plans(context, &home)?;
+        let service = Service::of(context, None)
+            .ok()
+            .filter(|it| it.installed().is_ok_and(|text| text.is_some()));
+        let is_running = control::is_running(context).await?;
+        let workers = if is_running { workers(context).await } else { Vec::new() };
+        let running = Vec::from_iter(
+            workers.iter().filter(|it| it.result.is_none()).map(|it| it.name.as_str()),
+        );
+
+        let mut steps = Vec::new();
+        for (harness, plan) in &plans {
+            steps.push(format!("Remove messaging from {}", harness.title()));
+            let changes = plan.changes.iter().filter(|change| change.action() != Action::Nothing);
+            steps.extend(
+                changes.map(|it| format!("    {} {}", word(it.action()), path_of(&it.path))),
+            );
+        }
+        steps.extend(
+            (!running.is_empty()).then(|| format!("Stop the workers {}", running.join(", "))),
+        );
+        steps.extend(
+            service.as_ref().map(|it| format!("Remove the user service: {}", path_of(&it.file))),
+        );
+        steps.extend(is_running.then(|| "Stop the daemon".to_owned()));
+        if Hosting::read(&home).is_some() && (is_running || purges) {
+            steps.push(
+                "This computer hosts your team's relay, so THE TEAM LOSES ITS RELAY.".to_owned(),
+            );
+        }
+        steps
+            .extend(purges.then(|| {
+                format!("Delete {}, with your PRIVATE KEYS and all mail", path_of(&home))
+            }));
+        if purges
+            && ConfigFile::read(&home).is_ok_and(|file| matches!(file.get(&["relay"]), Ok(Some(_))))
+        {
+            steps.push("This device stays in its team's roster, unless you run `messaging team leave` first.".to_owned());
+        }
+        if steps.is_empty() {
+            return Ok(Report::new(
+                json!({"done": true, "changed": false}),
+                "Nothing is installed.\n",
+            ));
+        }
+        if !super::init::confirm(context, &steps).await? {
+            return Ok(Report::declined());
+        }
+
+        for (_, plan) in &plans {
+            plan.apply().map_err(refusal)?;
+        }
+        if !running.is_empty() {
+            stop_workers(context).await?;
+        }
+        service.as_ref().map(Service::uninstall).transpose()?;
+        control::stop(context).await?;
+        let unmerged = unmerged(&workers);
+        let projects = Kept::paths(&home);
+        let mut text = "Uninstalled. Restart your coding agents.\n".to_owned();
+        for folder in &unmerged {
+            text += &format!("Unmerged work is kept in {}\n", path_of(folder));
+        }
+        for file in &projects {
+            text += &format!(
+                "{} is kept; in a project, run `messaging setup HARNESS --project --remove`.\n",
+                path_of(file)
+            );
+        }
+        if purges {
+            text += &keychain_note(&home).unwrap_or_default();
+            purge(&home)?;
+        } else if home.exists() {
+            text += &format!(
+                "Your keys and mail are kept in {}; --purge deletes them.\n",
+                path_of(&home)
+            );
+        }
+        let paths = |paths: &[PathBuf]| {
+            Vec::from_iter(paths.iter().map(|it| it.to_string_lossy().into_owned()))
+        };
+        let document = json!({"done": true, "changed": true, "purged": purges, "unmerged": paths(&unmerged), "kept": paths(&projects)});
+        Ok(Report::new(document, text))
+    }
+}
+
+/// Plans the removal from each harness that is set up for this home.
+fn harness_plans(context: &Context, home: &Path) -> Result<Vec<(Harness, Plan)>, Fault> {
+    let places = places(context)?;
+    let mut plans = Vec::new();
+    for &harness in Harness::EVERY {
+        let Some(installed) = Installed::read(harness, &Scope::User, &places).map_err(refusal)?
+        else {
+            continue;
+        };
+        let named = installed.server.iter().skip_while(|word| *word != "--home").nth(1);
+        if named.map_or_else(|| places.user.join(".messaging"), PathBuf::from) == home {
+            plans.push((
+                harness,
+                Plan::new(harness, &Scope::User, &places, home, None).map_err(refusal)?,
+            ));
+        }
+    }
+    plans.retain(|(_, plan)| !plan.is_done());
+    Ok(plans)
+}
+
+fn refusal(trouble: Trouble) -> Fault {
+    let (message, next) = describe(trouble);
+    Fault::new(Code::InvalidState, message).next(next)
+}
+
+/// Lists every worker. A daemon that is in no team, or too old, has none.
+async fn workers(context: &Context) -> Vec<Worker> {
+    let list = async {
+        let link = context.connect().await?;
+        let key = Mailbox::of(context, None)?.open(&link).await?;
+        link.call::<call::WorkerList>(&ListWorkers { key, all: true }).await
+    };
+    list.await.map(|listed| listed.workers).unwrap_or_default()
+}
+
+/// Stops every worker, and waits until its keeper has committed its work.
+async fn stop_workers(context: &Context) -> Result<(), Fault> {
+    let link = context.connect().await?;
+    let key = Mailbox::of(context, None)?.open(&link).await?;
+    link.call::<call::WorkerStop>(&StopWorkers { key, names: Default::default(), all: true })
+        .await?;
+    let ended = async {
+        while workers(context).await.iter().any(|worker| worker.result.is_none()) {
+            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+        }
+    };
+    let waited =
+        tokio::time::timeout(context.timeout(), context.step("stopping the workers", ended)).await;
+    waited.map_err(|_| {
+        Fault::new(Code::InvalidState, "a worker is still stopping")
+            .next("wait a moment, then run this again.")
+    })
+}
+
+/// Lists the worktrees with unmerged work: of these workers, and of the repository here.
+fn unmerged(workers: &[Worker]) -> Vec<PathBuf> {
+    let here = messaging_runtime::files::real(".").unwrap_or_default();
+    let known =
+        workers.iter().filter_map(|worker| Worktree::containing(Path::new(worker.cwd.as_ref()?)));
+    let has_work = |it: &Worktree| {
+        it.has_unmerged_commits(&here) || it.diff(&here).is_ok_and(|patch| !patch.is_empty())
+    };
+    let mut all = Vec::from_iter(known.chain(Worktree::all_near(&here)));
+    all.sort_by(|one, other| one.path().cmp(other.path()));
+    all.dedup();
+    all.into_iter().filter(has_work).map(|it| it.path().to_owned()).collect()
+}
+
+/// Says how to delete keys that are in the macOS keychain.
+fn keychain_note(home: &Path) -> Option<String> {
+    let identity: Value =
+        serde_json::from_slice(&std::fs::read(home.join("identity.json")).ok()?).ok()?;
+    let account = render::line(identity.get("account")?.as_str()?);
+    Some(format!(
+        "To delete your keys from the keychain, run: security delete-generic-password -s messaging -a '{account}'\n"
+    ))
+}
+
+/// Deletes the home. It is renamed first, so that a running agent's hook cannot write into it meanwhile.
+fn purge(home: &Path) -> Result<(), Fault> {
+    let aside = home.with_extension(format!("deleted-{}", std::process::id()));
+    let folder = if std::fs::rename(home, &aside).is_ok() { &aside } else { home };
+    std::fs::remove_dir_all(folder).map_err(|error| {
+        Fault::local(
+            format!("{} could not be deleted: {}", path_of(folder), error.kind()),
+            "delete it yourself.",
+        )
+    })
+}

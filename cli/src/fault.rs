@@ -144,7 +144,8 @@ impl From<ClientError> for Fault {
 pub(crate) const ELSEWHERE: &str = "run `messaging login` with another home (--home); `messaging chat` and `messaging export` still read this one.";
 
 /// The next step for a personal team that needs a relay.
-pub(crate) const ADD_A_RELAY: &str = "put the team on a relay with `messaging team relay URL`.";
+pub(crate) const ADD_A_RELAY: &str =
+    "host a relay with `messaging team host`, or use one with `messaging team relay URL`.";
 
 /// The next step of a refusal whose reason says more than its code.
 fn own_step(code: Code, message: &str) -> Option<&'static str> {

@@ -122,7 +122,7 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
         Cause::CertificateUnknown => (
             "certificate_unknown",
             "the relay's certificate has an unknown issuer",
-            "for a self-signed relay, give its pin with --key. Otherwise add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
+            "for a self-signed relay, give its pin with `messaging team relay URL --key PIN`. Otherwise add the issuer's certificate to the system's trusted certificates, or name its file in SSL_CERT_FILE, then run `messaging daemon restart`.",
         ),
         Cause::CertificateWrong => (
             "certificate_wrong",

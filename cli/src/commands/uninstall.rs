@@ -122,6 +122,10 @@ impl Uninstall {
         if purges {
             text += &keychain_note(&home).unwrap_or_default();
             purge(&home)?;
+            // All homes share this record, so it goes only with the default one.
+            if home == places(context)?.user.join(".messaging") {
+                messaging_harness::caller::forget_hosts();
+            }
         } else if home.exists() {
             text += &format!(
                 "Your keys and mail are kept in {}; --purge deletes them.\n",

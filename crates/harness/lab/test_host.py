@@ -79,6 +79,9 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     assert "unknown issuer" in ben.run("team", "relay", hosted["relay"]).stderr
     assert until(lambda: ben.cli("status")["status"]["relay"]["state"] == "connected")
     ann.cli("team", "host", "--stop", "--yes")
+    assert until(lambda: "host_stopped" in failing(ann))
+    assert ann.cli("team", "host", "--yes")["relay"] == hosted["relay"]
+    ann.cli("team", "host", "--stop", "--yes")
     assert until(lambda: sh(ann, "ss -ltnH").stdout == "")
 
     flags = ["--tls-self-signed", "--listen", "10.9.0.1:8443", "--db", lab.dir / "other.db", "--genesis-allow", "any"]

@@ -156,6 +156,13 @@ pub(crate) fn record_host(host: Process) {
     let _ = folder::open(&folder.join(file_name(&world, host)), true);
 }
 
+/// Deletes the recorded hosts, and the folders that this leaves empty.
+pub fn forget_hosts() {
+    let Some((folder, _)) = hosts() else { return };
+    let _ = std::fs::remove_dir_all(&folder);
+    let _ = folder.ancestors().skip(1).take(3).try_for_each(std::fs::remove_dir);
+}
+
 /// Returns the folder of recorded hosts, and the name of the world in which their ids are valid.
 ///
 /// It depends on nothing but the home folder, because a harness may hide other variables from its server.

@@ -15,6 +15,7 @@ use crate::files;
 pub const FILE_BYTES: u64 = 10 << 30;
 /// The most bytes of queued mail.
 pub const QUEUE_BYTES: u64 = 1 << 30;
+const STOPPED: &str = "relay/stopped.json";
 
 /// The content of `relay/host.json`, which exists while the home hosts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,10 +35,18 @@ impl Hosting {
         serde_json::from_slice(&std::fs::read(home.join("relay/host.json")).ok()?).ok()
     }
 
-    /// Writes a home's settings, or with `None` removes them. The relay's key and data stay.
+    /// Reads the settings with which a home last hosted, if its team is still at `relay`.
+    #[must_use]
+    pub fn stopped(home: &Path, relay: Option<&RelayUrl>) -> Option<Self> {
+        let stopped: Self =
+            serde_json::from_slice(&std::fs::read(home.join(STOPPED)).ok()?).ok()?;
+        (Some(&stopped.relay) == relay).then_some(stopped)
+    }
+
+    /// Writes a home's settings, or with `None` puts them aside. The relay's key and data stay.
     pub fn write(home: &Path, hosting: Option<&Self>) -> io::Result<()> {
         let path = home.join("relay/host.json");
-        let Some(hosting) = hosting else { return std::fs::remove_file(path) };
+        let Some(hosting) = hosting else { return files::rename(path, home.join(STOPPED)) };
         files::create_private_folders(files::folder_of(&path))?;
         files::replace(&path, &serde_json::to_vec_pretty(hosting)?)
     }

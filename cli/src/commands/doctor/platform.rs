@@ -27,8 +27,13 @@ pub(super) fn all(context: &Context, home: &Path, status: Option<&DaemonStatus>)
             .map(|found| Check::warn("filesystem", found, LOCAL_HOME).coded("shared_home")),
     );
     checks.extend(service.as_ref().map(|(text, service)| installed(text, service)));
+    let relay = status.and_then(|it| it.relay.url.as_ref());
     match Hosting::read(home) {
         Some(hosting) => checks.extend(status.map(|_| hosted(home, &hosting))),
+        None if is_cut_off && Hosting::stopped(home, relay).is_some() => checks.push(
+            Check::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
+                .coded("host_stopped"),
+        ),
         None if is_cut_off && setting(&["relayKey"]).is_some() => checks.push(Check::warn(
             "host",
             "if the relay gives no answer, its computer may be asleep, or its address may have changed",

@@ -67,7 +67,8 @@ impl Host {
             return Err(fault.next("use another home (--home) for a team."));
         }
         let founder = founder(&link).await?;
-        let kept = before.as_ref().filter(|_| self.address.is_none());
+        let stopped = Hosting::stopped(&home, status.relay.url.as_ref());
+        let kept = before.as_ref().or(stopped.as_ref()).filter(|_| self.address.is_none());
         let relay = match self.address.or(kept.map(|it| it.relay.clone())) {
             Some(relay) => relay,
             None => address::choose().await?,
@@ -152,7 +153,10 @@ async fn stop(
         return Ok(Report::declined());
     }
     apply(link, home, None).await?;
-    Ok(Report::new(json!({"stopped": true}), "Stopped the relay. Its key and data are kept.\n"))
+    Ok(Report::new(
+        json!({"stopped": true}),
+        "Stopped the relay. `messaging team host` resumes it, with its key and data.\n",
+    ))
 }
 
 /// Writes the settings, and has the daemon follow them.

@@ -54,7 +54,7 @@ pub(in crate::commands) fn pin(text: &str) -> Result<Hash, &'static str> {
     let text =
         messaging_core::input::value(text).trim_start_matches("sha256//").trim_end_matches('=');
     Hash::parse(&text.replace('+', "-").replace('/', "_"))
-        .map_err(|_| "expected the 43 characters that the relay or `messaging team host` printed")
+        .map_err(|_| "the 43 characters that the relay or `messaging team host` printed")
 }
 
 /// Changes the team's relay, and waits a moment for the new connection.

@@ -114,7 +114,12 @@ fn the_index_finds_what_a_scan_finds_and_forgets_deleted_mail() {
             && scanned[5] == 0
     );
     assert_eq!(found(&mut bench), scanned);
-    bench.advance(31 * 86_400_000);
+    // Unread mail is settled when it expires, and kept for 30 days from then.
+    for days in [8, 31, 1] {
+        bench.skip(days * 86_400_000);
+        bench.advance(61_000);
+    }
+    assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text"), 0);
     assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text_found"), 0);
 }
 

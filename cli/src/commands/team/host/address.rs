@@ -26,7 +26,7 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
     let relay = input::relay_url(&format!("wss://{address}")).ok();
     relay
         .filter(|_| !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0"))
-        .ok_or("expected a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
+        .ok_or("a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
 }
 
 /// Lists this computer's addresses, and asks for one.
@@ -60,7 +60,7 @@ pub(super) async fn choose() -> Result<RelayUrl, Fault> {
             Err(_) => answer,
         };
     parse(&address).map_err(|expected| {
-        Fault::usage(format!("invalid address: {expected}"), "run the command again.")
+        Fault::usage(format!("invalid address: expected {expected}"), "run the command again.")
     })
 }
 

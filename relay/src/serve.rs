@@ -8,16 +8,17 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use messaging_egress::ClientAddress;
+use messaging_egress::{ClientAddress, Sockets};
 use messaging_runtime::files;
 use messaging_runtime::log::{Level, Logger};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::accept::{Access, Door};
@@ -48,7 +49,7 @@ struct Front {
     log: Logger,
     listener: TcpListener,
     metrics: Option<TcpListener>,
-    sockets: Arc<Semaphore>,
+    sockets: Sockets,
 }
 
 /// The time in which a relay has the store, or waits for it. A relay on SQLite has only one.
@@ -82,8 +83,6 @@ const LAST_COMMIT: Duration = Duration::from_secs(5);
 const GOODBYES: Duration = Duration::from_secs(4);
 /// Connections that the system holds until they are accepted.
 const BACKLOG: u32 = 1024;
-/// After an accept failed (no file is left), the next one waits.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 impl Relay {
     /// Takes the address, opens the store, starts the owner, and listens. Nothing can connect before the store is loaded.
@@ -115,7 +114,7 @@ impl Relay {
                 .map(|(socket, _)| listen_on(socket))
                 .transpose()
                 .map_err(StartError::of_metrics)?,
-            sockets: Arc::new(Semaphore::new(sockets_for(&config))),
+            sockets: Sockets::new(sockets_for(&config)),
             config,
             relay_id: relay_id.clone(),
             log: log.clone(),
@@ -288,31 +287,21 @@ fn listen_on(socket: TcpSocket) -> Result<TcpListener, StartError> {
     socket.listen(BACKLOG).map_err(|error| StartError::Listen(error.kind()))
 }
 
-/// Accepts for ever. A socket over the cap is dropped before anything is read from it.
+/// Accepts until the term ends.
 async fn accept(
     listener: &TcpListener,
     door: &Arc<Door>,
-    sockets: &Arc<Semaphore>,
+    sockets: &Sockets,
     certificate: Option<Arc<Certificate>>,
 ) -> Infallible {
-    loop {
-        match listener.accept().await {
-            Ok((stream, peer)) => {
-                let Ok(permit) = Arc::clone(sockets).try_acquire_owned() else { continue };
-                // Frames are small and waited for: they must not be held back to be gathered.
-                let _ = stream.set_nodelay(true);
-                let door = Arc::clone(door);
-                match certificate.clone() {
-                    Some(cert) => tokio::spawn(serve_tls(stream, peer, door, permit, cert)),
-                    None => tokio::spawn(serve_http(stream, peer, door, permit, Access::Full)),
-                };
-            }
-            Err(error) => {
-                door.tell_http_failed(error.kind());
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
+    let serve = |stream, peer, permit| {
+        let door = Arc::clone(door);
+        match certificate.clone() {
+            Some(certificate) => serve_tls(stream, peer, door, permit, certificate).boxed(),
+            None => serve_http(stream, peer, door, permit, Access::Full).boxed(),
         }
-    }
+    };
+    sockets.accept(listener, |error| door.tell_http_failed(error), serve).await
 }
 
 /// Serves one socket of a relay that terminates TLS.

@@ -4,6 +4,7 @@
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
 //! connection takes is the caller's: a daemon may have to pass a proxy. [`Trust`] says by which certificates a server is known,
 //! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.
+//! [`Sockets`] is the other direction: the accept loop of every HTTP server.
 //! [`Request::ask_stranger`] is for hosts that others choose, and connects only to addresses that are [public](is_public).
 //!
 //! ```
@@ -20,6 +21,7 @@
 //! ```
 #![forbid(unsafe_code)]
 
+mod accept;
 mod address;
 mod certificate;
 mod pin;
@@ -27,6 +29,7 @@ mod race;
 mod request;
 mod trust;
 
+pub use accept::Sockets;
 pub use address::{ClientAddress, Network, NotANetwork, is_public};
 pub use certificate::CertificateFault;
 pub use pin::pin_of_pem;

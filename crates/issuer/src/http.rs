@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::net::IpAddr;
-use std::time::Duration;
+use std::net::{IpAddr, SocketAddr};
 
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::{Bytes, Incoming};
@@ -14,17 +13,16 @@ use hyper::service::service_fn;
 use hyper::{Method, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use messaging_core::json;
-use messaging_egress::{Request, Trust, Unanswered, WAIT};
+use messaging_egress::{Request, Sockets, Trust, Unanswered, WAIT};
 use serde_json::Value;
 use tokio::net::TcpListener;
-use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::{Answer, Ask, Body};
 
 /// The largest form and the largest key set, bytes.
 const MOST_BYTES: usize = 64 * 1_024;
-/// The most open connections. Further ones wait in the kernel's queue.
+/// The most open connections.
 const CONNECTIONS: usize = 512;
 /// No page runs a script, loads anything, posts elsewhere or stands in a frame.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'";
@@ -75,17 +73,7 @@ pub async fn serve<F>(
 where
     F: Future<Output = Reply> + Send + 'static,
 {
-    let mut connections = JoinSet::new();
-    loop {
-        while connections.try_join_next().is_some() {}
-        if connections.len() >= CONNECTIONS {
-            connections.join_next().await;
-        }
-        let Ok((stream, peer)) = listener.accept().await else {
-            // Usually the process is out of file descriptors.
-            sleep(Duration::from_millis(100)).await;
-            continue;
-        };
+    let serve = |stream, peer: SocketAddr, permit| {
         let answer = answer.clone();
         let service = service_fn(move |request: hyper::Request<Incoming>| {
             let (answer, (head, body)) = (answer.clone(), request.into_parts());
@@ -105,14 +93,17 @@ where
                 )
             }
         });
-        connections.spawn(
-            http1::Builder::new()
-                .timer(TokioTimer::new())
-                .header_read_timeout(WAIT)
-                .max_buf_size(MOST_BYTES)
-                .serve_connection(TokioIo::new(stream), service),
-        );
-    }
+        let requests = http1::Builder::new()
+            .timer(TokioTimer::new())
+            .header_read_timeout(WAIT)
+            .max_buf_size(MOST_BYTES)
+            .serve_connection(TokioIo::new(stream), service);
+        async move {
+            let _ = requests.await;
+            drop(permit);
+        }
+    };
+    Sockets::new(CONNECTIONS).accept(&listener, drop, serve).await
 }
 
 /// Writes an answer.

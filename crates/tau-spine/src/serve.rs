@@ -1,7 +1,7 @@
 //! Accepts connections, and routes requests.
 
 use std::convert::Infallible;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,12 +11,11 @@ use hyper::header::{ACCESS_CONTROL_ALLOW_ORIGIN, CACHE_CONTROL, HOST};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use messaging_egress::Trust;
+use messaging_egress::{Sockets, Trust};
 use messaging_tau::{Address, CARD_PATH, INBOX_PATH};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::config::Config;
 use crate::doorbell::Doorbells;
@@ -26,7 +25,7 @@ use crate::inbox::{self, Gate};
 use crate::mailbox::{self, Published};
 use crate::store::Db;
 
-/// The most open connections. Further ones wait in the kernel's queue.
+/// The most open connections.
 pub(crate) const CONNECTIONS: usize = 2_048;
 /// How long a client may take to send a request's head, or stay idle.
 const HEAD_TIME: Duration = Duration::from_secs(15);
@@ -78,23 +77,17 @@ impl Spine {
 
 /// Serves connections until the future is dropped.
 pub(crate) async fn accept(listener: TcpListener, spine: &Arc<Spine>) {
-    let room = Arc::new(Semaphore::new(CONNECTIONS));
-    while let Ok(permit) = Arc::clone(&room).acquire_owned().await {
-        let Ok((stream, peer)) = listener.accept().await else {
-            // Usually the process is out of file descriptors.
-            sleep(Duration::from_millis(100)).await;
-            continue;
-        };
-        let _ = stream.set_nodelay(true);
+    let serve = |stream, peer: SocketAddr, permit| {
         let spine = Arc::clone(spine);
-        tokio::spawn(async move {
+        async move {
             let service = service_fn(|request| answer(&spine, peer.ip(), request));
             let mut http = http1::Builder::new();
             http.timer(TokioTimer::new()).header_read_timeout(HEAD_TIME).max_buf_size(HEAD_BYTES);
             let _ = http.serve_connection(TokioIo::new(stream), service).with_upgrades().await;
             drop(permit);
-        });
-    }
+        }
+    };
+    Sockets::new(CONNECTIONS).accept(&listener, drop, serve).await;
 }
 
 async fn answer(

@@ -14,8 +14,8 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use messaging_egress::Sockets;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::{Text, Watch};
@@ -27,14 +27,12 @@ pub(crate) struct Listener<'a> {
     watch: Arc<Watch>,
 }
 
-/// Sockets at once; more are dropped before anything is read from them.
+/// Sockets at once.
 const SOCKETS: usize = 32;
 /// How long one may stay. A scraper asks anew.
 const STAY: Duration = Duration::from_secs(120);
 /// How long a request's head may take.
 const HEAD: Duration = Duration::from_secs(10);
-/// After an accept failed, the next one waits.
-const PAUSE: Duration = Duration::from_millis(100);
 
 impl<'a> Listener<'a> {
     pub(crate) fn new(listener: &'a TcpListener, watch: Watch) -> Self {
@@ -50,21 +48,14 @@ impl<'a> Listener<'a> {
     }
 
     async fn accept(&self) -> Infallible {
-        let mut sockets = JoinSet::new();
-        loop {
-            match self.listener.accept().await {
-                Ok((stream, _)) => {
-                    while sockets.try_join_next().is_some() {}
-                    if sockets.len() < SOCKETS {
-                        sockets.spawn(timeout(STAY, answer_all(stream, Arc::clone(&self.watch))));
-                    }
-                }
-                Err(_) => {
-                    self.watch.tally.http_failed();
-                    tokio::time::sleep(PAUSE).await;
-                }
+        let serve = |stream, _, permit| {
+            let requests = timeout(STAY, answer_all(stream, Arc::clone(&self.watch)));
+            async move {
+                let _ = requests.await;
+                drop(permit);
             }
-        }
+        };
+        Sockets::new(SOCKETS).accept(self.listener, |_| self.watch.tally.http_failed(), serve).await
     }
 }
 

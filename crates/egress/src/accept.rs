@@ -1,0 +1,125 @@
+//! The accept loop of every HTTP server, which shares a limited number of sockets fairly.
+//! Spec: §7 "Limits" (raw sockets)
+//!
+//! When all sockets are taken, the address that holds the most loses its oldest. So unfinished requests keep nobody out, not even
+//! another client behind the same proxy.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{sleep, timeout};
+
+use crate::ClientAddress;
+
+/// The wait after a failed accept, and for a closed socket's place.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// The places for one server's sockets.
+#[derive(Debug)]
+pub struct Sockets(Arc<Semaphore>);
+
+impl Sockets {
+    /// Makes room for `most` sockets.
+    #[must_use]
+    pub fn new(most: usize) -> Self {
+        Self(Arc::new(Semaphore::new(most)))
+    }
+
+    /// Runs `serve` for each socket until the future is dropped, which ends those tasks too.
+    ///
+    /// A socket counts until its permit is dropped. One that `serve` hands to another task, as in an upgrade, is never closed.
+    pub async fn accept<F>(
+        &self,
+        listener: &TcpListener,
+        failed: impl Fn(ErrorKind),
+        serve: impl Fn(TcpStream, SocketAddr, OwnedSemaphorePermit) -> F,
+    ) -> Infallible
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        let mut tasks = JoinSet::new();
+        let mut open: Vec<(ClientAddress, AbortHandle)> = Vec::new();
+        loop {
+            let (stream, peer) = match listener.accept().await {
+                Ok(accepted) => accepted,
+                // Usually the process is out of file descriptors.
+                Err(error) => {
+                    failed(error.kind());
+                    if error.kind() != ErrorKind::ConnectionAborted {
+                        close_one(&mut open);
+                    }
+                    sleep(PAUSE).await;
+                    continue;
+                }
+            };
+            while tasks.try_join_next().is_some() {}
+            if open.len() > tasks.len().saturating_mul(2) {
+                open.retain(|(_, task)| !task.is_finished());
+            }
+            if self.0.available_permits() == 0 && !close_one(&mut open) {
+                continue;
+            }
+            let Ok(Ok(permit)) = timeout(PAUSE, Arc::clone(&self.0).acquire_owned()).await else {
+                continue;
+            };
+            // Small answers must not wait to be gathered.
+            let _ = stream.set_nodelay(true);
+            open.push((ClientAddress::of(peer.ip()), tasks.spawn(serve(stream, peer, permit))));
+        }
+    }
+}
+
+/// Closes the oldest socket of the address that holds the most. Returns whether there was one.
+fn close_one(open: &mut Vec<(ClientAddress, AbortHandle)>) -> bool {
+    open.retain(|(_, task)| !task.is_finished());
+    let mut held = BTreeMap::<ClientAddress, usize>::new();
+    for (address, _) in open.iter() {
+        *held.entry(*address).or_default() += 1;
+    }
+    let most = held.values().max();
+    let oldest = open.iter().position(|(address, _)| held.get(address) == most);
+    oldest.map(|at| open.remove(at).1.abort()).is_some()
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+    use tokio::net::TcpSocket;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_that_takes_every_socket_loses_only_its_own() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let server = listener.local_addr().unwrap();
+        let echo = |mut stream: TcpStream, _, permit| async move {
+            let _permit = permit;
+            while let Ok(byte) = stream.read_u8().await {
+                stream.write_u8(byte).await.unwrap();
+            }
+        };
+        tokio::spawn(async move { Sockets::new(4).accept(&listener, drop, echo).await });
+        let connect = async |from: u8| {
+            let socket = TcpSocket::new_v4().unwrap();
+            socket.bind(([127, 0, 0, from], 0).into()).unwrap();
+            socket.connect(server).await.unwrap()
+        };
+        let mut early = connect(2).await;
+        let mut silent = Vec::new();
+        for _ in 0..20 {
+            silent.push(connect(3).await);
+        }
+        for stream in [&mut connect(3).await, &mut connect(4).await, &mut early] {
+            stream.write_u8(7).await.unwrap();
+            assert_eq!(stream.read_u8().await.unwrap(), 7);
+        }
+        assert!(silent[0].read_u8().await.is_err());
+    }
+}

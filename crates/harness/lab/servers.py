@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
+import sys
 import urllib.error
 import urllib.request
 
@@ -13,6 +14,8 @@ from harnesses import CACHE
 from lab import BIN, Lab, free_port, listens, until
 
 PASSWORD = "made-up p@ss:word"
+# PostgreSQL refuses to run as root. In this namespace the same user has another number.
+NOT_ROOT = [shutil.which("unshare"), "--user", "--map-user=65534"]
 NODE_PACKAGES = ["oidc-provider@9.16.1", "playwright-core@1.66.1"]
 
 
@@ -24,6 +27,27 @@ def node_modules() -> pathlib.Path:
         subprocess.run([*install, *NODE_PACKAGES], check=True)
         (folder / "installed").touch()
     return folder / "node_modules"
+
+
+def debian(package: str) -> pathlib.Path:
+    """Returns the root of a package that is unpacked with its missing libraries. Installing it would start a service."""
+    root = CACHE / f"debian-{package}"
+    if not (root / "unpacked").exists():
+        root.mkdir(parents=True, exist_ok=True)
+        plan = subprocess.check_output(["apt-get", "-s", "--no-install-recommends", "install", package], text=True)
+        libraries = [line.split()[1] for line in plan.splitlines() if line.startswith("Inst lib")]
+        subprocess.run(["apt-get", "-qq", "download", package, *libraries], cwd=root, check=True)
+        for archive in root.glob("*.deb"):
+            subprocess.run(["dpkg", "-x", archive, root], check=True)
+        (root / "unpacked").touch()
+    return root
+
+
+def start_debian(package: str, program: str, *args: object) -> subprocess.Popen[bytes]:
+    """Starts a program of such a package, as a user who is not root."""
+    root = debian(package)
+    libraries = {"LD_LIBRARY_PATH": ":".join(map(str, root.glob("usr/lib/*-linux-gnu")))}
+    return subprocess.Popen([*NOT_ROOT, root / program, *map(str, args)], env=libraries)
 
 
 def get(url: str) -> tuple[int, str]:
@@ -61,8 +85,7 @@ class Postgres:
             )
 
     def run(self, program: str, *args: object) -> str:
-        # PostgreSQL refuses to run as root. In this namespace the same user has another number.
-        command = ["unshare", "--user", "--map-user=65534", self.bin / program, *map(str, args)]
+        command = [*NOT_ROOT, self.bin / program, *map(str, args)]
         return subprocess.check_output(command, env={"PATH": os.environ["PATH"]}, text=True, cwd="/", timeout=60)
 
     def start(self) -> None:
@@ -131,3 +154,6 @@ def balance(lab: Lab, front: int, relays: list[Relay]) -> None:
 
 if __name__ == "__main__":
     node_modules()
+    if sys.argv[1:] == ["install-long"]:
+        for name in ("glewlwyd", "pgbouncer"):
+            debian(name)

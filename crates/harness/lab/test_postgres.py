@@ -4,11 +4,12 @@ import json
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import time
 
-from lab import BIN, Lab, free_port, until
-from servers import PASSWORD, Postgres, Relay, balance, get, relay_command
+from lab import BIN, Lab, free_port, listens, until
+from servers import PASSWORD, Postgres, Relay, balance, get, relay_command, start_debian
 
 
 def run_engine_tests(lab: Lab, *filters: str, **variables: str) -> None:
@@ -171,3 +172,33 @@ def test_tls_is_as_sslmode_says_and_no_password_is_shown(lab):
         for command in ([], ["--help"], ["backup", "--to", lab.dir / "copy"], ["check-config", "--json"]):
             done = relay_command(*command, MESSAGING_RELAY_DB=url, MESSAGING_RELAY_LISTEN="127.0.0.1:0")
             assert "made-up" not in done.stdout + done.stderr and (done.returncode or command == ["--help"])
+
+
+def test_a_silent_host_a_publication_and_the_ssl_variable_and_a_foreign_schema(lab):
+    server = Postgres(lab)
+    server.sql("CREATE PUBLICATION everything FOR ALL TABLES", "CREATE SCHEMA messaging_theirs")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        url = server.url.replace("@", f"@127.0.0.1:{silent.getsockname()[1]},")
+        relay = Relay(lab, free_port(), "--db", url)
+        assert until(lambda: relay.why() == [])
+    assert "TLS" in relay_command("check-config", "--db", server.url, PGSSLMODE="require").stderr
+    assert "sslcert" in relay_command("check-config", "--db", f"{server.url}?sslcert=a").stderr
+    assert "privilege" in relay_command("check-config", "--db", server.url, "--shard=theirs").stderr
+    assert relay_command("check-config", "--db", server.url).returncode == 0
+
+
+def test_long_check_config_refuses_a_transaction_pooler(lab):
+    server, port = Postgres(lab), free_port()
+    (lab.dir / "users").write_text(f'"relay" "{PASSWORD}"\n')
+    pools = [
+        f"{mode} = host=127.0.0.1 port={server.port} dbname=relay pool_mode={mode}"
+        for mode in ("session", "transaction")
+    ]
+    settings = [f"listen_port={port}", "listen_addr=127.0.0.1", "unix_socket_dir=", "auth_type=scram-sha-256"]
+    lines = ["[databases]", *pools, "[pgbouncer]", *settings, f"auth_file={lab.dir}/users", ""]
+    (lab.dir / "pgbouncer.ini").write_text("\n".join(lines))
+    start_debian("pgbouncer", "usr/sbin/pgbouncer", lab.dir / "pgbouncer.ini")
+    assert until(lambda: listens(port))
+    url = f"postgres://relay@127.0.0.1:{port}"
+    assert relay_command("check-config", "--db", f"{url}/session").returncode == 0
+    assert "pooler" in relay_command("check-config", "--db", f"{url}/transaction").stderr

@@ -7,6 +7,7 @@ import subprocess
 
 from harnesses import conda
 from lab import listens, until
+from servers import relay_command
 
 
 def test_files_are_stored_in_s3_listed_after_a_restart_and_deleted(lab):
@@ -29,6 +30,12 @@ def test_files_are_stored_in_s3_listed_after_a_restart_and_deleted(lab):
         "AWS_ACCESS_KEY_ID": "relay",
         "AWS_SECRET_ACCESS_KEY": "made-up-secret",
     }
+    assert relay_command("check-config", "--db", lab.dir / "relay.db", **variables).returncode == 0
+    for wrong in ({"MESSAGING_RELAY_FILES": "s3://other"}, {"AWS_SECRET_ACCESS_KEY": "wrong"}):
+        assert (
+            "cannot be listed"
+            in relay_command("check-config", "--db", lab.dir / "relay.db", **variables | wrong).stderr
+        )
     lab.start_relay(**variables)
     content = b"\0" + os.urandom(5_000_000)
     (lab.alice.work / "dump").write_bytes(content)

@@ -10,7 +10,7 @@ use messaging_store::types::Value;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 use tokio_postgres::types::ToSql;
-use tokio_postgres::{Client, Statement};
+use tokio_postgres::{Client, SimpleQueryMessage, Statement};
 
 use crate::value::Datum;
 use crate::{Database, Error};
@@ -31,11 +31,22 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) fn open(database: &Database) -> Result<Self, Error> {
-        let (config, tls) = (database.config()?, database.tls.connector()?);
+        let tls = database.tls.connector()?;
         let runtime =
             Builder::new_current_thread().enable_all().build().map_err(|_| Error::Unreachable)?;
-        let opened = runtime.block_on(async { timeout(PATIENCE, config.connect(tls)).await });
-        let (client, connection) = opened.map_err(|_| Error::Unreachable)??;
+        let mut hosts = database.hosts()?.into_iter().peekable();
+        let mut failure = Error::Unreachable;
+        let (client, connection) = loop {
+            let host = hosts.next().ok_or(failure)?;
+            // The library's own timeout ends with the TCP handshake, so it never passes a host that accepts and stays silent.
+            let patience =
+                hosts.peek().and(host.get_connect_timeout().copied()).unwrap_or(PATIENCE);
+            match runtime.block_on(async { timeout(patience, host.connect(tls.clone())).await }) {
+                Ok(Ok(opened)) => break opened,
+                Ok(Err(error)) if failure == Error::Unreachable => failure = error.into(),
+                _ => {}
+            }
+        };
         runtime.spawn(connection);
         Ok(Self {
             client,
@@ -57,6 +68,15 @@ impl Connection {
     /// Runs statements that have no parameters.
     pub(crate) fn script(&self, sql: &str) -> Result<(), Error> {
         self.wait(self.client.batch_execute(sql))
+    }
+
+    /// Returns the id of the server's process, without a prepared statement, which a pooler may refuse.
+    pub(crate) fn backend(&self) -> Result<Option<String>, Error> {
+        let messages = self.wait(self.client.simple_query("SELECT pg_backend_pid()"))?;
+        Ok(messages.iter().find_map(|message| match message {
+            SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
+            _ => None,
+        }))
     }
 
     pub(crate) fn prepare(&self, sql: &str) -> Result<Statement, Error> {

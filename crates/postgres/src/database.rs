@@ -6,17 +6,17 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use messaging_core::input;
-use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
 use tokio_postgres::config::{SslMode, TargetSessionAttrs};
 
 use crate::Error;
+use crate::parameters::{Parameters, RULE};
 use crate::tls::{Check, Tls};
 
 /// One shard of a PostgreSQL database. `Debug` shows nothing of the URL.
 #[derive(Clone)]
 pub struct Database {
-    config: Config,
+    hosts: Vec<Config>,
     pub(crate) tls: Tls,
     shard: Shard,
     password_file: Option<PathBuf>,
@@ -46,40 +46,43 @@ impl Database {
         shard: Shard,
         password_file: Option<PathBuf>,
     ) -> Result<Self, &'static str> {
-        const RULE: &str = "give postgres://USER@HOST[:PORT]/DATABASE, with known parameters only and special characters percent-encoded";
         let (_, rest) = input::value(url).split_once("://").ok_or(RULE)?;
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        // The library knows neither the verifying modes nor `sslrootcert`.
-        let (mut mode, mut roots, mut others) = ("prefer", None, Vec::new());
-        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            match pair.split_once('=') {
-                Some(("sslmode", value)) => mode = value,
-                Some(("sslrootcert", path)) => {
-                    roots = Some(percent_decode_str(path).decode_utf8().map_err(|_| RULE)?)
-                }
-                _ => others.push(pair),
-            }
-        }
-        let (mode, check) = match (mode, roots.as_deref()) {
+        let Parameters { sslmode, sslrootcert: roots, rest } =
+            Parameters::read(query, |name| std::env::var(name).ok())?;
+        let (mode, check) = match (sslmode.as_deref().unwrap_or("prefer"), roots.as_deref()) {
             ("disable", _) => (SslMode::Disable, Check::Nothing),
             ("verify-full", _) | (_, Some("system")) => (SslMode::Require, Check::Name),
             ("allow" | "prefer", _) => (SslMode::Prefer, Check::Nothing),
             ("require", None) => (SslMode::Require, Check::Nothing),
             ("require" | "verify-ca", Some(_)) => (SslMode::Require, Check::Issuer),
             ("verify-ca", None) => return Err("sslmode=verify-ca needs sslrootcert=FILE"),
-            _ => return Err("sslmode is disable, prefer, require, verify-ca or verify-full"),
+            _ => {
+                return Err(
+                    "sslmode (PGSSLMODE) is disable, prefer, require, verify-ca or verify-full",
+                );
+            }
         };
-        let mut config: Config =
-            format!("postgres://{place}?{}", others.join("&")).parse().map_err(|_| RULE)?;
-        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
-            return Err(RULE);
-        }
-        if config.get_connect_timeout().is_none() {
-            config.connect_timeout(Duration::from_secs(2));
-        }
-        config.ssl_mode(mode).target_session_attrs(TargetSessionAttrs::ReadWrite);
-        let roots = roots.filter(|roots| roots != "system").map(|path| PathBuf::from(&*path));
-        Ok(Self { config, tls: Tls { check, roots }, shard, password_file })
+        let read = |place: String| {
+            let mut config: Config =
+                format!("postgres://{place}?{rest}").parse().map_err(|_| RULE)?;
+            if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+                return Err(RULE);
+            }
+            if config.get_connect_timeout().is_none() {
+                config.connect_timeout(Duration::from_secs(2));
+            }
+            config.ssl_mode(mode).target_session_attrs(TargetSessionAttrs::ReadWrite);
+            Ok(config)
+        };
+        let (user, place) = place.split_at(place.find('@').map_or(0, |at| at + 1));
+        let (hosts, name) = place.split_once('/').unwrap_or((place, ""));
+        let hosts = hosts
+            .split(',')
+            .map(|host| read(format!("{user}{host}/{name}")))
+            .collect::<Result<_, _>>()?;
+        let roots = roots.filter(|roots| roots != "system").map(PathBuf::from);
+        Ok(Self { hosts, tls: Tls { check, roots }, shard, password_file })
     }
 
     /// The shard.
@@ -88,16 +91,20 @@ impl Database {
         &self.shard
     }
 
-    /// Returns the settings for one connection. The password is read each time, so it can change while a relay runs.
-    pub(crate) fn config(&self) -> Result<Config, Error> {
-        let mut config = self.config.clone();
-        if let Some(path) = &self.password_file {
-            let bytes = std::fs::read(path).map_err(|_| Error::PasswordFile)?;
-            config.password(input::text(&bytes).map_err(|_| Error::PasswordFile)?.trim());
-        } else if let (None, Ok(password)) = (config.get_password(), std::env::var("PGPASSWORD")) {
-            config.password(password.trim_end_matches(['\r', '\n']));
+    /// Returns the settings for each host. The password is read each time, so it can change while a relay runs.
+    pub(crate) fn hosts(&self) -> Result<Vec<Config>, Error> {
+        let mut hosts = self.hosts.clone();
+        for config in &mut hosts {
+            if let Some(path) = &self.password_file {
+                let bytes = std::fs::read(path).map_err(|_| Error::PasswordFile)?;
+                config.password(input::text(&bytes).map_err(|_| Error::PasswordFile)?.trim());
+            } else if let (None, Ok(password)) =
+                (config.get_password(), std::env::var("PGPASSWORD"))
+            {
+                config.password(password.trim_end_matches(['\r', '\n']));
+            }
         }
-        Ok(config)
+        Ok(hosts)
     }
 }
 
@@ -157,7 +164,7 @@ mod tests {
         ] {
             let database = read(&format!(" PostgreSQL://u@a:1,b:2/db{query}\r")).unwrap();
             assert_eq!(
-                (database.config.get_ssl_mode(), database.tls.check),
+                (database.hosts[1].get_ssl_mode(), database.tls.check),
                 (mode, check),
                 "{query}"
             );

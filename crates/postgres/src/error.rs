@@ -26,6 +26,8 @@ pub enum Error {
     Denied,
     /// The database's encoding is not UTF8.
     Encoding,
+    /// A connection pooler shares sessions between transactions.
+    Pooler,
     /// A statement failed.
     Statement(StoreError),
 }
@@ -62,12 +64,17 @@ impl Error {
             Self::Denied => [
                 "denied",
                 "the PostgreSQL user lacks a privilege",
-                "make that user the owner of the database",
+                "make that user the owner of the database, and of the shard's schema",
             ],
             Self::Encoding => [
                 "encoding",
                 "the database's encoding is not UTF8",
                 "create it with `createdb --encoding UTF8`",
+            ],
+            Self::Pooler => [
+                "pooler",
+                "a transaction pooler stands before PostgreSQL, and cannot hold the lease",
+                "connect directly, or use session pooling",
             ],
             Self::Statement(error) => [
                 error.name(),

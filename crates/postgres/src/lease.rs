@@ -56,6 +56,11 @@ impl Database {
         if let Some((layout, _)) = create {
             grow(&connection, layout)?;
         }
+        // Without it, a publication of all tables refuses every update of `lease`. Only the table's owner may set it.
+        let lacks_identity = "SELECT 1 FROM pg_class WHERE oid = 'lease'::regclass AND relreplident <> 'f' AND pg_has_role(relowner, 'USAGE')";
+        if !connection.once(lacks_identity, Vec::new())?.is_empty() {
+            connection.script("ALTER TABLE lease REPLICA IDENTITY FULL")?;
+        }
         // A commit, so a synchronous standby has everything that this session will read.
         let term = connection.once(
             "UPDATE lease SET term = term + 1, renewed_at = now() RETURNING term",
@@ -76,6 +81,28 @@ impl Database {
             Err(Error::NoShard)
         } else {
             Ok(Session::new(connection, Vec::new(), tables))
+        }
+    }
+
+    /// Tries what a relay needs beyond a login: a session of its own, and a schema that it can use. Changes nothing.
+    pub fn check(&self) -> Result<(), Error> {
+        let first = Connection::open(self)?;
+        let backend = first.backend()?;
+        // A pooler lends one server process to both connections, or another one to the next statement.
+        if Connection::open(self)?.backend()? == backend || first.backend()? != backend {
+            return Err(Error::Pooler);
+        }
+        let is_usable = "SELECT 1 WHERE coalesce(
+            (SELECT has_schema_privilege(space.oid, 'USAGE') AND coalesce(
+                (SELECT bool_and(has_table_privilege(class.oid, needed)) FROM pg_class AS class, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) AS needed
+                 WHERE relnamespace = space.oid AND relkind = 'r'),
+                has_schema_privilege(space.oid, 'CREATE'))
+             FROM pg_namespace AS space WHERE nspname::text = ?1),
+            has_database_privilege(current_database(), 'CREATE'))";
+        if first.once(is_usable, vec![self.schema().into()])?.is_empty() {
+            Err(Error::Denied)
+        } else {
+            Ok(())
         }
     }
 
@@ -110,11 +137,17 @@ impl Database {
     }
 
     fn create(&self, connection: &Connection, (layout, records): New<'_>) -> Result<(), Error> {
+        // `IF NOT EXISTS` would need a privilege on the database, which the owner of a prepared schema may lack.
+        let is_missing = connection.once("SELECT 1 WHERE current_schema() IS NULL", Vec::new())?;
+        let schema = if is_missing.is_empty() {
+            String::new()
+        } else {
+            format!("CREATE SCHEMA IF NOT EXISTS \"{}\";", self.schema())
+        };
         connection.script(&format!(
-            "BEGIN; CREATE SCHEMA IF NOT EXISTS \"{}\"; {}
+            "BEGIN; {schema} {}
              CREATE TABLE lease(term BIGINT NOT NULL, renewed_at TIMESTAMPTZ NOT NULL, schema BIGINT NOT NULL);
              INSERT INTO lease VALUES (0, now(), 1)",
-            self.schema(),
             sql::schema(layout.baseline),
         ))?;
         // Keeps an envelope of ordinary size in its row, and spares the attempt to compress it.

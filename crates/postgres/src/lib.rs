@@ -12,6 +12,7 @@ mod connection;
 mod database;
 mod error;
 mod lease;
+mod parameters;
 mod session;
 mod sql;
 mod tls;

@@ -67,7 +67,17 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
     {
         files.load().map_err(StartError::Tls)?;
     }
-    crate::files::Objects::open(&config.files.store).map_err(StartError::Files)?;
+    // S3 and a shared witness are read through a runtime.
+    let is_s3 = matches!(config.files.store, crate::FileStore::S3 { .. });
+    let runtime = (is_s3 || config.postgres.is_some()).then(super::runtime).transpose();
+    let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;
+    let objects = crate::files::Objects::open(&config.files.store).map_err(StartError::Files)?;
+    if let Some((objects, runtime)) = objects.zip(runtime.as_ref()) {
+        runtime.block_on(objects.probe()).map_err(StartError::Files)?;
+    }
+    if let Some(database) = &config.postgres {
+        database.check().map_err(StartError::Postgres)?;
+    }
     if is_taken(&config.listen)? {
         notes.push("the address is in use, possibly by this relay".to_owned());
     }
@@ -80,9 +90,6 @@ fn check(config: &Config) -> Result<Vec<String>, StartError> {
         }
     }
     let layout = if config.directory.is_some() { &DIRECTORY_RELAY } else { &TEAM_RELAY };
-    // A shared witness is read through a runtime.
-    let runtime = config.postgres.as_ref().map(|_| super::runtime()).transpose();
-    let runtime = runtime.map_err(|error| StartError::Thread(error.kind()))?;
     let _context = runtime.as_ref().map(tokio::runtime::Runtime::enter);
     if config.postgres.is_none() {
         check_store(&config.db, layout)?;

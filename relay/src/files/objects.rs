@@ -64,6 +64,17 @@ impl Objects {
         Ok(messaging_runtime::files::free_bytes(folder).map(|free| free.saturating_sub(RESERVE)))
     }
 
+    /// Tries the region, bucket and key of an S3 store with one listing.
+    pub(crate) async fn probe(&self) -> Result<(), &'static str> {
+        match self.store.list(Some(&self.prefix)).next().await {
+            Some(Err(_)) if self.folder.is_none() => Err(
+                "the bucket cannot be listed; its name, AWS_REGION, AWS_ENDPOINT or the access key is wrong",
+            ),
+            Some(Err(_)) => Err("the folder cannot be read"),
+            _ => Ok(()),
+        }
+    }
+
     /// Visits every segment, with the time when it was written. Other objects are left alone.
     pub(super) async fn list(
         &self,

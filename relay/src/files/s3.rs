@@ -21,6 +21,8 @@ pub(super) fn open(bucket: &str) -> object_store::Result<AmazonS3> {
     AmazonS3Builder::from_env()
         .with_bucket_name(bucket)
         .with_retry(retry)
+        // Some stores, such as Google's, have no bulk delete.
+        .with_disable_bulk_delete(true)
         .with_http_connector(Egress::default())
         .build()
 }

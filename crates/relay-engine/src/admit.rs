@@ -22,7 +22,7 @@ use crate::halt::{Halt, refuse};
 use crate::input::{ConnId, Out};
 use crate::metrics;
 use crate::prepare::Kind;
-use crate::store::{Party, devices, presence};
+use crate::store::{Party, blocks, devices, presence};
 
 impl RelayEngine {
     /// Challenges a new connection.
@@ -210,12 +210,17 @@ impl RelayEngine {
         if !is_current || !directory.is_sound(&turn.tx, &hello.person, turn.now, out)? {
             return refuse(Code::UnknownDevice, "device");
         }
+        if blocks::covers(&turn.tx, &hello.person, &hello.device)? {
+            return refuse(Code::Forbidden, "suspended");
+        }
+        let lapse = directory.lapse(&turn.tx, &hello.person, &hello.device)?;
         let welcome = directory::text::welcome(directory.sth_text());
         // Written later: whoever is back fetches their mail also while the disk is full.
         directory.came.insert(hello.person.clone());
         let party = Party { realm: hello.realm, machine: hello.device };
         self.link(turn, conn, &party, VecDeque::new(), out)?;
         self.send(conn, "welcome", welcome, out);
+        self.set_lapse(conn, lapse, turn.now.wall, out);
         Ok(())
     }
 

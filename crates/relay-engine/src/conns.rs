@@ -8,6 +8,7 @@ use messaging_core::ids::{Hash, MachineId, Nonce32};
 use messaging_core::time::{Mono, Ms};
 
 use crate::deliver::Deliveries;
+use crate::directory::Lapse;
 use crate::input::ConnId;
 use crate::store::Party;
 
@@ -61,8 +62,16 @@ pub(crate) struct Link {
     pub(crate) presences: VecDeque<MachineId>,
     /// Too much waits on the socket: nothing is pumped until it drains.
     pub(crate) paused: bool,
+    /// When its sign-in lapses, in a directory with such a limit.
+    pub(crate) lapse: Option<Lapse>,
     /// The entry of this link in [`Conns::redeliver`].
     redeliver: Option<Mono>,
+}
+
+impl Link {
+    pub(crate) fn is_lapsed(&self, now: Ms) -> bool {
+        self.lapse.is_some_and(|lapse| lapse.has_come(now))
+    }
 }
 
 impl Conns {
@@ -129,6 +138,7 @@ impl Conns {
             deliveries,
             presences: VecDeque::new(),
             paused: false,
+            lapse: None,
             redeliver: None,
         }));
         let before = self.online.entry(party.realm).or_default().insert(party.machine, id);
@@ -273,10 +283,11 @@ impl Conns {
         self.all.iter().max_by_key(behind).map(|(id, _)| *id)
     }
 
-    /// Notes when a link next sends something again; never, while it is paused.
-    pub(crate) fn schedule(&mut self, id: ConnId) {
+    /// Notes when a link next sends something again; never, while it is paused or lapsed.
+    pub(crate) fn schedule(&mut self, id: ConnId, now: Ms) {
         let Some(Conn { state: State::Linked(link), .. }) = self.all.get_mut(&id) else { return };
-        let next = if link.paused { None } else { link.deliveries.deadline() };
+        let next =
+            if link.paused || link.is_lapsed(now) { None } else { link.deliveries.deadline() };
         if next == link.redeliver {
             return;
         }

@@ -12,8 +12,10 @@
 //! | `asks` | what a device asks about persons: `profiles` finds them, `watches` tells of them, `audience` says who may see |
 //! | `mail`, `pacing`, `budgets` | how much one person may send another, and how often anything may be asked |
 //! | `wake`, `calls` | wake tickets: who may leave one, and which mail presents it |
-//! | `erase`, `feed` | whoever asks, or is deleted, is forgotten |
+//! | `erase`, `feed` | a person who asks, or is deleted, is forgotten |
+//! | `access`, `listing` | suspensions and lapsed sign-ins, and the operator's list of people |
 
+mod access;
 mod admission;
 mod asked;
 mod asks;
@@ -27,6 +29,7 @@ mod errand;
 mod feed;
 mod frames;
 mod jelly;
+mod listing;
 mod mail;
 mod pacing;
 mod persons;
@@ -54,8 +57,10 @@ use messaging_core::time::Ms;
 
 pub use erase::ErasedBy;
 pub use feed::Polled;
+pub use listing::{ListedDevice, ListedPerson, people};
 pub use wake::{WakeOutcome, Why};
 
+pub(crate) use access::Lapse;
 pub(crate) use asked::{Ask, AskedOf};
 pub(crate) use budgets::{Budget, DirBudgets, Who};
 pub(crate) use calls::Calls;
@@ -102,6 +107,8 @@ pub(crate) struct Directory {
     pub(crate) came: BTreeSet<HostedPerson>,
     /// The last connected device whose person was remembered to be here.
     pub(crate) greeted: Option<MachineId>,
+    /// How long a sign-in lasts; `None` for ever.
+    max_sign_in_ms: Option<u64>,
 }
 
 /// A removal that its device is still to be told.

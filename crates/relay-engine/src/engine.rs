@@ -263,6 +263,9 @@ impl RelayEngine {
             }
             _ => self.charge(party, bytes, turn.now)?,
         }
+        if matches!(kind, Kind::Send(_) | Kind::Presence(_)) {
+            self.check_sign_in(conn, turn.now.wall)?;
+        }
         match kind {
             Kind::Directory(asked) => self.ask(turn, conn, party, *asked, out),
             Kind::Misshapen(t) if directory::is_request(t) => self.misshapen_ask(t),

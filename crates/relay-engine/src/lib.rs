@@ -45,8 +45,8 @@ mod teams;
 pub use config::{Config, GenesisPolicy, RelayLimits};
 pub use directory::{
     Answer, DirectoryConfig, DirectoryRefused, Documents, EpochPlan, ErasedBy, Errand, FeedAnswer,
-    FeedAsk, PlannedEpoch, Polled, ServiceKey, WITNESS_LINES, WakeAnswer, WakeAsk, WakeOutcome,
-    Why, directory_records, witness_lines,
+    FeedAsk, ListedDevice, ListedPerson, PlannedEpoch, Polled, ServiceKey, WITNESS_LINES,
+    WakeAnswer, WakeAsk, WakeOutcome, Why, directory_records, people, witness_lines,
 };
 pub use engine::{RelayEngine, Ticket};
 pub use events::{Event, Field, Level, Place, Slow};

@@ -97,6 +97,7 @@ impl RelayEngine {
             | Staged::Appended(_)
             | Staged::Emptied { .. }
             | Staged::Unbound { .. }
+            | Staged::Blocked(_)
             | Staged::Spent(..)
             | Staged::Erased(_)
             | Staged::Read(_)
@@ -166,6 +167,7 @@ impl RelayEngine {
             | Staged::Sent { .. }
             | Staged::Presence { .. }
             | Staged::Marked { .. }
+            | Staged::Blocked(_)
             | Staged::Spent(..)
             | Staged::Paced(_)
             | Staged::Erased(_)
@@ -187,7 +189,8 @@ impl RelayEngine {
                 let Some(conn) = self.conns.online(&recipient) else { return };
                 let full = self.conns.buffered_on(conn) >= self.high_water();
                 let Some(link) = self.conns.link_mut(conn) else { return };
-                let waits = link.paused || full || !link.presences.is_empty();
+                let waits =
+                    link.paused || link.is_lapsed(now.wall) || full || !link.presences.is_empty();
                 if link.deliveries.offer(row, &deliver, pace, waits, &self.shelf) {
                     link.deliveries.sent(row, pace, now.mono);
                     self.send(conn, "deliver", deliver, out);
@@ -202,7 +205,9 @@ impl RelayEngine {
             }
             Staged::Presence { deliver, audience: Some(audience), .. } => {
                 for conn in audience {
-                    self.send(conn, "deliver", Arc::clone(&deliver), out);
+                    if self.check_sign_in(conn, now.wall).is_ok() {
+                        self.send(conn, "deliver", Arc::clone(&deliver), out);
+                    }
                 }
             }
             Staged::Presence { party, deliver, audience: None } => {
@@ -212,7 +217,11 @@ impl RelayEngine {
                 self.emptied(&machine, &recipients, rows, bytes);
             }
             Staged::Appended(appended) => self.appended(*appended, out),
-            Staged::Purged(purged) => self.purged(&purged, now),
+            Staged::Purged(purged) => {
+                self.purged(&purged, now);
+                self.warn_all(now.wall, out);
+            }
+            Staged::Blocked(device) => self.blocked(device, out),
             Staged::Greeted { came, last } => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     for person in &came {

@@ -47,6 +47,8 @@ pub(crate) enum Staged {
     Marked { person: HostedPerson, op: Option<&'static str> },
     /// A device of the directory was removed.
     Unbound { device: MachineId, leaving: Leaving },
+    /// A device or its person was suspended.
+    Blocked(MachineId),
     /// An accepted request is to be paid for.
     Spent(Budget, Who),
     /// An envelope was paced; counted already.

@@ -3,10 +3,11 @@
 
 use messaging_core::ids::{Hash, MachineId};
 use messaging_core::realm::RealmView as _;
+use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
 use crate::engine::RelayEngine;
-use crate::store::devices;
+use crate::store::{blocks, devices};
 
 /// How a device stands to a realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub enum Standing {
     Outside,
     /// Its person was erased.
     Erased,
+    /// It is a member, but suspended, or its sign-in has lapsed.
+    Paused,
 }
 
 impl RelayEngine {
@@ -37,5 +40,39 @@ impl RelayEngine {
         let is_erased = self.realms.directory.is_some()
             && devices::get(rows, device)?.is_some_and(|known| known.person.is_none());
         Ok(if is_erased { Standing::Erased } else { Standing::Outside })
+    }
+
+    /// As [`standing`](Self::standing), but also tells a member who may not act now.
+    pub fn standing_at(
+        &mut self,
+        rows: &View<'_>,
+        realm: &Hash,
+        device: &MachineId,
+        now: Ms,
+    ) -> Result<Standing, StoreError> {
+        let standing = self.standing(rows, realm, device)?;
+        let (Standing::Current, Some(directory)) = (standing, self.realms.directory.as_deref())
+        else {
+            return Ok(standing);
+        };
+        let Some(person) = devices::get(rows, device)?.and_then(|known| known.person) else {
+            return Ok(standing);
+        };
+        let is_paused = blocks::covers(rows, &person, device)?
+            || directory.lapse(rows, &person, device)?.is_some_and(|lapse| lapse.has_come(now));
+        Ok(if is_paused { Standing::Paused } else { standing })
+    }
+
+    /// Lists every device that a device's person has or had. `None` in a team.
+    pub fn siblings(
+        &self,
+        rows: &View<'_>,
+        device: &MachineId,
+    ) -> Result<Option<Vec<MachineId>>, StoreError> {
+        if self.realms.directory.is_none() {
+            return Ok(None);
+        }
+        let person = devices::get(rows, device)?.and_then(|known| known.person);
+        person.map(|person| devices::ever(rows, &person)).transpose()
     }
 }

@@ -3,6 +3,7 @@
 //!
 //! Every statement has to work in SQLite and in PostgreSQL. `.ci/run postgres` runs this crate's tests on the latter.
 
+pub(crate) mod blocks;
 pub(crate) mod devices;
 pub(crate) mod epochs;
 pub(crate) mod erasure;

@@ -46,7 +46,7 @@ impl RelayEngine {
                 self.dirty.insert(conn);
                 self.pump_again = Some(now.mono.plus(RETRY_MS));
             }
-            self.conns.schedule(conn);
+            self.conns.schedule(conn, now.wall);
         }
         if self.dirty.is_empty() {
             self.pump_again = None;
@@ -77,7 +77,7 @@ impl RelayEngine {
         loop {
             let room = self.high_water().saturating_sub(self.conns.buffered_on(conn));
             let Some(link) = self.conns.link_mut(conn) else { return Ok(()) };
-            if link.paused {
+            if link.paused || link.is_lapsed(now.wall) {
                 return Ok(());
             }
             if room == 0 {

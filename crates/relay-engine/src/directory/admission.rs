@@ -17,7 +17,7 @@ use crate::engine::RelayEngine;
 use crate::halt::{Halt, refuse};
 use crate::input::{ConnId, Out};
 use crate::staged::Staged;
-use crate::store::{Party, devices, logs, presence, statements, wakes};
+use crate::store::{Party, blocks, devices, logs, presence, statements, wakes};
 
 /// What a witness adds to a served entry, bytes: two proofs and a value.
 const WITNESS_BYTES: usize = 4_096;
@@ -65,6 +65,9 @@ impl RelayEngine {
         entry: LogEntry,
         out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
+        if matches!(entry.authority(), Authority::Device { .. }) {
+            self.check_sign_in(conn, turn.now.wall)?;
+        }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         if *entry.person() != own.person {
             return refuse(Code::Forbidden, "entry.person");
@@ -89,7 +92,9 @@ impl RelayEngine {
         let seq = self.keep_entry(turn, &own.person, &log)?;
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(()) };
         let ok = text::ok(req, None, Some(seq), Some(directory.sth_text()));
+        let lapse = directory.lapse(&turn.tx, &own.person, &own.device)?;
         self.send(conn, "dir.ok", ok, out);
+        self.set_lapse(conn, lapse, turn.now.wall, out);
         Ok(())
     }
 
@@ -145,6 +150,9 @@ impl RelayEngine {
         };
         if logs::is_erased(&turn.tx, entry.person())? {
             return refuse(Code::BindingInvalid, "entry.person");
+        }
+        if blocks::covers(&turn.tx, entry.person(), entry.by())? {
+            return refuse(Code::Forbidden, "suspended");
         }
         let binds = matches!(entry.op(), LogOp::Bind { .. });
         if binds && devices::get(&turn.tx, entry.device())?.is_some() {

@@ -31,6 +31,9 @@ impl RelayEngine {
         ask: DirAsk,
         out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
+        if matches!(ask, DirAsk::Resolve(_) | DirAsk::Search(_)) {
+            self.check_sign_in(conn, turn.now.wall)?;
+        }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Own { device, person } = own;
         let (now, budgets) = (turn.now.mono, &mut directory.budgets);

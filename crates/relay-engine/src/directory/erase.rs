@@ -168,6 +168,9 @@ impl RelayEngine {
         for person in &step.erase {
             self.erase_by_service(turn, person, ErasedBy::Feed)?;
         }
+        for (subject, is_blocked) in &step.blocks {
+            self.block(turn, subject, *is_blocked)?;
+        }
         feed::put(&mut turn.tx, &step.place)?;
         self.staged.push(Staged::Read(Box::new(step)));
         Ok(())

@@ -1,4 +1,4 @@
-//! The account service's deletions, and the sweep that stands in for them after a long silence.
+//! The account service's deletions and suspensions, and the sweep that stands in for them after a long silence.
 //! Spec: §15.10 "Erasure", §15.2
 //!
 //! ```text
@@ -16,6 +16,7 @@ use messaging_core::time::{Mono, Ms, Now};
 use serde_json::Value;
 
 use super::errand::FeedAnswer;
+use crate::store::blocks::Subject;
 use crate::store::feed::FeedCursor;
 
 /// What is to be stored of an answer, in one transaction.
@@ -23,6 +24,8 @@ use crate::store::feed::FeedCursor;
 pub(crate) struct Step {
     /// Whom the account service deleted; unknown and erased ones are among them.
     pub(crate) erase: Vec<HostedPerson>,
+    /// Who is blocked from now on, or no longer, in the order of the feed.
+    pub(crate) blocks: Vec<(Subject, bool)>,
     /// How far the feed is read then.
     pub(crate) place: FeedCursor,
     /// What it was. The vocabulary of `directory_feed_polls_total{outcome}`.
@@ -115,6 +118,7 @@ impl Feed {
             _ => None,
         };
         let mut erase = Vec::new();
+        let mut blocks = Vec::new();
         let later_ms = (self.backoff_ms * 2).clamp(MINUTE_MS, HOUR_MS);
         let (outcome, wait_ms) = match (answer, page) {
             (FeedAnswer::Page(_), Some(page)) => {
@@ -126,6 +130,8 @@ impl Feed {
                 let moves = place.cursor.as_ref() != Some(&page.cursor);
                 place.cursor = Some(page.cursor);
                 erase = page.deleted;
+                blocks = page.blocks;
+                place.poll_ms = page.poll_ms;
                 (Polled::Page, if page.more && moves { 0 } else { DELETION_POLL_MS })
             }
             (FeedAnswer::CursorExpired, _) => {
@@ -143,7 +149,8 @@ impl Feed {
         if outcome != Polled::Page && wait_ms > 0 && place.gap_from.is_none() {
             place.gap_from = Some(place.last_ok.unwrap_or(now));
         }
-        Step { erase, place, outcome, wait_ms }
+        let wait_ms = wait_ms.min(place.poll_ms.unwrap_or(u64::MAX));
+        Step { erase, blocks, place, outcome, wait_ms }
     }
 
     /// A step was stored.
@@ -162,7 +169,7 @@ impl Feed {
     /// A step could not be stored: the same page is read again.
     pub(crate) fn lost(&mut self, now: Mono) {
         self.backoff_ms = (self.backoff_ms * 2).clamp(MINUTE_MS, HOUR_MS);
-        self.due = Some(now.plus(self.backoff_ms));
+        self.due = Some(now.plus(self.backoff_ms.min(self.place.poll_ms.unwrap_or(u64::MAX))));
     }
 
     /// Deletions may have been missed: the feed was silent for longer than it remembers, and speaks again.
@@ -201,12 +208,14 @@ impl Feed {
 /// A page of the feed.
 struct Page {
     deleted: Vec<HostedPerson>,
+    blocks: Vec<(Subject, bool)>,
+    poll_ms: Option<u64>,
     cursor: String,
     more: bool,
 }
 
 impl Page {
-    /// Reads a page. Deletions of other issuers, and events of other kinds, are skipped.
+    /// Reads a page. Events of other issuers, and of unknown kinds, are skipped.
     fn read(body: &[u8], issuer: &str) -> Option<Self> {
         let page = json::parse(body, PAGE_BYTES).ok()?;
         let events = page.get("events")?.as_array().filter(|events| events.len() <= PAGE_EVENTS)?;
@@ -215,18 +224,31 @@ impl Page {
             .as_str()
             .filter(|cursor| !cursor.is_empty() && cursor.encode_utf16().count() <= CURSOR_CHARS)?;
         let mut deleted = Vec::new();
+        let mut blocks = Vec::new();
         for event in events {
             let text = |name| event.get(name).and_then(Value::as_str);
-            if text("kind")? != "account.deleted" {
-                continue;
-            }
-            let (iss, sub) = (text("iss")?, text("sub")?);
-            if iss == issuer {
-                deleted.extend(person_id(iss, sub).ok());
+            let kind = text("kind")?;
+            let subject = match kind {
+                "account.deleted" | "account.suspended" | "account.resumed" => {
+                    person_id(issuer, text("sub")?).ok().map(Subject::Person)
+                }
+                "device.suspended" | "device.resumed" => {
+                    text("sub")?.parse().ok().map(Subject::Device)
+                }
+                _ => continue,
+            };
+            match (text("iss")? == issuer, subject) {
+                (true, Some(Subject::Person(person))) if kind == "account.deleted" => {
+                    deleted.push(person)
+                }
+                (true, Some(subject)) => blocks.push((subject, kind.ends_with(".suspended"))),
+                _ => {}
             }
         }
         let more = page.get("more")?.as_bool()?;
-        Some(Self { deleted, cursor: cursor.to_owned(), more })
+        let poll_s = page.get("poll_seconds").and_then(Value::as_u64);
+        let poll_ms = poll_s.map(|seconds| seconds.saturating_mul(1_000).max(LEAST_POLL_MS));
+        Some(Self { deleted, blocks, poll_ms, cursor: cursor.to_owned(), more })
     }
 }
 
@@ -240,6 +262,8 @@ const GAP_MS: u64 = 90 * DAY_MS;
 const DORMANT_MS: u64 = (DORMANT_DAYS + 1) * DAY_MS;
 /// Between two pieces of the sweep, ms.
 const SWEEP_PAUSE_MS: u64 = 1_000;
+/// The shortest wait that a page may ask for, ms.
+const LEAST_POLL_MS: u64 = 5_000;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;

@@ -13,7 +13,7 @@ use crate::store::persons::{self, Named};
 
 pub(crate) use crate::store::persons::active;
 
-/// Keeps what a person's newest verified token says of them.
+/// Keeps what a person's newest verified token says of them. An address belongs to the person who signed in with it last.
 pub(crate) fn keep(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -21,6 +21,9 @@ pub(crate) fn keep(
     org_domains: &[String],
 ) -> Result<(), StoreError> {
     let named = named(profile, org_domains);
+    if let Some(email) = &named.email {
+        persons::release(tx, email, person)?;
+    }
     if persons::get(tx, person)?.as_ref() == Some(&named) {
         return Ok(());
     }
@@ -146,7 +149,7 @@ mod tests {
                 for (account, name, email) in [
                     ("anna", "Anna Maria Müller", "Anna.Mueller@Example.org"),
                     ("bob", "Bob Stone", "bob@example.org"),
-                    ("bob2", "Robert", "BOB@example.org"),
+                    ("bob2", "Robert", "BOB_@example.org"),
                     ("bob3", "Bob Corp", "bob@corp.example"),
                     ("eve", "Eve Bobbin", "eve@elsewhere.example"),
                     ("ann", "", ""),
@@ -189,7 +192,7 @@ mod tests {
             names(of_email(&store.view(), &person(asker), &Email::parse(email).unwrap()))
         };
         assert_eq!(ask("eve", "anna.mueller@example.org"), [person("anna")]);
-        assert_eq!(ask("eve", "bob@example.org"), sorted(&["bob", "bob2"]));
+        assert_eq!(ask("eve", "bob@example.org"), [person("bob")]);
         store.write(|tx| persons::set_discoverable(tx, &person("anna"), false)).unwrap();
         assert_eq!(ask("eve", "anna.mueller@example.org"), [], "as one that is unknown");
         assert_eq!(ask("bob3", "anna.mueller@example.org"), []);
@@ -255,6 +258,18 @@ mod tests {
         assert_eq!(ask("bob", "anna"), []);
         assert_eq!(ask("bob3", "stein"), [person("anna")]);
         assert_eq!(ask("bob3", "müller"), []);
+    }
+
+    #[test]
+    fn an_address_moves_to_the_person_who_signed_in_with_it_last() {
+        let store = people();
+        let signed_in = profile("Anna", "anna.mueller@example.org");
+        for account in ["anna2", "anna"] {
+            store.write(|tx| keep(tx, &person(account), &signed_in, &domains(&DOMAINS))).unwrap();
+            let email = signed_in.email.as_ref().unwrap();
+            assert_eq!(names(of_email(&store.view(), &person("bob"), email)), [person(account)]);
+            assert_eq!(names(search(&store.view(), &person("bob"), "anna", 25)), [person(account)]);
+        }
     }
 
     #[test]

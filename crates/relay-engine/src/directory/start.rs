@@ -210,6 +210,7 @@ impl Directory {
             feed: read.map(|place| Feed::new(place, now.mono)),
             came: BTreeSet::new(),
             greeted: None,
+            max_sign_in_ms: None,
         })
     }
 

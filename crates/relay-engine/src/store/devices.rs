@@ -135,3 +135,9 @@ pub(crate) fn at(
         },
     )
 }
+
+/// Every device that a person has or had.
+pub(crate) fn ever(view: &View<'_>, person: &HostedPerson) -> Result<Vec<MachineId>, StoreError> {
+    let sql = "SELECT device FROM dir_devices WHERE person = ?1 ORDER BY bound_seq";
+    view.rows(sql, [person.as_str()], |row| Ok(row.get::<_, Id<_>>(0)?.0))
+}

@@ -15,21 +15,25 @@ pub(crate) struct FeedCursor {
     pub(crate) gap_from: Option<Ms>,
     /// The account service does not know this relay.
     pub(crate) unauthorized: bool,
+    /// How soon the account service wants to be asked again, ms; none if it does not say.
+    pub(crate) poll_ms: Option<u64>,
 }
 
+const GET: &str = "SELECT cursor, last_ok_at, gap_from, unauthorized, (SELECT value FROM meta WHERE key = 'feed_poll_ms') FROM dir_feed";
+
 pub(crate) fn get(view: &View<'_>) -> Result<FeedCursor, StoreError> {
-    let place =
-        view.row("SELECT cursor, last_ok_at, gap_from, unauthorized FROM dir_feed", (), |row| {
-            let time = |index: usize| {
-                Ok::<_, rusqlite::Error>(row.get::<_, Option<i64>>(index)?.map(Ms::from_i64))
-            };
-            Ok(FeedCursor {
-                cursor: row.get(0)?,
-                last_ok: time(1)?,
-                gap_from: time(2)?,
-                unauthorized: row.get(3)?,
-            })
-        })?;
+    let place = view.row(GET, (), |row| {
+        let time = |index: usize| {
+            Ok::<_, rusqlite::Error>(row.get::<_, Option<i64>>(index)?.map(Ms::from_i64))
+        };
+        Ok(FeedCursor {
+            cursor: row.get(0)?,
+            last_ok: time(1)?,
+            gap_from: time(2)?,
+            unauthorized: row.get(3)?,
+            poll_ms: row.get::<_, Option<String>>(4)?.and_then(|ms| ms.parse().ok()),
+        })
+    })?;
     Ok(place.unwrap_or_default())
 }
 
@@ -44,6 +48,10 @@ pub(crate) fn put(tx: &mut Tx<'_>, place: &FeedCursor) -> Result<(), StoreError>
             place.gap_from.map(Ms::as_i64),
             place.unauthorized
         ],
+    )?;
+    tx.execute(
+        "INSERT INTO meta(key, value) VALUES ('feed_poll_ms', ?1) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
+        [place.poll_ms.map(|ms| ms.to_string()).unwrap_or_default()],
     )?;
     Ok(())
 }

@@ -36,6 +36,15 @@ pub(crate) fn texts(view: &View<'_>, person: &HostedPerson) -> Result<Vec<String
     )
 }
 
+/// The texts of a person's entries that carry a token, newest first.
+pub(crate) fn vouched(view: &View<'_>, person: &HostedPerson) -> Result<Vec<String>, StoreError> {
+    view.rows(
+        "SELECT entry FROM dir_log WHERE person = ?1 AND entry IS NOT NULL AND ends IS NOT NULL ORDER BY seq DESC",
+        [person.as_str()],
+        |row| row.get(0),
+    )
+}
+
 /// The newest entry that the epoch `at` or an earlier one committed; without `at`, the newest of all.
 pub(crate) fn head(
     view: &View<'_>,

@@ -222,6 +222,27 @@ pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<
     Ok(())
 }
 
+/// Everybody who was not erased, by address.
+pub(crate) fn all(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
+    let all = "SELECT person FROM dir_persons WHERE erased_at IS NULL ORDER BY email, person";
+    view.rows(all, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
+}
+
+/// Takes an address and its handle from everybody but `holder`.
+pub(crate) fn release(
+    tx: &mut Tx<'_>,
+    email: &Email,
+    holder: &HostedPerson,
+) -> Result<(), StoreError> {
+    for sql in [
+        "DELETE FROM dir_terms WHERE person IN (SELECT person FROM dir_persons WHERE email = ?1 AND person <> ?2)",
+        "UPDATE dir_persons SET email = NULL, handle = NULL WHERE email = ?1 AND person <> ?2",
+    ] {
+        tx.execute(sql, [email.as_str(), holder.as_str()])?;
+    }
+    Ok(())
+}
+
 /// Everybody who was erased.
 pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let erased = "SELECT person FROM dir_persons WHERE erased_at IS NOT NULL ORDER BY person";

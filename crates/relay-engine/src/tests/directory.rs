@@ -1,6 +1,7 @@
 //! A directory relay, driven through the loop: errands are answered at once by an account service and a witness in memory, and
 //! whatever it proves is verified as a client does.
 
+mod access;
 mod admission;
 mod epochs;
 mod failing;

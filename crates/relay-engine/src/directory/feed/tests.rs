@@ -1,10 +1,11 @@
 //! Tests of the feed of deletions.
 
+use proptest::prelude::*;
+use serde_json::json;
+
 use super::*;
 use crate::directory::testing::{person, store};
 use crate::store::feed;
-use proptest::prelude::*;
-use serde_json::json;
 
 const ISSUER: &str = "https://id.example";
 
@@ -140,6 +141,7 @@ fn a_place_is_kept() {
     assert_eq!(feed::get(&store.view()), Ok(FeedCursor::default()));
     for unauthorized in [true, false] {
         let place = FeedCursor {
+            poll_ms: Some(20_000),
             cursor: Some("c".into()),
             last_ok: Some(Ms(3)),
             gap_from: Some(Ms(2)),

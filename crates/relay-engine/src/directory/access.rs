@@ -1,0 +1,156 @@
+//! Who may use the directory: a suspension refuses the hello, and an old sign-in holds mail back.
+//! Spec: §15.10 "Admission"
+//!
+//! A device whose sign-in has lapsed is still linked, because it renews the sign-in over its link. Its mail waits on both sides.
+
+use messaging_core::code::{Code, Failure};
+use messaging_core::ids::{HostedPerson, MachineId};
+use messaging_core::time::Ms;
+use messaging_store::{Effects, StoreError, Turn, View};
+use messaging_wire::CloseCode;
+use serde_json::Value;
+
+use super::Directory;
+use crate::engine::RelayEngine;
+use crate::halt::{Halt, refuse};
+use crate::input::{ConnId, Out};
+use crate::staged::Staged;
+use crate::store::blocks::{self, Subject};
+use crate::store::{Party, devices, logs, wakes};
+
+const DAY_MS: u64 = 86_400_000;
+/// How long before its sign-in lapses a device is warned, at most.
+const WARNING_MS: u64 = 7 * DAY_MS;
+
+/// When a link's sign-in lapses.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Lapse {
+    warns_at: Ms,
+    at: Ms,
+    /// What the device was told last.
+    told: Option<Code>,
+}
+
+impl Lapse {
+    pub(crate) fn has_come(self, now: Ms) -> bool {
+        self.at <= now
+    }
+}
+
+/// Returns a device's last sign-in. One that was only linked counts as its person's latest.
+pub(super) fn signed_in(
+    rows: &View<'_>,
+    person: &HostedPerson,
+    device: &MachineId,
+) -> Result<Ms, StoreError> {
+    let mut latest = None;
+    for text in logs::vouched(rows, person)? {
+        let entry: Value = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
+        let at = entry.get("ts").and_then(Value::as_u64).map(Ms).ok_or(StoreError::Corrupt)?;
+        if entry.get("by").is_some_and(|by| by == device.as_str()) {
+            return Ok(at);
+        }
+        latest.get_or_insert(at);
+    }
+    Ok(latest.unwrap_or(Ms(0)))
+}
+
+impl Directory {
+    /// Returns when a device's sign-in lapses; `None` without a limit.
+    pub(crate) fn lapse(
+        &self,
+        rows: &View<'_>,
+        person: &HostedPerson,
+        device: &MachineId,
+    ) -> Result<Option<Lapse>, StoreError> {
+        let Some(most_ms) = self.max_sign_in_ms else { return Ok(None) };
+        let at = signed_in(rows, person, device)?.plus(most_ms);
+        Ok(Some(Lapse { warns_at: at.minus(WARNING_MS.min(most_ms / 4)), at, told: None }))
+    }
+}
+
+impl RelayEngine {
+    /// Sets how long a sign-in lets a device send and receive. By default there is no limit.
+    pub fn limit_sign_in_age(&mut self, days: Option<u64>) {
+        if let Some(directory) = self.realms.directory.as_deref_mut() {
+            directory.max_sign_in_ms = days.map(|days| days.saturating_mul(DAY_MS));
+        }
+    }
+
+    /// Blocks a person or a device, or lets them in again. Their mail stays queued.
+    pub(super) fn block(
+        &mut self,
+        turn: &mut Turn<'_>,
+        subject: &Subject,
+        is_blocked: bool,
+    ) -> Result<(), StoreError> {
+        blocks::set(&mut turn.tx, subject, is_blocked)?;
+        let devices = match subject {
+            _ if !is_blocked => return Ok(()),
+            Subject::Person(person) => devices::ever(&turn.tx, person)?,
+            Subject::Device(device) => vec![*device],
+        };
+        for device in devices {
+            // An erased device is told of its removal instead.
+            if devices::get(&turn.tx, &device)?.is_some_and(|known| known.current) {
+                wakes::delete(&mut turn.tx, &device)?;
+                self.staged.push(Staged::Blocked(device));
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the link of a device whose block is stored.
+    pub(crate) fn blocked(&mut self, machine: MachineId, out: &mut Effects<Out>) {
+        let Some(directory) = self.realms.directory.as_deref() else { return };
+        if let Some(conn) = self.conns.online(&Party { realm: directory.realm.realm, machine }) {
+            self.close_with(
+                conn,
+                Failure::new(Code::Forbidden, "suspended"),
+                CloseCode::AuthFailed,
+                out,
+            );
+        }
+    }
+
+    /// Sets when a link's sign-in lapses, and tells the device if that is near or past.
+    pub(crate) fn set_lapse(
+        &mut self,
+        conn: ConnId,
+        lapse: Option<Lapse>,
+        now: Ms,
+        out: &mut Effects<Out>,
+    ) {
+        let Some(link) = self.conns.link_mut(conn) else { return };
+        link.lapse = lapse;
+        self.dirty.insert(conn);
+        self.warn(conn, now, out);
+    }
+
+    /// Tells each linked device, once each, that its sign-in will lapse, and that it has.
+    pub(crate) fn warn_all(&mut self, now: Ms, out: &mut Effects<Out>) {
+        let directory = self.realms.directory.as_deref();
+        if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {
+            self.conns.ids().into_iter().for_each(|conn| self.warn(conn, now, out));
+        }
+    }
+
+    fn warn(&mut self, conn: ConnId, now: Ms, out: &mut Effects<Out>) {
+        let Some(lapse) = self.conns.link_mut(conn).and_then(|link| link.lapse.as_mut()) else {
+            return;
+        };
+        let code =
+            if lapse.has_come(now) { Code::AdmissionRequired } else { Code::AdmissionInvalid };
+        if lapse.warns_at <= now && lapse.told.replace(code) != Some(code) {
+            self.refuse(conn, None, Failure::new(code, "sign-in").into(), out);
+        }
+    }
+
+    /// Refuses a link whose sign-in has lapsed, with a code that makes the device try again later.
+    pub(crate) fn check_sign_in(&self, conn: ConnId, now: Ms) -> Result<(), Halt> {
+        if self.conns.link(conn).is_some_and(|link| link.is_lapsed(now)) {
+            return refuse(Code::RelayUnavailable, "sign-in");
+        }
+        Ok(())
+    }
+}

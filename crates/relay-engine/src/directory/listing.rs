@@ -1,0 +1,74 @@
+//! The people of a directory and their devices, for its operator.
+//! Spec: §15.10
+
+use messaging_core::directory::{Authority, JellyToken, LogEntry};
+use messaging_core::ids::{AccountId, Email, HostedPerson, Label, MachineId};
+use messaging_core::time::Ms;
+use messaging_store::{StoreError, View};
+
+use super::access::signed_in;
+use crate::store::blocks::{self, Subject};
+use crate::store::{devices, logs, persons};
+
+/// A person who was not erased.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ListedPerson {
+    /// Their id in the directory.
+    pub person: HostedPerson,
+    /// Their id at the account service.
+    pub account: Option<AccountId>,
+    /// Their address, unless another person has signed in with it since.
+    pub email: Option<Email>,
+    /// Whether the account service has suspended them.
+    pub is_suspended: bool,
+    /// Their current devices, oldest first.
+    pub devices: Vec<ListedDevice>,
+}
+
+/// A current device.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ListedDevice {
+    /// Its id.
+    pub device: MachineId,
+    /// The name that its owner gave it.
+    pub label: Option<Label>,
+    /// Its last sign-in; for a device that was only linked, its person's.
+    pub signed_in_at: Ms,
+    /// Whether the account service has cut it off.
+    pub is_cut_off: bool,
+}
+
+/// Lists the people of a directory's store, by address.
+pub fn people(rows: &View<'_>) -> Result<Vec<ListedPerson>, StoreError> {
+    let mut people = Vec::new();
+    for person in persons::all(rows)? {
+        let mut listed = Vec::new();
+        for device in devices::ever(rows, &person)? {
+            let Some(row) = devices::get(rows, &device)?.filter(|row| row.current) else {
+                continue;
+            };
+            listed.push(ListedDevice {
+                device,
+                label: row.label,
+                signed_in_at: signed_in(rows, &person, &device)?,
+                is_cut_off: blocks::has(rows, &Subject::Device(device))?,
+            });
+        }
+        people.push(ListedPerson {
+            account: logs::vouched(rows, &person)?.first().and_then(|entry| account(entry)),
+            email: persons::get(rows, &person)?.and_then(|named| named.email),
+            is_suspended: blocks::has(rows, &Subject::Person(person.clone()))?,
+            devices: listed,
+            person,
+        });
+    }
+    Ok(people)
+}
+
+fn account(entry: &str) -> Option<AccountId> {
+    let entry = LogEntry::read(&serde_json::from_str(entry).ok()?).ok()?;
+    let Authority::Jelly { token } = entry.authority() else { return None };
+    Some(JellyToken::decode(token).ok()?.claims().sub.clone())
+}

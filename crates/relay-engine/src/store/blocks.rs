@@ -1,0 +1,43 @@
+//! Whom the account service has suspended. Each is a row of `meta`, so the store keeps its schema.
+//! Spec: §15.10
+
+use messaging_core::ids::{HostedPerson, MachineId};
+use messaging_store::{StoreError, Tx, View};
+
+/// A person with all their devices, or one device.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Subject {
+    Person(HostedPerson),
+    Device(MachineId),
+}
+
+impl Subject {
+    fn key(&self) -> String {
+        match self {
+            Self::Person(person) => format!("suspended:{person}"),
+            Self::Device(device) => format!("suspended:{device}"),
+        }
+    }
+}
+
+pub(crate) fn set(tx: &mut Tx<'_>, subject: &Subject, is_blocked: bool) -> Result<(), StoreError> {
+    let sql = if is_blocked {
+        "INSERT INTO meta(key, value) VALUES (?1, '') ON CONFLICT DO NOTHING"
+    } else {
+        "DELETE FROM meta WHERE key = ?1"
+    };
+    tx.execute(sql, [subject.key()]).map(drop)
+}
+
+pub(crate) fn has(view: &View<'_>, subject: &Subject) -> Result<bool, StoreError> {
+    Ok(view.row("SELECT 1 FROM meta WHERE key = ?1", [subject.key()], |_| Ok(()))?.is_some())
+}
+
+/// Whether a device or its person is blocked.
+pub(crate) fn covers(
+    view: &View<'_>,
+    person: &HostedPerson,
+    device: &MachineId,
+) -> Result<bool, StoreError> {
+    Ok(has(view, &Subject::Person(person.clone()))? || has(view, &Subject::Device(*device))?)
+}

@@ -1,0 +1,127 @@
+//! Suspensions, lapsed sign-ins, and how soon the feed is read.
+
+use super::*;
+use crate::{Standing, people};
+
+const DAY_MS: u64 = 86_400_000;
+
+fn page(events: &[(&str, &str)]) -> FeedAnswer {
+    let events = Vec::from_iter(
+        events.iter().map(|(kind, sub)| json!({"kind": kind, "iss": ISSUER, "sub": sub})),
+    );
+    let page = json!({"events": events, "cursor": "c", "more": false, "poll_seconds": 20});
+    FeedAnswer::Page(page.to_string().into_bytes())
+}
+
+fn following() -> DirectoryConfig {
+    DirectoryConfig { deletion_feed: true, ..config() }
+}
+
+fn rig() -> Rig {
+    let mut rig = Rig::directory();
+    rig.outside().feed.push_back(page(&[]));
+    rig.again_with(following())
+}
+
+fn hear(rig: &mut Rig, kind: &str, sub: &str) {
+    rig.outside().feed.push_back(page(&[(kind, sub)]));
+    rig.pass(20_000);
+}
+
+fn standing(rig: &mut Rig, number: u8) -> Standing {
+    let realm = rig.realm();
+    let (engine, rows) = rig.relay.machine_and_view();
+    engine.standing_at(&rows, &realm, &device(number), rig.now.wall).unwrap()
+}
+
+/// Moves the wall clock, and lets one purge run.
+fn days_later(rig: &mut Rig, days: u64) {
+    rig.now =
+        Now { wall: rig.now.wall.plus(days * DAY_MS), mono: rig.now.mono.plus(days * DAY_MS) };
+    rig.turn(vec![In::Tick]);
+    rig.pass(60_000);
+}
+
+#[test]
+fn a_deletion_holds_within_20_seconds_also_after_failed_polls_and_a_takeover() {
+    let mut rig = rig();
+    rig.bind("alice", 1);
+    rig.outside().feed.push_back(FeedAnswer::Unauthorized);
+    let mut rig = rig.again_with(following());
+    rig.pass(600_000);
+    hear(&mut rig, "account.deleted", "acc_alice");
+    assert_eq!(standing(&mut rig, 1), Standing::Erased);
+}
+
+#[test]
+fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
+    for (what, sub, sibling) in [
+        ("account", "acc_alice".to_owned(), Standing::Paused),
+        ("device", device(1).to_string(), Standing::Current),
+    ] {
+        let mut rig = rig();
+        let alice = rig.join("alice", 1);
+        rig.bind("alice", 3);
+        rig.bind("bob", 2);
+        rig.epoch();
+        rig.look(alice);
+        hear(&mut rig, &format!("{what}.suspended"), &sub);
+        closed(&rig.look(alice), "forbidden", 4001);
+
+        let mut rig = rig.again_with(following());
+        let conn = rig.open();
+        let hello = rig.hosted(conn, "alice", 1);
+        rig.look(conn);
+        rig.say(conn, &hello);
+        closed(&rig.look(conn), "forbidden", 4001);
+        assert_eq!([standing(&mut rig, 1), standing(&mut rig, 3)], [Standing::Paused, sibling]);
+        let listed = people(&rig.relay.view()).unwrap();
+        let listed = listed
+            .iter()
+            .find(|one| one.account.as_ref().unwrap().as_str() == "acc_alice")
+            .unwrap();
+        assert_eq!(
+            [listed.is_suspended, listed.devices[0].is_cut_off],
+            [what == "account", what == "device"]
+        );
+        let bob = rig.enter("bob", 2);
+        let env = rig.letter(("bob", 2), ("alice", 1));
+        assert_eq!(rig.ask(bob, &send(&env)), [acked(&env)]);
+
+        hear(&mut rig, &format!("{what}.resumed"), &sub);
+        let conn = rig.open();
+        let hello = rig.hosted(conn, "alice", 1);
+        assert_eq!(rig.ask(conn, &hello)[1], delivered(&env));
+    }
+}
+
+#[test]
+fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
+    let mut rig = Rig::directory();
+    rig.relay.machine_and_view().0.limit_sign_in_age(Some(45));
+    let alice = rig.join("alice", 1);
+    rig.epoch();
+    days_later(&mut rig, 37);
+    assert!(rig.frames(alice).iter().all(|frame| frame["t"] != "error"));
+    days_later(&mut rig, 1);
+    errored(&rig.frames(alice), "admission_invalid");
+    let bob = rig.join("bob", 2);
+    rig.epoch();
+    rig.look(bob);
+    days_later(&mut rig, 7);
+    errored(&rig.frames(alice), "admission_required");
+
+    let outgoing = rig.letter(("alice", 1), ("bob", 2));
+    nacked(&rig.ask(alice, &send(&outgoing)), &outgoing["id"], "relay_unavailable");
+    let incoming = rig.letter(("bob", 2), ("alice", 1));
+    assert_eq!(rig.ask(bob, &send(&incoming)), [acked(&incoming)]);
+    rig.pass(120_000);
+    assert!(rig.frames(alice).is_empty());
+    assert_eq!(standing(&mut rig, 1), Standing::Paused);
+
+    let attest = LogOp::Attest { label: None, kind: None };
+    let entry = rig.entry("alice", &attest, 1, rig.token("alice", 1), 1);
+    let replies = rig.ask(alice, &json!({"t": "dir.append", "req": "a", "entry": entry}));
+    assert_eq!(replies[1..], [delivered(&incoming)]);
+    assert_eq!(rig.ask(alice, &send(&outgoing)), [acked(&outgoing)]);
+}

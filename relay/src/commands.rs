@@ -14,6 +14,7 @@ mod http_get;
 mod issuer;
 mod keygen;
 mod migrate;
+mod people;
 mod quantity;
 mod samples;
 mod sources;
@@ -50,6 +51,7 @@ pub(crate) enum Command {
     Migrate(Box<migrate::Migrate>),
     Keygen(keygen::Keygen),
     Issuer(Box<issuer::Issuer>),
+    People(people::People),
     // Hidden: the help stays the same in every build.
     #[cfg(feature = "dev")]
     #[command(hide = true)]
@@ -68,6 +70,7 @@ impl Command {
             Self::Migrate(command) => command.run(),
             Self::Keygen(command) => command.run(),
             Self::Issuer(command) => command.run(),
+            Self::People(command) => command.run(),
             #[cfg(feature = "dev")]
             Self::DevDirectory(command) => command.run(),
             Self::Version(command) => command.run(),

@@ -53,6 +53,8 @@ pub struct Config {
     pub directory: Option<DirectorySettings>,
     /// Devices that may sign in to a directory from one address in an hour.
     pub sign_ins_per_hour: u64,
+    /// How long a sign-in to a directory lasts; `None` for ever.
+    pub max_sign_in_days: Option<u64>,
     /// The other bounds on what the process holds. Those without a flag are the protocol's numbers.
     pub limits: RelayLimits,
     /// Where encrypted files are stored, and their limits.
@@ -207,6 +209,7 @@ impl Config {
             db,
             postgres: None,
             sign_ins_per_hour: SIGN_INS_PER_HOUR,
+            max_sign_in_days: None,
             relay_id: None,
             tls: None,
             is_self_signed: false,
@@ -250,6 +253,7 @@ impl Config {
             .map_or(Place::Beside(&flags.db), |database| Place::Shared(database.shard()));
         let config = Self {
             sign_ins_per_hour: flags.directory.sign_ins_per_hour,
+            max_sign_in_days: flags.directory.max_sign_in_days,
             tls,
             is_self_signed: flags.tls_self_signed,
             listen: flags.listen,

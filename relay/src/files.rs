@@ -47,6 +47,7 @@ pub(crate) struct Files {
     inbox: Inbox,
     log: Logger,
     failures: Throttle,
+    misses: Throttle,
     pub(crate) counts: Counts,
 }
 
@@ -58,6 +59,7 @@ pub(crate) struct Counts {
     pub(crate) over_limit: AtomicU64,
     pub(crate) unauthorized: AtomicU64,
     pub(crate) storage_errors: AtomicU64,
+    pub(crate) missing: AtomicU64,
 }
 
 impl Files {
@@ -77,6 +79,7 @@ impl Files {
             inbox,
             log,
             failures: Throttle::default(),
+            misses: Throttle::default(),
             counts: Counts::default(),
         }
     }
@@ -104,10 +107,7 @@ impl Files {
             {
                 self.must_check_owners.store(true, Ordering::Relaxed);
             }
-            let expired = self.index().expired(clock::wall());
-            for (id, name) in expired {
-                self.delete(objects, id, &name).await;
-            }
+            self.delete_expired(objects).await;
             tokio::select! {
                 () = tokio::time::sleep(SWEEP) => {}
                 Ok(()) = erasures.changed() => self.must_check_owners.store(true, Ordering::Relaxed),
@@ -127,6 +127,21 @@ impl Files {
             }
         }
         Some(())
+    }
+
+    async fn delete_expired(&self, objects: &Objects) {
+        let expired = self.index().expired(clock::wall());
+        for (id, name) in expired {
+            self.delete(objects, id, &name).await;
+        }
+    }
+
+    /// Counts and logs a download of a file that the store lacks. After a restart, nothing else shows a lost store.
+    fn tell_missing(&self) {
+        self.counts.missing.fetch_add(1, Ordering::Relaxed);
+        if self.misses.passes(std::time::Instant::now()) {
+            self.log.write(Level::Warn, "files.missing", &[]);
+        }
     }
 
     /// Deletes an expired file. It stays in the index if that fails, and the next sweep tries again.

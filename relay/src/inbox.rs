@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::sync::mpsc::{self, Receiver, Sender};
 use std::sync::{Arc, Weak};
 
-use messaging_core::ids::Nonce32;
+use messaging_core::ids::{MachineId, Nonce32};
 use messaging_relay_engine::{Answer, ConnId, Prepared, Standing};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -48,6 +48,8 @@ pub(crate) enum Job {
     Survey(oneshot::Sender<Survey>),
     /// Somebody wants to know how devices stand. A store that fails gives no answer.
     Standing(Vec<Owner>, oneshot::Sender<Vec<Standing>>),
+    /// Asks for the devices of a device's person; `None` in a team.
+    Siblings(MachineId, oneshot::Sender<Option<Vec<MachineId>>>),
     /// The relay stops.
     Stop,
 }
@@ -91,6 +93,13 @@ impl Inbox {
         let (answer, answered) = oneshot::channel();
         self.put(Job::Standing(devices, answer)).ok()?;
         answered.await.ok()
+    }
+
+    /// Asks for the devices of a device's person; `None` in a team.
+    pub(crate) async fn siblings(&self, device: MachineId) -> Result<Option<Vec<MachineId>>, Gone> {
+        let (answer, answered) = oneshot::channel();
+        self.put(Job::Siblings(device, answer))?;
+        answered.await.map_err(|_| Gone)
     }
 
     /// The way back of an errand. It does not keep the owner waiting for more.

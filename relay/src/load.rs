@@ -129,6 +129,7 @@ fn load_directory(
             .map_err(StartError::Directory)?;
     engine.pace_same_org(settings.pace_same_org);
     engine.limit_sign_ins(config.sign_ins_per_hour);
+    engine.limit_sign_in_age(config.max_sign_in_days);
     while let Some(last) = missing.last().copied() {
         witness.append(&missing).map_err(StartError::Witness)?;
         missing = engine

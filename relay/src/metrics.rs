@@ -188,6 +188,7 @@ fn files(page: &mut Text, files: &Files) {
         ("limit", read(&counts.over_limit)),
         ("unauthorized", read(&counts.unauthorized)),
         ("storage", read(&counts.storage_errors)),
+        ("missing", read(&counts.missing)),
     ];
     page.each(
         "relay_file_errors_total",

@@ -304,11 +304,19 @@ impl Owner {
                 rooms.push(room);
                 inputs.push(In::Frame { conn, bytes, frame });
             }
+            Job::Siblings(device, answer) => {
+                let (engine, rows) = self.turns.machine_and_view();
+                if let Ok(found) = engine.siblings(&rows, &device) {
+                    let _ = answer.send(found);
+                }
+            }
             Job::Standing(devices, answer) => {
                 let (engine, rows) = self.turns.machine_and_view();
                 if let Ok(found) = devices
                     .iter()
-                    .map(|(realm, device)| engine.standing(&rows, realm, device))
+                    .map(|(realm, device)| {
+                        engine.standing_at(&rows, realm, device, messaging_runtime::clock::wall())
+                    })
                     .collect()
                 {
                     let _ = answer.send(found);

@@ -73,6 +73,7 @@ impl Hosting {
             format!("--relay-id={}", self.relay),
             format!("--genesis-allow={}", self.founder),
             format!("--file-bytes={FILE_BYTES}"),
+            format!("--file-bytes-per-team={FILE_BYTES}"),
             format!("--file-bytes-per-device={}", FILE_BYTES / 2),
             format!("--queue-bytes={QUEUE_BYTES}"),
             "--db".to_owned(),

@@ -174,7 +174,12 @@ fn setback(reply: &Reply, size: u64) -> Setback {
             refused(Code::TooLarge, over("this device's files at the relay use"), until_expiry)
         }
         (_, "total_quota") => {
-            refused(Code::TooLarge, over("all files at the relay use"), until_expiry)
+            let whose = match body["quota"].as_str() {
+                Some("team_quota") => "your team's files at the relay use",
+                Some("person_quota") => "your files at the relay use",
+                _ => "all files at the relay use",
+            };
+            refused(Code::TooLarge, over(whose), until_expiry)
         }
         (_, "no_space") => refused(
             Code::TooLarge,

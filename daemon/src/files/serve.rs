@@ -211,7 +211,7 @@ impl Client<'_> {
             match setback {
                 Setback::Final(error) => return Err(error),
                 Setback::Unknown if waited >= SHORT_PATIENCE => {
-                    let message = "the file is not available: files are kept for 7 days, and this one has expired or is not uploaded yet";
+                    let message = "the file is not available: it is not uploaded yet, has expired after 7 days, or the relay has lost it";
                     return Err(Error::new(
                         Code::NotFound,
                         message,

@@ -5,6 +5,7 @@
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use messaging_core::code::Code;
@@ -21,6 +22,9 @@ const RESERVE: u64 = 64 << 20;
 /// How long a file is kept: as long as its message may be on its way.
 pub(super) const KEPT: Duration = Duration::from_millis(TTL_MS);
 
+/// Held from counting the used bytes until the new file counts too.
+static CREATING: Mutex<()> = Mutex::new(());
+
 /// The ciphertext that this device keeps.
 pub(crate) struct Spool {
     pub(crate) folder: PathBuf,
@@ -32,7 +36,10 @@ impl Spool {
     /// Creates the file for `size` bytes of plaintext. Errors: `too_large` without room for it.
     pub(super) fn create(&self, id: FileId, size: u64) -> Result<File, Error> {
         files::create_private_folders(&self.folder).map_err(|why| unwritable(&why))?;
+        let _turn = CREATING.lock().unwrap_or_else(PoisonError::into_inner);
         let used: u64 = self.entries().map(|(.., found)| found.len()).sum();
+        let unfinished = self.entries().filter(|(_, state, _)| state == PART);
+        let promised: u64 = unfinished.map(|(.., found)| found.len()).sum();
         if used.saturating_add(size) > self.limit {
             let message = format!(
                 "it has {}, and this device already keeps {} of at most {} of files",
@@ -46,8 +53,9 @@ impl Spool {
                 "raise `files.localBytes`, or delete old files from files/ in the home.",
             ));
         }
-        if let Some(free) =
-            files::free_bytes(&self.folder).filter(|free| *free < size.saturating_add(RESERVE))
+        if let Some(free) = files::free_bytes(&self.folder)
+            .map(|free| free.saturating_sub(promised))
+            .filter(|free| *free < size.saturating_add(RESERVE))
         {
             let message = format!(
                 "it has {}, and the disk of the daemon's home has {} free",
@@ -60,6 +68,8 @@ impl Spool {
             .write(true)
             .create_new(true)
             .open(self.path(id, PART))
+            // The length reserves the quota while the file is written.
+            .and_then(|file| file.set_len(size).map(|()| file))
             .map_err(|why| unwritable(&why))
     }
 
@@ -137,6 +147,19 @@ mod tests {
     use messaging_core::file::Hex;
 
     use super::*;
+
+    #[test]
+    fn files_that_are_written_at_the_same_time_share_the_quota() {
+        let home = tempfile::tempdir().unwrap();
+        let spool = &Spool { folder: home.path().join("files"), limit: 100 };
+        let created = std::thread::scope(|scope| {
+            let writers = Vec::from_iter(
+                (0..16).map(|id| scope.spawn(move || spool.create(Hex([id; 16]), 40))),
+            );
+            writers.into_iter().filter_map(|writer| writer.join().unwrap().ok()).count()
+        });
+        assert_eq!(created, 2);
+    }
 
     #[test]
     fn a_local_file_counts_for_a_week_and_then_goes() {

@@ -119,6 +119,11 @@ pub(crate) struct DirectoryFlags {
     /// Limit the devices that sign in from one address in an hour
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SIGN_INS_PER_HOUR", default_value_t = SIGN_INS_PER_HOUR, value_parser = at_least_1)]
     pub(crate) sign_ins_per_hour: u64,
+
+    /// Hold a device's mail back once its last sign-in is this old [default: no limit]
+    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = at_least_1)]
+    pub(crate) max_sign_in_days: Option<u64>,
+
     /// Record every tree head in this file, or with PostgreSQL in this shared folder or s3:// URL; keep it out of database backups [default: <db>.sth-witness]
     #[arg(long, value_name = "PATH|URL", env = "MESSAGING_RELAY_STH_WITNESS")]
     sth_witness: Option<PathBuf>,

@@ -13,6 +13,8 @@ use super::FileSettings;
 
 /// How long an unfinished upload may rest.
 const UNFINISHED_MS: u64 = 24 * 3_600_000;
+/// How long an unfinished upload may rest while another one needs its room.
+const IDLE_MS: u64 = 600_000;
 /// A file outlives its upload by a message's lifetime and this, because the message is sent after it.
 const GRACE_MS: u64 = 3_600_000;
 /// The least that a file counts, which limits their number.
@@ -117,7 +119,14 @@ impl Index {
     }
 
     /// Reserves room for a new file, unless its id is taken. `free` is the room on the disk, if that is known.
-    pub(super) fn reserve(&mut self, name: Name, free: Option<u64>, now: Ms) -> Result<(), Over> {
+    /// `siblings` are the devices of the owner's person, or `None` for its whole team.
+    pub(super) fn reserve(
+        &mut self,
+        name: Name,
+        siblings: Option<&[MachineId]>,
+        free: Option<u64>,
+        now: Ms,
+    ) -> Result<(), Over> {
         if self.files.contains_key(&name.id) {
             return Ok(());
         }
@@ -125,6 +134,11 @@ impl Index {
         let promised: u64 = unfinished
             .map(|entry| entry.name.layout.0 - entry.name.layout.offset(entry.next()))
             .sum();
+        let is_shared = |(realm, device): &Owner| {
+            *realm == name.owner.0 && siblings.is_none_or(|all| all.contains(device))
+        };
+        let shared =
+            self.used.iter().filter(|(owner, _)| is_shared(owner)).map(|(_, used)| used).sum();
         for (which, limit, used, more) in [
             ("too_large", self.settings.max_bytes, 0, name.layout.0),
             (
@@ -134,6 +148,12 @@ impl Index {
                 name.cost(),
             ),
             ("total_quota", self.settings.total_bytes, self.total, name.cost()),
+            (
+                if siblings.is_some() { "person_quota" } else { "team_quota" },
+                self.settings.team_bytes,
+                shared,
+                name.cost(),
+            ),
             (
                 "no_space",
                 free.map_or(u64::MAX, |free| free.saturating_sub(promised)),
@@ -169,6 +189,13 @@ impl Index {
             .values_mut()
             .filter(|entry| which(&entry.name))
             .for_each(|entry| entry.written_at = None);
+    }
+
+    /// Lets the uploads expire that have been idle for too long.
+    pub(super) fn expire_idle(&mut self, now: Ms) {
+        for entry in self.files.values_mut().filter(|entry| !entry.is_whole()) {
+            entry.written_at.take_if(|at| now.since(*at) >= IDLE_MS);
+        }
     }
 
     pub(super) fn expired(&self, now: Ms) -> Vec<(FileId, Name)> {
@@ -231,6 +258,34 @@ mod tests {
     }
 
     #[test]
+    fn a_team_or_a_person_cannot_take_all_room_and_idle_uploads_give_theirs_up() {
+        let settings =
+            FileSettings { team_bytes: 2 * SEGMENT_BYTES, ..FileSettings::beside("x".as_ref()) };
+        let mut index = Index::new(&settings);
+        let mut refusal = |name, siblings: Option<&[MachineId]>| {
+            index.reserve(name, siblings, None, Ms(0)).err().map_or("", |over| over.which)
+        };
+        let [first, second, third] = [1, 2, 3].map(|number| name(number, 1, number));
+        assert_eq!([first, second, third].map(|name| refusal(name, None)), ["", "", "team_quota"]);
+        assert_eq!(refusal(third, Some(&[first.owner.1, second.owner.1])), "person_quota");
+        assert_eq!(refusal(third, Some(&[first.owner.1])), "");
+        assert_eq!(
+            refusal(
+                Name { owner: (Hash::from_bytes(&[1; 32]), first.owner.1), ..name(4, 2, 1) },
+                None
+            ),
+            ""
+        );
+
+        index.stored(first, 0, Ms(0));
+        index.expire_idle(Ms(IDLE_MS - 1));
+        assert_eq!(index.expired(Ms(IDLE_MS)), []);
+        index.expire_idle(Ms(IDLE_MS));
+        assert_eq!(index.expired(Ms(IDLE_MS)).len(), 3);
+        assert!(index.get(first.id, Ms(IDLE_MS)).is_some());
+    }
+
+    #[test]
     fn each_limit_refuses_until_older_files_expire() {
         let [max_bytes, device_bytes, total_bytes] =
             [2, 3, 5].map(|segments| segments * SEGMENT_BYTES);
@@ -250,7 +305,10 @@ mod tests {
             name(3, 1, 3),
         ];
         let refusals = names.map(|name| {
-            index.reserve(name, Some(4 * SEGMENT_BYTES), Ms(0)).err().map_or("", |over| over.which)
+            index
+                .reserve(name, None, Some(4 * SEGMENT_BYTES), Ms(0))
+                .err()
+                .map_or("", |over| over.which)
         });
         assert_eq!(refusals, ["too_large", "", "", "device_quota", "", "total_quota", "no_space"]);
 

@@ -89,7 +89,7 @@ impl Files {
         );
         match (head.method, size, segment) {
             (Method::PUT, Some(size), _) => {
-                self.reserve(objects, Name { id, layout: Layout(size), owner: by })
+                self.reserve(objects, Name { id, layout: Layout(size), owner: by }).await
             }
             (Method::PUT, _, Some(segment)) => self.put(objects, by, id, segment, body).await,
             (Method::GET, _, Some(segment)) => self.get(objects, by, id, segment).await,
@@ -113,20 +113,37 @@ impl Files {
         let by = (token.realm, token.device);
         match self.inbox.standing(vec![by]).await.ok_or(BUSY)?[..] {
             [Standing::Current] => Ok(by),
+            // The device tries again later, so its upload is not lost.
+            [Standing::Paused] => Err(BUSY),
             _ => Err(refused(StatusCode::FORBIDDEN, Code::NotMember.as_str())),
         }
     }
 
-    fn reserve(&self, objects: &Objects, name: Name) -> Result<Reply, Refusal> {
-        let (room, now) = (self.checked(objects.room()).ok_or(STORAGE)?, wall());
-        let mut index = self.index();
-        if let Err(Over { which, limit, used }) = index.reserve(name, room, now) {
-            self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
-            return Ok(http::json(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                json!({"error": which, "limit": limit, "used": used}).to_string(),
-            ));
+    async fn reserve(&self, objects: &Objects, name: Name) -> Result<Reply, Refusal> {
+        let siblings = self.inbox.siblings(name.owner.1).await.map_err(|_| BUSY)?;
+        let now = wall();
+        let attempt = || {
+            let room = self.checked(objects.room()).ok_or(STORAGE)?;
+            Ok(self.index().reserve(name, siblings.as_deref(), room, now))
+        };
+        let mut reserved = attempt()?;
+        if reserved.is_err_and(|over| over.which != "too_large") {
+            self.index().expire_idle(now);
+            self.delete_expired(objects).await;
+            reserved = attempt()?;
         }
+        if let Err(Over { which, limit, used }) = reserved {
+            self.counts.over_limit.fetch_add(1, Ordering::Relaxed);
+            let refusal = match which {
+                // Older daemons know only the word `total_quota`.
+                "team_quota" | "person_quota" => {
+                    json!({"error": "total_quota", "quota": which, "limit": limit, "used": used})
+                }
+                _ => json!({"error": which, "limit": limit, "used": used}),
+            };
+            return Ok(http::json(StatusCode::PAYLOAD_TOO_LARGE, refusal.to_string()));
+        }
+        let index = self.index();
         let entry = index.get(name.id, now).filter(|entry| entry.name == name).ok_or(NOT_FOUND)?;
         Ok(http::json(StatusCode::OK, json!({"next": entry.next()}).to_string()))
     }
@@ -166,12 +183,16 @@ impl Files {
         id: FileId,
         segment: u32,
     ) -> Result<Reply, Refusal> {
-        let (name, true) = self.find(id, segment, |name| name.owner.0 == by.0)? else {
+        let found = self.find(id, segment, |name| name.owner.0 == by.0);
+        let (name, true) = found.inspect_err(|_| self.tell_missing())? else {
             return Err(Refusal(StatusCode::CONFLICT, "incomplete"));
         };
         let mut transfer = self.begin_transfer(by)?;
-        transfer.bytes =
-            self.checked(objects.get(&name, segment).await).ok_or(STORAGE)?.ok_or(NOT_FOUND)?;
+        let Some(bytes) = self.checked(objects.get(&name, segment).await).ok_or(STORAGE)? else {
+            self.tell_missing();
+            return Err(NOT_FOUND);
+        };
+        transfer.bytes = bytes;
         self.counts.bytes_out.fetch_add(transfer.bytes.len() as u64, Ordering::Relaxed);
         Ok(Reply::new(Bytes::from_owner(transfer).into()))
     }

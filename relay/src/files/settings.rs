@@ -23,6 +23,8 @@ pub struct FileSettings {
     pub max_bytes: u64,
     /// The quota of one device.
     pub device_bytes: u64,
+    /// The quota of one team, or of one person in a directory.
+    pub team_bytes: u64,
     /// The quota of all devices together.
     pub total_bytes: u64,
 }
@@ -53,6 +55,7 @@ impl FileSettings {
             store: FileStore::Folder(folder.into()),
             max_bytes: DEFAULT_MAX_BYTES,
             device_bytes: DEVICE_BYTES,
+            team_bytes: TOTAL_BYTES / 2,
             total_bytes: TOTAL_BYTES,
         }
     }
@@ -118,6 +121,10 @@ pub(crate) struct FileFlags {
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES_PER_DEVICE", default_value_t = DEVICE_BYTES, value_parser = at_least_1)]
     file_bytes_per_device: u64,
 
+    /// Limit the bytes of stored files per team, or per person in a directory [default: half of --file-bytes, and at least one device's limit]
+    #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES_PER_TEAM", value_parser = at_least_1)]
+    file_bytes_per_team: Option<u64>,
+
     /// Limit the total bytes of stored files
     #[arg(long, value_name = "BYTES", env = "MESSAGING_RELAY_FILE_BYTES", default_value_t = TOTAL_BYTES, value_parser = at_least_1)]
     file_bytes: u64,
@@ -129,6 +136,9 @@ impl FileFlags {
             store: FileStore::of(self.files, place),
             max_bytes: self.max_file_bytes.min(messaging_core::file::MAX_BYTES),
             device_bytes: self.file_bytes_per_device,
+            team_bytes: self
+                .file_bytes_per_team
+                .unwrap_or(self.file_bytes_per_device.max(self.file_bytes / 2)),
             total_bytes: self.file_bytes,
         }
     }

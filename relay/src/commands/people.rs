@@ -1,0 +1,111 @@
+//! `people`: the people of a directory, their devices and their last sign-in.
+//! Spec: §15.10
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use messaging_core::peer_text::one_line;
+use messaging_postgres::{Database, Shard};
+use messaging_relay_engine::{DIRECTORY_RELAY, ListedDevice, ListedPerson, people};
+use messaging_runtime::clock;
+use messaging_store::Store;
+use serde_json::{Value, json};
+
+use super::Refusal;
+use super::answer::table;
+use super::quantity::span;
+
+/// List the people of a key directory, with their devices and last sign-in
+///
+/// Changes nothing, and can run while the relay is running.
+#[derive(Debug, Args)]
+pub(crate) struct People {
+    /// Read this database file, or this postgres:// URL
+    #[arg(
+        long,
+        value_name = "PATH|URL",
+        env = "MESSAGING_RELAY_DB",
+        hide_env_values = true,
+        default_value = "./relay.db"
+    )]
+    db: String,
+    /// Read the PostgreSQL password from this file
+    #[arg(long, value_name = "FILE", env = "MESSAGING_RELAY_DB_PASSWORD_FILE")]
+    db_password_file: Option<PathBuf>,
+    /// Read this shard of the PostgreSQL database
+    #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
+    shard: Shard,
+    /// Print the result as JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl People {
+    pub(super) fn run(self) -> Result<String, Refusal> {
+        let is_json = self.json;
+        let people = people(&self.open()?.view()).map_err(unreadable)?;
+        Ok(if is_json {
+            format!("{}\n", json!({"people": Vec::from_iter(people.iter().map(object))}))
+        } else if people.is_empty() {
+            "Nobody has signed in yet.\n".to_owned()
+        } else {
+            let head =
+                ["EMAIL", "ACCOUNT", "LABEL", "DEVICE", "SIGNED IN", "STATE"].map(str::to_owned);
+            table(&Vec::from_iter([head].into_iter().chain(people.iter().flat_map(rows))))
+        })
+    }
+
+    fn open(self) -> Result<Store, Refusal> {
+        if !Database::is_url(&self.db) {
+            let store =
+                Store::open_to_read(Path::new(&self.db), &DIRECTORY_RELAY).map_err(unreadable)?;
+            return store
+                .ok_or_else(|| unreadable("the database is missing, or cannot be read now"));
+        }
+        let database = Database::new(&self.db, self.shard, self.db_password_file);
+        let session = database.map_err(|rule| Refusal::usage("--db is invalid", rule))?.snapshot();
+        let session = session.map_err(|error| Refusal::failed(error.to_string(), error.next()))?;
+        Store::over(Box::new(session), &DIRECTORY_RELAY).map_err(unreadable)
+    }
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Refusal {
+    Refusal::failed(error.to_string(), "give a key directory's database with --db")
+}
+
+fn object(one: &ListedPerson) -> Value {
+    let devices = one.devices.iter().map(|it| {
+        json!({"device": it.device, "label": it.label, "signedInAt": it.signed_in_at, "cutOff": it.is_cut_off})
+    });
+    json!({
+        "person": one.person, "account": one.account, "email": one.email, "suspended": one.is_suspended,
+        "devices": Vec::from_iter(devices),
+    })
+}
+
+/// Returns a row for each device, or one for a person without any.
+fn rows(one: &ListedPerson) -> Vec<[String; 6]> {
+    let row = |device: Option<&ListedDevice>| {
+        let age =
+            device.map(|it| format!("{} ago", span(clock::wall().since(it.signed_in_at) / 1_000)));
+        let state = match device {
+            _ if one.is_suspended => "suspended",
+            Some(device) if device.is_cut_off => "cut off",
+            _ => "allowed",
+        };
+        let cells = [
+            one.email.as_ref().map(|it| it.as_str()),
+            one.account.as_ref().map(|it| it.as_str()),
+            device.and_then(|it| Some(it.label.as_ref()?.as_str())),
+            device.map(|it| it.device.as_str()),
+            age.as_deref(),
+            Some(state),
+        ];
+        cells.map(|cell| one_line(cell.unwrap_or("-"), 254))
+    };
+    if one.devices.is_empty() {
+        vec![row(None)]
+    } else {
+        one.devices.iter().map(Some).map(row).collect()
+    }
+}

@@ -6,8 +6,14 @@ use messaging_core::time::Ms;
 use serde_json::{Value, json};
 
 use crate::answer::Answer;
+use crate::visits::digest;
 
-/// Every event, the oldest first. A cursor is a place in them, and of the time before they were last forgotten.
+/// How soon a directory is to ask again, so that a deletion holds within a minute.
+const POLL_SECONDS: u64 = 20;
+
+/// Every event, the oldest first.
+///
+/// A cursor names a place and a hash of all events before it. So it expires when a restore changes them, and the reader starts over.
 #[derive(Debug, Default)]
 pub struct Feed {
     events: Vec<Event>,
@@ -16,15 +22,28 @@ pub struct Feed {
 
 #[derive(Debug)]
 struct Event {
-    kind: &'static str,
-    account: AccountId,
+    kind: String,
+    subject: String,
     at: u64,
+    /// The hash of this event and all before it.
+    hash: String,
 }
 
 impl Feed {
-    /// Appends an event.
+    /// Appends an event about an account.
     pub fn add(&mut self, kind: &'static str, account: &AccountId, now: Ms) {
-        self.events.push(Event { kind, account: account.clone(), at: now.0 / 1_000 });
+        self.push(kind, account.as_str(), now);
+    }
+
+    pub(crate) fn push(&mut self, kind: &str, subject: &str, now: Ms) {
+        let before = self.events.last().map_or("", |last| &last.hash);
+        let hash = digest(&[before, kind, subject, &now.0.to_string()]);
+        self.events.push(Event {
+            kind: kind.to_owned(),
+            subject: subject.to_owned(),
+            at: now.0 / 1_000,
+            hash,
+        });
     }
 
     /// Every cursor that was given out is too old from now on.
@@ -34,11 +53,13 @@ impl Feed {
 
     /// The page after a cursor, or the first one.
     pub(crate) fn page(&self, cursor: &str, issuer: &str, most: usize) -> Answer {
-        let start = if cursor.is_empty() { Some((self.times_forgotten, 0)) } else { read(cursor) };
-        let Some((times, start)) = start.filter(|(_, start)| *start <= self.events.len()) else {
-            return Answer::refusal(400, "invalid_request");
+        let start = if cursor.is_empty() {
+            Some(0)
+        } else {
+            cursor.split('.').nth(1).and_then(|place| place.parse().ok())
         };
-        if times != self.times_forgotten {
+        let Some(start) = start else { return Answer::refusal(400, "invalid_request") };
+        if !cursor.is_empty() && (start > self.events.len() || cursor != self.cursor(start)) {
             return Answer::refusal(410, "cursor_expired");
         }
         let page: Vec<Value> = self
@@ -46,20 +67,41 @@ impl Feed {
             .iter()
             .skip(start)
             .take(most)
-            .map(|event| {
-                json!({"kind": event.kind, "iss": issuer, "sub": event.account, "at": event.at})
-            })
+            .map(|event| json!({"kind": event.kind, "iss": issuer, "sub": event.subject, "at": event.at}))
             .collect();
         let end = start.saturating_add(page.len());
-        let cursor = format!("{times}.{end}");
+        let more = end < self.events.len();
         Answer::json(
             200,
-            json!({"events": page, "cursor": cursor, "more": end < self.events.len()}),
+            json!({"events": page, "cursor": self.cursor(end), "more": more, "poll_seconds": POLL_SECONDS}),
         )
+    }
+
+    fn cursor(&self, place: usize) -> String {
+        let last = place.checked_sub(1).and_then(|last| self.events.get(last));
+        format!("{}.{place}.{}", self.times_forgotten, last.map_or("", |last| &last.hash))
     }
 }
 
-fn read(cursor: &str) -> Option<(usize, usize)> {
-    let (times, start) = cursor.split_once('.')?;
-    Some((times.parse().ok()?, start.parse().ok()?))
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Body;
+
+    fn feed(accounts: &[&str]) -> Feed {
+        let mut feed = Feed::default();
+        accounts.iter().for_each(|account| feed.push("account.deleted", account, Ms(1)));
+        feed
+    }
+
+    #[test]
+    fn a_cursor_holds_only_while_the_events_before_it_are_the_same() {
+        let Body::Json(page) = feed(&["a", "b"]).page("", "", 10).body else { panic!("not JSON") };
+        let status = |accounts: &[&str]| {
+            feed(accounts).page(page["cursor"].as_str().unwrap(), "", 10).status
+        };
+        assert_eq!([status(&["a", "b"]), status(&["a", "b", "c"])], [200; 2]);
+        assert_eq!([status(&["a"]), status(&["a", "c"]), status(&["c", "b", "a"])], [410; 3]);
+        assert_eq!(feed(&["a"]).page("0.1", "", 10).status, 410, "a cursor of version 0.1.0");
+    }
 }

@@ -47,6 +47,32 @@ type Client = CoreClient<
 /// Why a sign-in failed, for the page and the log. It holds nothing that the provider said.
 pub(crate) type Refused = &'static str;
 
+/// A failed sign-in, with the provider's error code for the log.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub(crate) why: Refused,
+    pub(crate) code: Option<String>,
+}
+
+impl Failure {
+    /// Keeps only a code that looks like one, because a stranger can write it.
+    pub(crate) fn coded(why: Refused, code: &str) -> Self {
+        let is_word =
+            code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_');
+        Self { why, code: is_word.then(|| code.to_owned()) }
+    }
+}
+
+impl From<Refused> for Failure {
+    fn from(why: Refused) -> Self {
+        Self { why, code: None }
+    }
+}
+
+/// The one failure of discovery that waiting does not mend.
+pub(crate) const OTHER_ISSUER: Refused =
+    "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash";
+
 /// The provider, and who may sign in.
 #[derive(Clone)]
 pub struct ProviderSettings {
@@ -58,6 +84,10 @@ pub struct ProviderSettings {
     pub client_secret: Option<String>,
     /// The allowed email domains, in lower case.
     pub domains: Vec<String>,
+    /// The claim that identifies a person, usually `sub`.
+    pub subject_claim: String,
+    /// Whether the secret goes in the request's body; `None` follows the provider's metadata.
+    pub posts_secret: Option<bool>,
 }
 
 /// The values that tie the provider's answer to one browser.
@@ -92,9 +122,7 @@ impl Provider {
                     "the provider's certificate is not trusted"
                 }
                 DiscoveryError::Request(_) => "the provider cannot be reached",
-                DiscoveryError::Validation(_) => {
-                    "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash"
-                }
+                DiscoveryError::Validation(_) => OTHER_ISSUER,
                 _ => "the provider has no valid /.well-known/openid-configuration",
             },
         )?;
@@ -108,7 +136,11 @@ impl Provider {
             ClientId::new(settings.client_id.clone()),
             secret,
         )
-        .set_auth_type(if lacks_basic { AuthType::RequestBody } else { AuthType::BasicAuth })
+        .set_auth_type(if settings.posts_secret.unwrap_or(lacks_basic) {
+            AuthType::RequestBody
+        } else {
+            AuthType::BasicAuth
+        })
         .set_redirect_uri(RedirectUrl::new(callback).map_err(|_| "--url is not a URL")?);
         Ok(Self { settings: settings.clone(), client, keys, http })
     }
@@ -131,7 +163,7 @@ impl Provider {
     }
 
     /// Exchanges the code that the browser brought back for the person's account.
-    pub(crate) async fn redeem(&self, code: String, attempt: Attempt) -> Result<Account, Refused> {
+    pub(crate) async fn redeem(&self, code: String, attempt: Attempt) -> Result<Account, Failure> {
         let request = self
             .client
             .exchange_code(AuthorizationCode::new(code))
@@ -141,15 +173,16 @@ impl Provider {
             .request_async(&self.http)
             .await
             .map_err(|error| match error {
-                RequestTokenError::ServerResponse(_) => {
-                    "the provider refused the code, or this service's client id and secret"
-                }
-                _ => "the provider gave no tokens",
+                RequestTokenError::ServerResponse(answer) => Failure::coded(
+                    "the provider refused the code, or this service's client id and secret",
+                    answer.error().as_ref(),
+                ),
+                _ => "the provider gave no tokens".into(),
             })?;
         let token = tokens.id_token().ok_or("the provider gave no ID token")?;
         let mut claims = verify(&self.settings, self.keys.clone(), token, attempt.nonce)?;
         // A provider may keep the profile out of the ID token. The address and its verification then come from one answer.
-        if claims.get("email").is_none() {
+        if claims.get("email").and(verification(&claims)).is_none() {
             let subject =
                 claims["sub"].as_str().map(|subject| SubjectIdentifier::new(subject.to_owned()));
             let request = self
@@ -160,13 +193,28 @@ impl Provider {
                 .request_async(&self.http)
                 .await
                 .map_err(|_| "the provider gave no profile")?;
-            claims = json!(profile);
+            take_profile(&mut claims, &json!(profile));
         }
-        account(&self.settings, &claims)
+        Ok(account(&self.settings, &claims)?)
     }
 }
 
 const NO_EMAIL: Refused = "the provider gave no email address";
+
+/// Returns the claim that says whether the address is verified. Entra says it with `xms_edov`.
+fn verification(claims: &Value) -> Option<&Value> {
+    claims.get("email_verified").or(claims.get("xms_edov"))
+}
+
+/// Replaces the address and its verification by those of the userinfo answer.
+fn take_profile(claims: &mut Value, profile: &Value) {
+    for name in ["email", "email_verified", "xms_edov"] {
+        claims[name] = profile[name].clone();
+    }
+    if profile["name"].is_string() {
+        claims["name"] = profile["name"].clone();
+    }
+}
 
 /// Verifies an ID token, and returns all its claims.
 fn verify(
@@ -176,21 +224,28 @@ fn verify(
     nonce: String,
 ) -> Result<Value, Refused> {
     const INVALID: Refused = "the ID token is invalid";
+    const WRONG_AUDIENCE: Refused = "the ID token has the wrong audience";
     let issuer = IssuerUrl::new(settings.issuer.clone()).map_err(|_| INVALID)?;
     let verifier = CoreIdTokenVerifier::new_public_client(
         ClientId::new(settings.client_id.clone()),
         issuer,
         keys,
     )
-    .set_allowed_algs(ALGORITHMS);
-    token.claims(&verifier, &Nonce::new(nonce)).map_err(|error| match error {
+    .set_allowed_algs(ALGORITHMS)
+    .set_other_audience_verifier_fn(|_| true);
+    let verified = token.claims(&verifier, &Nonce::new(nonce)).map_err(|error| match error {
         Invalid::InvalidIssuer(_) => "the ID token has the wrong issuer",
-        Invalid::InvalidAudience(_) => "the ID token has the wrong audience",
+        Invalid::InvalidAudience(_) => WRONG_AUDIENCE,
         Invalid::InvalidNonce(_) => "the ID token has the wrong nonce",
         Invalid::Expired(_) => "the ID token has expired",
         Invalid::SignatureVerification(_) => "the ID token has the wrong signature or algorithm",
         _ => INVALID,
     })?;
+    // A token for several audiences, as Zitadel issues, must have been issued to this client.
+    let is_ours = verified.authorized_party().is_some_and(|party| **party == settings.client_id);
+    if verified.audiences().len() > 1 && !is_ours {
+        return Err(WRONG_AUDIENCE);
+    }
     let payload = token.to_string().split('.').nth(1).and_then(|payload| b64::decode(payload).ok());
     payload.and_then(|payload| serde_json::from_slice(&payload).ok()).ok_or(INVALID)
 }
@@ -199,12 +254,12 @@ fn verify(
 fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refused> {
     let email = claims["email"]
         .as_str()
-        .map(str::to_lowercase)
+        // Unicode's rules would turn the Kelvin sign into `k`, and so one address into another.
+        .map(str::to_ascii_lowercase)
         .filter(|email| Email::parse(email).is_ok())
         .ok_or(NO_EMAIL)?;
-    // Entra says it with `xms_edov`.
     let is_true = |value: &Value| *value == true || *value == "true" || *value == "1";
-    if !claims.get("email_verified").or(claims.get("xms_edov")).is_some_and(is_true) {
+    if !verification(claims).is_some_and(is_true) {
         return Err("the provider has not verified your email address");
     }
     let domain = email.rsplit('@').next().unwrap_or_default();
@@ -214,7 +269,7 @@ fn account(settings: &ProviderSettings, claims: &Value) -> Result<Account, Refus
     if is_private || !settings.domains.iter().any(|allowed| allowed == domain) {
         return Err("your account is not in an allowed domain");
     }
-    let subject = claims["sub"]
+    let subject = claims[&settings.subject_claim]
         .as_str()
         .filter(|subject| !subject.is_empty())
         .ok_or("the provider gave no subject")?;
@@ -268,6 +323,8 @@ mod tests {
             client_id: "us".into(),
             client_secret: None,
             domains: vec!["example.org".into()],
+            subject_claim: "sub".into(),
+            posts_secret: None,
         }
     }
 
@@ -295,7 +352,10 @@ mod tests {
             verify(&settings("https://id.example"), keys, &token, "n".into())
         };
         assert_eq!(judge("EdDSA", 1, json!({})), Ok(claims(&json!({}))));
+        assert!(judge("EdDSA", 1, json!({"aud": ["them", "us"], "azp": "us"})).is_ok());
         for (alg, seed, change, word) in [
+            ("EdDSA", 1, json!({"aud": ["us", "them"], "azp": "them"}), "audience"),
+            ("EdDSA", 1, json!({"aud": ["they", "them"], "azp": "us"}), "audience"),
             ("EdDSA", 1, json!({"iss": "https://id.example/"}), "issuer"),
             ("EdDSA", 1, json!({"aud": "them"}), "audience"),
             ("EdDSA", 1, json!({"aud": ["us", "them"]}), "audience"),
@@ -308,6 +368,22 @@ mod tests {
         ] {
             assert!(judge(alg, seed, change.clone()).unwrap_err().contains(word), "{alg} {change}");
         }
+    }
+
+    #[test]
+    fn userinfo_verifies_only_its_own_address_and_another_claim_can_be_the_subject() {
+        let by_oid = ProviderSettings { subject_claim: "oid".into(), ..settings("a") };
+        let of = |sub: &str, profile: Value| {
+            let mut claims = claims(&json!({"sub": sub, "oid": "9", "email_verified": null}));
+            take_profile(&mut claims, &profile);
+            account(&by_oid, &claims)
+        };
+        let verified = json!({"email": "ben@example.org", "email_verified": true});
+        assert_eq!(of("1", verified.clone()).unwrap().email, "ben@example.org");
+        assert_eq!(of("1", verified.clone()), of("2", verified));
+        assert!(of("1", json!({"email_verified": true})).is_err());
+        let kelvin = of("1", json!({"email": "\u{212a}im@example.org", "email_verified": true}));
+        assert!(!kelvin.is_ok_and(|account| account.email == "kim@example.org"));
     }
 
     #[test]

@@ -3,11 +3,14 @@
 
 use std::path::Path;
 
-use messaging_core::ids::AccountId;
+use messaging_core::ids::{AccountId, MachineId};
 use messaging_core::keys::{SigningKey, fingerprint};
 use messaging_core::random::{self, Random};
 use messaging_core::time::Ms;
-use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx, View, params};
+use messaging_runtime::files;
+use messaging_store::{
+    Growth, Layout, OpenError, Pages, SchemaAt, Step, Store, StoreError, Tx, View, params,
+};
 
 use crate::{Feed, KeyChain, KeyRecord, Signer};
 
@@ -15,7 +18,7 @@ const LAYOUT: Layout = Layout {
     records: "meta",
     schema_at: SchemaAt::UserVersion,
     generation: 1,
-    schema: 1,
+    schema: 2,
     min_reader: 1,
     marks: &[("kind", "issuer")],
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
@@ -23,12 +26,18 @@ const LAYOUT: Layout = Layout {
             retired_at INTEGER, revoked_at INTEGER);
         CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at INTEGER NOT NULL);
         CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
-    growth: &[],
+    growth: &[Growth {
+        schema: 2,
+        // A resumed subject keeps its row, so that a directory which starts the feed over hears of it.
+        steps: &[Step::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
+    }],
     ignored: &["_litestream_"],
     pages: Pages::SMALL,
 };
 /// How long a replaced key stays valid, seconds: the server may be signing with it while a command replaces it.
 const GRACE_S: u64 = 60;
+
+const SUSPENDED: &str = "account.suspended";
 
 /// An open database.
 pub struct Records(Store);
@@ -84,6 +93,11 @@ impl Records {
     /// Deletes an account for good, and tells the directory through the feed.
     pub fn delete(&self, id: &AccountId, now: Ms) -> Result<(), StoreError> {
         self.0.write(|tx| {
+            // The directory ignores the deletion of a stranger, who may still hold an unused token.
+            tx.execute(
+                "INSERT OR REPLACE INTO suspensions VALUES (?1, ?2, ?3)",
+                params![id.as_str(), SUSPENDED, now.as_i64()],
+            )?;
             tx.execute("DELETE FROM accounts WHERE id = ?1", [id.as_str()])?;
             tx.execute(
                 "INSERT OR IGNORE INTO deletions(id, at) VALUES (?1, ?2)",
@@ -93,13 +107,50 @@ impl Records {
         self.0.checkpoint()
     }
 
+    /// Suspends an account or lets it in again, and tells the directory through the feed.
+    pub fn suspend(&self, id: &AccountId, is_suspended: bool, now: Ms) -> Result<(), StoreError> {
+        self.tell(id.as_str(), if is_suspended { SUSPENDED } else { "account.resumed" }, now)
+    }
+
+    /// Cuts a device off or lets it in again, through the feed.
+    pub fn cut_off(&self, device: &MachineId, is_cut_off: bool, now: Ms) -> Result<(), StoreError> {
+        self.tell(
+            device.as_str(),
+            if is_cut_off { "device.suspended" } else { "device.resumed" },
+            now,
+        )
+    }
+
+    /// Whether an account is suspended.
+    pub fn is_suspended(&self, id: &AccountId) -> Result<bool, StoreError> {
+        let sql = "SELECT 1 FROM suspensions WHERE subject = ?1 AND kind = ?2";
+        Ok(self.0.view().row(sql, [id.as_str(), SUSPENDED], |_| Ok(()))?.is_some())
+    }
+
+    /// Replaces the file `to` with a consistent copy of the database.
+    pub(crate) fn back_up(&self, to: &Path) -> Result<(), StoreError> {
+        let mut part = to.to_owned();
+        part.as_mut_os_string().push(".part");
+        let _ = std::fs::remove_file(&part);
+        self.0.copy_to(&part)?;
+        files::sync(&part).and_then(|()| files::rename(&part, to)).map_err(|_| StoreError::Io)
+    }
+
+    fn tell(&self, subject: &str, kind: &str, now: Ms) -> Result<(), StoreError> {
+        let sql = "INSERT OR REPLACE INTO suspensions VALUES (?1, ?2, ?3)";
+        self.0.write(|tx| tx.execute(sql, params![subject, kind, now.as_i64()]).map(drop))
+    }
+
     pub(crate) fn account(&self, id: &str) -> Result<Option<Account>, StoreError> {
         Ok(self.select("WHERE id = ?1", Some(id))?.pop())
     }
 
-    /// Records a sign-in. Returns `false` for an account that was deleted.
+    /// Records a sign-in. Returns `false` for an account that is deleted or suspended.
     pub(crate) fn sign_in(&self, account: &Account, now: Ms) -> Result<bool, StoreError> {
         let sql = "INSERT OR REPLACE INTO accounts SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT 1 FROM deletions WHERE id = ?1)";
+        if self.is_suspended(&account.id)? {
+            return Ok(false);
+        }
         self.0.write(|tx| {
             Ok(tx.execute(
                 sql,
@@ -125,6 +176,12 @@ impl Records {
             })?
         {
             feed.add("account.deleted", &parsed(&id)?, Ms::from_i64(at));
+        }
+        let suspensions = "SELECT kind, subject, at FROM suspensions ORDER BY rowid";
+        for (kind, subject, at) in
+            self.0.view().rows(suspensions, (), |row| <(String, String, i64)>::try_from(row))?
+        {
+            feed.push(&kind, &subject, Ms::from_i64(at));
         }
         Ok(feed)
     }
@@ -192,6 +249,20 @@ mod tests {
     use messaging_runtime::entropy::SystemRandom;
 
     use super::*;
+
+    #[test]
+    fn a_suspension_stops_sign_ins_and_is_in_the_backup() {
+        let folder = tempfile::tempdir().unwrap();
+        let open = |name| Records::open(&folder.path().join(name), &mut SystemRandom).unwrap();
+        let records = open("issuer.db");
+        let account =
+            Account { id: "acc_a".parse().unwrap(), email: "a@example.org".into(), name: None };
+        for is_suspended in [true, false] {
+            records.suspend(&account.id, is_suspended, Ms(1)).unwrap();
+            records.back_up(&folder.path().join("copy.db")).unwrap();
+            assert_eq!(open("copy.db").sign_in(&account, Ms(2)).unwrap(), !is_suspended);
+        }
+    }
 
     #[test]
     fn a_replaced_key_and_a_deleted_account_leave_no_bytes_and_a_server_sees_the_change() {

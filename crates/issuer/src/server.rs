@@ -1,8 +1,11 @@
 //! The running issuer: the sign-in page beside the service's routes.
 //! Spec: §15.2, §15.9
 
+mod upkeep;
+
 use std::convert::Infallible;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use hyper::header::{HeaderName, HeaderValue, LOCATION, SET_COOKIE};
@@ -16,7 +19,7 @@ use serde_json::json;
 use tokio::net::TcpListener;
 
 use crate::http::{self, Received, Reply};
-use crate::oidc::{Provider, Refused};
+use crate::oidc::{Failure, OTHER_ISSUER, Provider, Refused};
 use crate::service::{AUTHORIZE, EVENTS};
 use crate::visits::{self, Limit, VISIT_MS, Visits};
 use crate::{Answer, Outcome, ProviderSettings, Records, Service, pages};
@@ -41,6 +44,8 @@ pub struct Config {
     pub trusted_proxies: Vec<Network>,
     /// Sign-ins from one address in an hour.
     pub sign_ins_per_hour: u64,
+    /// The file that is kept as a copy of the database.
+    pub backup: Option<PathBuf>,
 }
 
 /// An issuer that is ready to serve.
@@ -57,7 +62,9 @@ struct State {
     /// The version of `records` that `service` has.
     version: Option<i64>,
     service: Service,
-    provider: Provider,
+    /// As last discovered; `None` while that fails.
+    provider: Option<Provider>,
+    counts: upkeep::Counts,
     visits: Visits,
     codes: Limit<IpAddr>,
     callbacks: Limit<IpAddr>,
@@ -67,7 +74,7 @@ struct State {
 }
 
 impl Issuer {
-    /// Reads the keys, and discovers the provider.
+    /// Reads the keys, and discovers the provider. One that is down is tried again while the issuer serves.
     ///
     /// Errors: the cause, in words.
     pub async fn start(
@@ -76,7 +83,10 @@ impl Issuer {
         log: Logger,
     ) -> Result<Self, &'static str> {
         let trust = Trust::default();
-        let provider = Provider::discover(&config.provider, callback(&config), &trust).await?;
+        let provider = match Provider::discover(&config.provider, callback(&config), &trust).await {
+            Err(OTHER_ISSUER) => return Err(OTHER_ISSUER),
+            found => found.inspect_err(|why| upkeep::tell_provider_down(&log, why)).ok(),
+        };
         let state = State {
             service: Service::new(
                 &config.url,
@@ -86,6 +96,7 @@ impl Issuer {
             records,
             version: None,
             provider,
+            counts: upkeep::Counts::default(),
             visits: Visits::new(&mut SystemRandom),
             codes: Limit::new(config.sign_ins_per_hour),
             // A person may need a second try, or another account.
@@ -98,8 +109,23 @@ impl Issuer {
 
     /// Serves until the future is dropped.
     pub async fn serve(self, listener: TcpListener) -> Infallible {
+        self.serve_with_metrics(listener, None).await
+    }
+
+    /// As [`serve`](Self::serve), and answers `/metrics` on a listener of its own.
+    pub async fn serve_with_metrics(
+        self,
+        listener: TcpListener,
+        metrics: Option<TcpListener>,
+    ) -> Infallible {
         let issuer = Arc::new(self);
-        http::serve(listener, move |request| Arc::clone(&issuer).answer(request)).await
+        let answering = Arc::clone(&issuer);
+        tokio::select! {
+            never = http::serve(listener, move |request| Arc::clone(&answering).answer(request)) => never,
+            never = Arc::clone(&issuer).serve_metrics(metrics) => never,
+            never = issuer.watch_provider() => never,
+            never = issuer.keep_backup() => never,
+        }
     }
 
     async fn answer(self: Arc<Self>, request: Received) -> Reply {
@@ -116,12 +142,16 @@ impl Issuer {
                 pages::refused(403, "the form came from another site")
             }
             (false, "/healthz") => Answer::json(200, json!({"ok": true})),
+            (false, "/readyz") => self.state().readiness(),
             (false, "/") => Answer::see("/link"),
             (false, "/link") => return self.begin(cookie, now.mono),
             (false, "/callback") => match self.come_back(&request, cookie, from).await {
                 Ok(cookie) => return self.with_cookie(http::reply(&Answer::see("/link")), &cookie),
-                Err(why) => {
-                    self.log.write(Level::Warn, "issuer.refused", &[("reason", why.into())]);
+                Err(Failure { why, code }) => {
+                    self.state().counts.refused += 1;
+                    let mut fields = vec![("reason", why.into())];
+                    fields.extend(code.map(|code| ("providerError", code.into())));
+                    self.log.write(Level::Warn, "issuer.refused", &fields);
                     pages::refused(403, why)
                 }
             },
@@ -149,7 +179,13 @@ impl Issuer {
             return http::reply(&pages::code(200, &account.email, &state.visits.csrf(cookie), ""));
         }
         let cookie = visits::token(&mut SystemRandom);
-        let url = state.provider.authorize_url(state.visits.attempt(&cookie));
+        let Some(provider) = &state.provider else {
+            return http::reply(&pages::refused(
+                503,
+                "the provider cannot be reached; try again in a minute",
+            ));
+        };
+        let url = provider.authorize_url(state.visits.attempt(&cookie));
         self.with_cookie(with(http::reply(&Answer::see("/")), LOCATION, &url), &cookie)
     }
 
@@ -159,28 +195,34 @@ impl Issuer {
         request: &Received,
         cookie: &str,
         from: IpAddr,
-    ) -> Result<String, Refused> {
+    ) -> Result<String, Failure> {
         let (mut query, attempt) = (request.query(), self.state().visits.attempt(cookie));
         if cookie.is_empty()
             || !query.get("state").is_some_and(|state| visits::matches(&attempt.state, state))
         {
-            return Err("it was not started in this browser, or took too long");
+            return Err("it was not started in this browser, or took too long".into());
         }
-        let code = query.remove("code").ok_or("the provider did not allow it")?;
+        let code = query.remove("code").ok_or_else(|| {
+            Failure::coded(
+                "the provider did not allow it",
+                query.get("error").map_or("none", String::as_str),
+            )
+        })?;
         self.state().callbacks.take(from, self.clock.now().mono).map_err(|_| TOO_MANY)?;
         // Each time, because the provider may have changed its keys.
         let provider =
             Provider::discover(&self.config.provider, callback(&self.config), &self.trust).await?;
         let account = provider.redeem(code, attempt).await?;
         let (mut state, now) = (self.state(), self.clock.now());
-        state.provider = provider;
+        state.provider = Some(provider);
         if !state
             .records
             .sign_in(&account, now.wall)
             .map_err(|_| "this service cannot write its database")?
         {
-            return Err("your account was deleted");
+            return Err("your account is suspended or deleted".into());
         }
+        state.counts.signed_in += 1;
         Ok(state.visits.begin(account, now.mono, &mut SystemRandom))
     }
 
@@ -287,7 +329,12 @@ impl State {
             });
         }
         Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
-            Outcome::Answer(answer) => answer,
+            Outcome::Answer(answer) => {
+                if ask.path == EVENTS && answer.status == 200 {
+                    self.counts.feed_read_at = now.wall;
+                }
+                answer
+            }
             Outcome::Approved(id, device) => {
                 Service::collected(self.records.account(&id)?.map(|account| {
                     let claims = self.service.claims(

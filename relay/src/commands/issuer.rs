@@ -1,20 +1,20 @@
 //! `issuer`: the account service of a directory, and the commands that maintain it.
 //! Spec: §15.2
 
+mod maintain;
+
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
-use messaging_core::peer_text::one_line;
+use clap::Args;
 use messaging_core::{input, url};
 use messaging_egress::Network;
 use messaging_issuer::{Config, ProviderSettings, Records};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::{Level, Logger};
 use messaging_runtime::stop::StopSignal;
-use messaging_runtime::{clock, fatal, variables};
-use serde_json::json;
+use messaging_runtime::{fatal, variables};
 
-use super::answer::table;
+use self::maintain::Maintain;
 use super::{Refusal, shown};
 use crate::config::readers::{Listed, at_least_1};
 use crate::config::{Listen, RelayId, SIGN_INS_PER_HOUR, Wrong};
@@ -62,6 +62,17 @@ pub(crate) struct Issuer {
     /// Read the client secret from this file [default: the variable MESSAGING_ISSUER_OIDC_CLIENT_SECRET, else a public client]
     #[arg(long, value_name = "FILE", env = "MESSAGING_ISSUER_OIDC_CLIENT_SECRET_FILE")]
     oidc_client_secret_file: Option<PathBuf>,
+    /// Send the client secret this way [default: as the provider's metadata says]
+    #[arg(long, value_name = "METHOD", env = "MESSAGING_ISSUER_OIDC_AUTH_METHOD", value_parser = ["client_secret_basic", "client_secret_post"])]
+    oidc_auth_method: Option<String>,
+    /// Identify a person by this claim, such as oid with Entra; a change makes everybody a new person
+    #[arg(
+        long,
+        value_name = "CLAIM",
+        env = "MESSAGING_ISSUER_OIDC_SUBJECT_CLAIM",
+        default_value = "sub"
+    )]
+    oidc_subject_claim: String,
     /// Allow people with a verified email address in this domain; repeatable
     #[arg(long, required = true, value_name = "DOMAIN", env = "MESSAGING_ISSUER_ALLOWED_DOMAINS", value_parser = |text: &str| Listed::read(text, domain))]
     allowed_domains: Vec<Listed<String>>,
@@ -71,29 +82,14 @@ pub(crate) struct Issuer {
     /// Trust X-Forwarded-For from this proxy; repeatable [default: none]
     #[arg(long, value_name = "CIDR", env = "MESSAGING_ISSUER_TRUSTED_PROXY", value_parser = |text: &str| Listed::read(text, str::parse::<Network>))]
     trusted_proxy: Vec<Listed<Network>>,
+    /// Serve Prometheus metrics at this address, which needs no password [default: off]
+    #[arg(long, value_name = "HOST:PORT", env = "MESSAGING_ISSUER_METRICS")]
+    metrics: Option<Listen>,
+    /// Keep a consistent copy of the database in this file, seconds behind [default: none]
+    #[arg(long, value_name = "FILE", env = "MESSAGING_ISSUER_BACKUP")]
+    backup: Option<PathBuf>,
     #[command(subcommand)]
     command: Option<Maintain>,
-}
-
-#[derive(Debug, Subcommand)]
-enum Maintain {
-    /// List the accounts
-    Accounts {
-        /// Print the result as JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Delete an account permanently; the directory then erases the person and their devices
-    DeleteAccount {
-        /// The account's email address or id
-        account: String,
-    },
-    /// Sign with a new key from now on
-    RotateKey {
-        /// Also publish the old key as revoked, because it has leaked
-        #[arg(long)]
-        revoke: bool,
-    },
 }
 
 impl Issuer {
@@ -124,10 +120,18 @@ impl Issuer {
                 client_id: input::value(&self.oidc_client_id.unwrap_or_default()).to_owned(),
                 client_secret: secret(self.oidc_client_secret_file.as_deref())?,
                 domains: Listed::all(self.allowed_domains),
+                subject_claim: input::value(&self.oidc_subject_claim).to_owned(),
+                posts_secret: self.oidc_auth_method.map(|method| method == "client_secret_post"),
             },
             trusted_proxies: Listed::all(self.trusted_proxy),
             sign_ins_per_hour: self.sign_ins_per_hour,
+            backup: self.backup,
         };
+        let records = open(&self.db)?;
+        let real = |path: &Path| messaging_runtime::files::real(path).ok();
+        if config.backup.as_deref().is_some_and(|backup| real(backup) == real(&self.db)) {
+            return Err(Refusal::usage("--backup names the database itself", "give another file"));
+        }
         if config.provider.domains.is_empty() {
             return Err(Refusal::usage(
                 "--allowed-domains is empty, so nobody could sign in",
@@ -142,17 +146,25 @@ impl Issuer {
         let unusable = |error: std::io::Error| {
             Refusal::failed(
                 format!("cannot listen: {}", error.kind()),
-                "give a free local address with --listen",
+                "give a free local address with --listen or --metrics",
             )
         };
         let mut stop = StopSignal::listen().map_err(unusable)?;
-        let issuer = messaging_issuer::Issuer::start(config, open(&self.db)?, log.clone()).await;
+        let issuer = messaging_issuer::Issuer::start(config, records, log.clone()).await;
         let issuer = issuer.map_err(|why| {
             Refusal::failed(why, "check --oidc-issuer, and that this computer can reach it")
         })?;
         let listener = tokio::net::TcpListener::bind((self.listen.host.as_str(), self.listen.port))
             .await
             .map_err(unusable)?;
+        let metrics = match &self.metrics {
+            Some(at) => Some(
+                tokio::net::TcpListener::bind((at.host.as_str(), at.port))
+                    .await
+                    .map_err(unusable)?,
+            ),
+            None => None,
+        };
         log.write(
             Level::Info,
             "issuer.listening",
@@ -163,60 +175,8 @@ impl Issuer {
             .concat(),
         );
         tokio::select! {
-            never = issuer.serve(listener) => match never {},
+            never = issuer.serve_with_metrics(listener, metrics) => match never {},
             () = stop.requested() => Ok(String::new()),
-        }
-    }
-}
-
-impl Maintain {
-    fn run(self, records: &Records) -> Result<String, Refusal> {
-        let accounts = records.accounts().map_err(unusable_database)?;
-        match self {
-            Self::Accounts { json: true } => {
-                let accounts: Vec<_> = accounts
-                    .iter()
-                    .map(|one| json!({"id": one.id, "email": one.email, "name": one.name}))
-                    .collect();
-                Ok(format!("{}\n", json!({"accounts": accounts})))
-            }
-            Self::Accounts { .. } if accounts.is_empty() => {
-                Ok("Nobody has signed in yet.\n".to_owned())
-            }
-            Self::Accounts { .. } => {
-                let rows = accounts.iter().map(|one| {
-                    [&one.email, one.id.as_str(), one.name.as_deref().unwrap_or_default()]
-                        .map(|text| one_line(text, 254))
-                });
-                Ok(table(&rows.collect::<Vec<_>>()))
-            }
-            Self::DeleteAccount { account } => {
-                let (id, email) = (input::value(&account), input::value(&account).to_lowercase());
-                let next = "find its id with `messaging-relay issuer accounts`";
-                match &accounts
-                    .iter()
-                    .filter(|one| one.id.as_str() == id || one.email == email)
-                    .collect::<Vec<_>>()[..]
-                {
-                    [one] => {
-                        records.delete(&one.id, clock::wall()).map_err(unusable_database)?;
-                        Ok(format!(
-                            "Deleted {}. The directory erases the person within six hours, or when it is restarted.\n",
-                            one.id
-                        ))
-                    }
-                    [] => Err(Refusal::failed("there is no such account", next)),
-                    _ => Err(Refusal::failed("several accounts have this email address", next)),
-                }
-            }
-            Self::RotateKey { revoke } => {
-                let kid = records
-                    .rotate_key(revoke, clock::wall(), &mut SystemRandom)
-                    .map_err(unusable_database)?;
-                Ok(format!(
-                    "The issuer now signs with the key {kid}. Devices that have signed in keep working.\n"
-                ))
-            }
         }
     }
 }

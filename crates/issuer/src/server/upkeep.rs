@@ -1,0 +1,139 @@
+//! What an issuer does for its operator: readiness, metrics, watching the provider, and the backup.
+//! Spec: §15.2
+
+use std::convert::Infallible;
+use std::future::{pending, ready};
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::header::CONTENT_TYPE;
+use messaging_core::time::Ms;
+use messaging_runtime::log::{Level, Logger};
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio::time::sleep;
+
+use super::{Issuer, State, callback, with};
+use crate::oidc::Provider;
+use crate::{Answer, http};
+
+/// Between two looks at a provider that answers.
+const PROVIDER_UP: Duration = Duration::from_secs(60);
+/// Between two looks at one that does not, and between two looks for changes to back up.
+const SOON: Duration = Duration::from_secs(2);
+
+/// What happened since the start.
+#[derive(Default)]
+pub(super) struct Counts {
+    pub(super) signed_in: u64,
+    pub(super) refused: u64,
+    pub(super) feed_read_at: Ms,
+    is_backup_failing: bool,
+}
+
+pub(super) fn tell_provider_down(log: &Logger, why: &'static str) {
+    log.write(Level::Warn, "issuer.provider_unreachable", &[("reason", why.into())]);
+}
+
+impl Issuer {
+    pub(super) async fn watch_provider(&self) -> Infallible {
+        loop {
+            let was_up = self.state().provider.is_some();
+            sleep(if was_up { PROVIDER_UP } else { SOON }).await;
+            let found =
+                Provider::discover(&self.config.provider, callback(&self.config), &self.trust)
+                    .await;
+            if let (true, Err(why)) = (was_up, &found) {
+                tell_provider_down(&self.log, why);
+            }
+            self.state().provider = found.ok();
+        }
+    }
+
+    /// Copies the database after each change, by a command or by a sign-in.
+    pub(super) async fn keep_backup(&self) -> Infallible {
+        let Some(to) = &self.config.backup else { return pending().await };
+        let mut copied = None;
+        loop {
+            {
+                let mut state = self.state();
+                let changes = Some((state.records.version().ok(), state.counts.signed_in));
+                let result = if changes == copied { Ok(()) } else { state.records.back_up(to) };
+                if let (false, Err(error)) = (state.counts.is_backup_failing, result) {
+                    self.log.write(
+                        Level::Error,
+                        "issuer.backup_failed",
+                        &[("error", error.name().into())],
+                    );
+                }
+                state.counts.is_backup_failing = result.is_err();
+                copied = changes.filter(|_| result.is_ok());
+            }
+            sleep(SOON).await;
+        }
+    }
+
+    pub(super) async fn serve_metrics(
+        self: Arc<Self>,
+        listener: Option<TcpListener>,
+    ) -> Infallible {
+        let Some(listener) = listener else { return pending().await };
+        http::serve(listener, move |request| {
+            ready(match request.ask().path {
+                "/metrics" => with(
+                    http::reply(&Answer::page(self.state().metrics())),
+                    CONTENT_TYPE,
+                    "text/plain; version=0.0.4",
+                ),
+                _ => http::reply(&Answer::refusal(404, "not_found")),
+            })
+        })
+        .await
+    }
+}
+
+impl State {
+    pub(super) fn readiness(&self) -> Answer {
+        match &self.unready()[..] {
+            [] => Answer::json(200, json!({"ok": true})),
+            why => Answer::json(503, json!({"ok": false, "why": why})),
+        }
+    }
+
+    fn unready(&self) -> Vec<&'static str> {
+        let conditions = [
+            ("store_failing", self.records.keys().is_err()),
+            ("provider_unreachable", self.provider.is_none()),
+            ("backup_failing", self.counts.is_backup_failing),
+        ];
+        conditions.into_iter().filter(|(_, holds)| *holds).map(|(why, _)| why).collect()
+    }
+
+    fn metrics(&self) -> String {
+        let Counts { signed_in, refused, feed_read_at, .. } = self.counts;
+        let families = [
+            (
+                "ready",
+                "gauge",
+                "Whether /readyz answers 200.",
+                u64::from(self.unready().is_empty()),
+            ),
+            (
+                "sign_ins_total",
+                "counter",
+                "Sign-ins at the provider that were accepted.",
+                signed_in,
+            ),
+            ("refusals_total", "counter", "Sign-ins that failed or were refused.", refused),
+            (
+                "feed_read_timestamp_seconds",
+                "gauge",
+                "When the directory last read the feed; 0 if not since the start.",
+                feed_read_at.0 / 1_000,
+            ),
+        ];
+        families
+            .map(|(name, kind, help, value)| format!("# HELP issuer_{name} {help}\n# TYPE issuer_{name} {kind}\nissuer_{name} {value}\n"))
+            .concat()
+    }
+}

@@ -236,11 +236,13 @@ fn only<'a>(name: &str, mut fitting: impl Iterator<Item = &'a Person>) -> Result
     if others.is_empty() {
         return Ok(first.person.clone());
     }
-    let choice = |one: &Person| {
-        let email = one.email.as_ref().map(|email| line(email.as_untrusted()));
-        email.unwrap_or_else(|| one.person.to_string())
+    let all = Vec::from_iter(std::iter::once(first).chain(others));
+    let choice = |one: &&Person| {
+        let is_unique = all.iter().filter(|other| other.email == one.email).count() == 1;
+        let email = one.email.as_ref().filter(|_| is_unique);
+        email.map_or_else(|| one.person.to_string(), |email| line(email.as_untrusted()))
     };
-    let choices: Vec<String> = std::iter::once(first).chain(others).map(choice).collect();
+    let choices: Vec<String> = all.iter().map(choice).collect();
     Err(Fault::new(Code::AmbiguousAddress, format!("{} people are called {name}", choices.len()))
         .next(format!("use one of {}.", choices.join(", "))))
 }

@@ -144,6 +144,21 @@ pub(crate) const fn explained(cause: Cause) -> (&'static str, &'static str, &'st
             "the server at the relay's address has another key than the pinned one",
             "ask the relay's host for its address and key over a channel that you trust, then run `messaging team relay URL --key PIN`. If nothing was changed, do not trust this network.",
         ),
+        Cause::OtherDirectory => (
+            "directory_replaced",
+            "a new key directory has replaced the one that this home joined",
+            "ask its operator for the new fingerprint, then run `messaging login --rejoin`, which archives your history.",
+        ),
+        Cause::Suspended => (
+            "suspended",
+            "the directory's operator has suspended your account or this device",
+            "ask the directory's operator. Your mail waits for up to 7 days.",
+        ),
+        Cause::SignInLapsed => (
+            "sign_in_lapsed",
+            "this device's sign-in has lapsed, so its mail waits",
+            "run `messaging login`.",
+        ),
         Cause::OtherRelay => (
             "relay_mismatch",
             "the relay calls itself by a different address than the one you connected to",

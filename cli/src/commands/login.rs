@@ -12,6 +12,7 @@ mod status;
 use clap::ValueEnum;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, RelayUrl};
+use messaging_daemon_engine::Cause;
 use messaging_ipc::call;
 use messaging_ipc::error::UNBOUND;
 use messaging_ipc::params::Nothing;
@@ -32,8 +33,8 @@ use crate::render::Report;
 /// another. The command prints a URL, a code and this device's fingerprint. Open the URL on any device, type the code
 /// yourself, and compare the fingerprint. Never enter a code that came from another person or a link.
 ///
-/// A device must sign in again every 30 days, and `messaging status` reminds you. Until then this command only prints
-/// the same as `messaging device status`, unless you pass --anew.
+/// `messaging status` reminds you to sign in again after 30 days, and a directory may set a limit. Until then this command
+/// only prints the same as `messaging device status`, unless you pass --anew.
 ///
 /// Examples:
 ///   messaging login relay.example
@@ -67,6 +68,9 @@ struct Begin {
     /// Sign in again even if this device is already signed in
     #[arg(long)]
     anew: bool,
+    /// Join the directory that has replaced this home's at the same address, and archive the history
+    #[arg(long)]
+    rejoin: bool,
     /// Print the sign-in URL and code, then exit
     #[arg(long)]
     no_wait: bool,
@@ -132,7 +136,17 @@ impl Login {
 
 impl Begin {
     async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let link = context.connect_for(PATIENCE).await?;
+        let mut link = context.connect_for(PATIENCE).await?;
+        if let Some((url, found)) = realm::replacement(&link).await? {
+            if !self.rejoin {
+                let (_, meaning, next) = crate::remedy::explained(Cause::OtherDirectory);
+                return Err(Fault::new(Code::InvalidState, meaning).next(next));
+            }
+            if !realm::rejoin(context, url, &found).await? {
+                return Ok(Report::declined());
+            }
+            link = context.connect_for(PATIENCE).await?;
+        }
         if !enter(context, &link, self.directory, "login").await? {
             return Ok(Report::declined());
         }

@@ -88,7 +88,7 @@ impl<'a> ConfigFile<'a> {
 
     /// The text without the names of the home's team, as the settings of a new home.
     pub(in crate::commands) fn without_names(&self) -> Result<String, Fault> {
-        let text = ["relay", "relayKey", "person", "label", "teamId"]
+        let text = ["relay", "relayKey", "person", "label", "teamId", "realm"]
             .into_iter()
             .try_fold(self.text.clone(), |text, key| edit::remove(&text, &[key]));
         text.map_err(|refused| self.refused(refused))

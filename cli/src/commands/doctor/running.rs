@@ -113,7 +113,7 @@ fn account(overview: &Overview, binding: Binding) -> Check {
         }
         (_, Binding::AttestDue) => Check::warn(
             id,
-            "this device must sign in again: its last sign-in is 30 days old",
+            "this device must sign in again: its last sign-in is 30 days old, or near the directory's limit",
             "run `messaging login`.",
         )
         .coded("attest_due"),
@@ -220,9 +220,9 @@ fn relay(overview: &Overview, screen: &Screen) -> Check {
     let since = relay.since.map(|at| format!(", {}", since(screen, at))).unwrap_or_default();
     let why =
         relay.last_error.as_ref().map(|why| format!(", last failure: {why}")).unwrap_or_default();
-    if relay.state != RelayState::Connected
-        && let Some(cause) = relay.last_error.as_deref().and_then(cause_of)
+    if let Some(cause) = failure_now(relay).and_then(cause_of)
         && cause != Cause::Behind
+        && (relay.state != RelayState::Connected || cause == Cause::SignInLapsed)
     {
         let (code, meaning, next) = crate::remedy::explained(cause);
         return Check::fail("relay", format!("{meaning}; the relay is {url}"), next).coded(code);

@@ -8,8 +8,9 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::directory::{Find, Join};
 use messaging_ipc::results::directory::Directory;
-use messaging_ipc::shapes::RealmKind;
+use messaging_ipc::shapes::{RealmKind, RelayState};
 
+use crate::commands::setup::path_of;
 use crate::context::{Context, Link};
 use crate::fault::Fault;
 use crate::render::Facts;
@@ -64,6 +65,39 @@ async fn join(context: &Context, link: &Link<'_>, url: RelayUrl) -> Result<bool,
         return Ok(false);
     }
     link.call::<call::DirectoryJoin>(&Join { url, realm: found.realm }).await?;
+    Ok(true)
+}
+
+/// Returns the directory that now answers at this home's address, if it is another one.
+pub(super) async fn replacement(link: &Link<'_>) -> Result<Option<(RelayUrl, Directory)>, Fault> {
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
+    let is_doubtful =
+        status.realm.kind == RealmKind::Directory && status.relay.state != RelayState::Connected;
+    let Some(url) = status.relay.url.filter(|_| is_doubtful) else { return Ok(None) };
+    let found =
+        link.wait::<call::DirectoryFind>("reading the directory", &Find { url: url.clone() }).await;
+    Ok(found.ok().filter(|found| Some(found.realm) != status.realm.id).map(|found| (url, found)))
+}
+
+/// Archives the home's history and keys, and joins the new directory. False when the person said no.
+pub(super) async fn rejoin(
+    context: &Context,
+    url: RelayUrl,
+    found: &Directory,
+) -> Result<bool, Fault> {
+    context.present(|_| facts(found));
+    let sentence = "This is not the directory that this home joined, and an attack would look the same. Compare the fingerprint \
+     with the one from its operator. Your history moves to an archive, and this device gets new keys.";
+    if !context.confirm(sentence).await? {
+        return Ok(false);
+    }
+    let archive = path_of(&crate::commands::init::abandon(context).await?);
+    context.present(|_| {
+        let mut facts = Facts::default();
+        facts.add("History", format!("in {archive}, a home of its own: use it with --home"));
+        facts
+    });
+    context.connect().await?.call::<call::DirectoryJoin>(&Join { url, realm: found.realm }).await?;
     Ok(true)
 }
 

@@ -4,9 +4,9 @@
 use std::time::{Duration, Instant};
 
 use messaging_ipc::call;
-use messaging_ipc::shapes::LoginState;
+use messaging_ipc::shapes::{LoginPurpose, LoginState};
 
-use super::sign_in::{PATIENCE, facts, look, next, purpose};
+use super::sign_in::{PATIENCE, facts, look, next, purpose, who_i_am};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::fault::Fault;
@@ -45,6 +45,12 @@ impl Status {
                 break state;
             }
         };
+        // Nothing can be sent before the directory has published this device's keys.
+        if self.wait.is_some()
+            && matches!(state, LoginState::Done { purpose: LoginPurpose::Bind, .. })
+        {
+            who_i_am(context, &link).await?;
+        }
         Ok(report(context, &state, self.wait.is_some()))
     }
 }

@@ -121,9 +121,15 @@ fn found(
     };
     let more = theirs.len() >= DIR_SEARCH_RESULTS;
     let start = start.to_lowercase();
+    // An address may have passed to a new account, and what is held of its former owner still names it.
+    let taken =
+        BTreeSet::from_iter(theirs.iter().filter_map(|person| engine.realm.profile(person).email));
     let mut persons = engine.realm.people();
     persons.retain(|person| {
         let profile = engine.realm.profile(person);
+        if profile.email.as_ref().is_some_and(|email| taken.contains(email)) {
+            return false;
+        }
         match query {
             PeopleQuery::Email(_) => profile.email.is_some_and(|it| it.as_untrusted() == start),
             PeopleQuery::Name(_) => begins(&profile, &start),

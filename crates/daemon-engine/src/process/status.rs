@@ -203,7 +203,8 @@ fn hosted(engine: &DaemonEngine, realm: &Directory, now: Ms) -> DeviceStatus {
             status.predecessor = Some(predecessor);
         }
         directory::BindingState::Bound(seat) => {
-            let is_due = seat.attest_due.is_some_and(|due| due <= now);
+            let is_due =
+                engine.link.is_sign_in_due || seat.attest_due.is_some_and(|due| due <= now);
             status.binding = if is_due { Binding::AttestDue } else { Binding::Bound };
             status.person = Some(seat.person.into());
             status.label = Some(seat.label);

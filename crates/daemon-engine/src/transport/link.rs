@@ -59,6 +59,8 @@ pub(crate) struct Link {
     silent_since: Option<Mono>,
     last_error: Option<LastError>,
     turned_away: bool,
+    /// Whether the directory has asked for a new sign-in on this link.
+    pub(crate) is_sign_in_due: bool,
     /// Whether another copy of this home fights for the link.
     twin: Twin,
     pace: pace::Pace,
@@ -116,6 +118,7 @@ impl Default for Link {
             silent_since: None,
             last_error: None,
             turned_away: false,
+            is_sign_in_due: false,
             twin: Twin::default(),
             pace: pace::Pace::default(),
         }
@@ -191,10 +194,11 @@ impl Link {
         self.last_error
     }
 
-    /// Forgets the last error, which was about another relay than the team's.
+    /// Forgets the last error, whose cause is gone.
     pub(crate) fn forget_error(&mut self) {
         self.last_error = None;
         self.turned_away = false;
+        self.is_sign_in_due = false;
     }
 
     /// Notes something worth telling, in our own words.

@@ -136,7 +136,9 @@ impl LinkFault {
             Self::Refused => "the relay is not responding",
             Self::TimedOut => "the relay did not answer in time",
             Self::NotLoopback => "an unencrypted relay must be on localhost",
-            Self::Full => "the relay is full",
+            Self::Full => {
+                "the relay is unavailable (HTTP 503): it is starting, on standby or full, or its proxy cannot reach it"
+            }
             Self::Tls => "the TLS handshake with the relay failed",
             Self::NoRoots => "this device has no trusted root certificates",
             Self::BadCertificate => "the relay's certificate was not accepted",

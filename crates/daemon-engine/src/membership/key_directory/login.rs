@@ -119,6 +119,9 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &Logi
         LoginState::Failed { failure, .. } => (LoginWord::Failed, Some(failure.code)),
         LoginState::Cancelled { .. } => (LoginWord::Cancelled, None),
     };
+    if matches!(state, LoginState::Done { .. }) {
+        engine.link.forget_error();
+    }
     let purpose = state.purpose().map(named);
     cx.log(LogEvent::LoginState {
         state: word_of(word),

@@ -36,6 +36,12 @@ pub enum Cause {
     Behind,
     /// The server at the relay's address does not have the pinned key.
     OtherKey,
+    /// The directory at this address is not the one that the home joined.
+    OtherDirectory,
+    /// The directory's operator has suspended this person, or cut this device off.
+    Suspended,
+    /// The directory holds this device's mail back until it signs in again.
+    SignInLapsed,
 }
 
 /// The cause behind the words of `relay.lastError`; none when there is nothing to do but wait.
@@ -61,6 +67,12 @@ pub fn cause_of(words: &str) -> Option<Cause> {
         Some(Cause::CertificateIsCa)
     } else if of(Fault::OtherKey) {
         Some(Cause::OtherKey)
+    } else if words == OTHER_DIRECTORY {
+        Some(Cause::OtherDirectory)
+    } else if words == SUSPENDED {
+        Some(Cause::Suspended)
+    } else if words == LAPSED {
+        Some(Cause::SignInLapsed)
     } else if words == OTHER_ORIGIN {
         Some(Cause::OtherRelay)
     } else if words == TURNED_AWAY {
@@ -81,6 +93,20 @@ pub(super) const BEHIND: &str = "the relay's roster is behind this device's";
 /// A relay that could pass a hello on.
 pub(super) const OTHER_ORIGIN: &str =
     "the relay calls itself by a different address (its --relay-id) than the one you connected to";
+
+const OTHER_DIRECTORY: &str = "a new key directory has replaced the one that this home joined";
+const SUSPENDED: &str = "the directory's operator has suspended your account or this device";
+const LAPSED: &str = "this device's sign-in has lapsed, so its mail waits";
+
+/// Describes an error frame that has a meaning of its own in a key directory.
+pub(super) fn of_directory(code: Code, is_hello: bool) -> Option<&'static str> {
+    match code {
+        Code::InvalidRequest if is_hello => Some(OTHER_DIRECTORY),
+        Code::Forbidden => Some(SUSPENDED),
+        Code::AdmissionRequired => Some(LAPSED),
+        _ => None,
+    }
+}
 
 /// Why a link ended.
 pub(super) fn of_close(code: Option<CloseCode>, why: LinkFault) -> &'static str {

@@ -15,6 +15,7 @@ use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::inbound;
 use crate::membership::{appends, flows, key_directory};
+use crate::people::notices::{self, Alert};
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::LinkId;
@@ -67,7 +68,9 @@ pub(crate) fn frame(
             Phase::Open { .. } | Phase::Visiting | Phase::Greeting { .. },
             RelayFrame::Error(error),
         ) => {
-            engine.link.report(cx, errors::of_hello(error.code));
+            let is_hello = matches!(engine.link.phase, Phase::Greeting { .. });
+            let words = engine.realm.directory().and(errors::of_directory(error.code, is_hello));
+            engine.link.report(cx, words.unwrap_or(errors::of_hello(error.code)));
             match error.code {
                 Code::Expired => engine.clock.contradict(),
                 Code::NotMember => engine.link.turned_away = engine.realm.team().is_some(),
@@ -118,6 +121,7 @@ pub(crate) fn hello(engine: &DaemonEngine, challenge: &Challenge, now: Ms) -> Op
 fn admitted(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     engine.link.become_phase(cx, Phase::Welcomed { at: cx.mono(), roster_first: true });
     engine.link.turned_away = false;
+    engine.link.is_sign_in_due = false;
     engine.clock.confirm(cx.now);
 }
 
@@ -158,10 +162,7 @@ fn served(
         RelayFrame::RosterOk(ok) => appends::accepted(engine, cx, &ok),
         RelayFrame::Ack(id) => outbox::acked(engine, cx, &id),
         RelayFrame::Nack(nack) => nacked(engine, cx, &nack),
-        RelayFrame::Error(error) => {
-            engine.link.report(cx, errors::of_error(error.code));
-            Ok(())
-        }
+        RelayFrame::Error(error) => warned(engine, cx, error.code),
         RelayFrame::Deliver(deliver) => inbound::arrived(engine, cx, deliver),
         RelayFrame::Peer(peer) => {
             engine.realm.peer(peer.machine, peer.online);
@@ -173,6 +174,32 @@ fn served(
         | RelayFrame::Pong(_)
         | RelayFrame::Unknown => Ok(()),
     }
+}
+
+/// Takes an error frame after the welcome. A directory sends one before a sign-in lapses, and another when it has.
+fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
+    let is_directory = engine.realm.directory().is_some();
+    if !(is_directory && code == Code::AdmissionInvalid) {
+        let words = errors::of_directory(code, false).filter(|_| is_directory);
+        engine.link.report(cx, words.unwrap_or(errors::of_error(code)));
+    }
+    let state = match code {
+        Code::AdmissionInvalid if is_directory => "lapses within a week",
+        Code::AdmissionRequired if is_directory => "has lapsed",
+        _ => return Ok(()),
+    };
+    engine.link.is_sign_in_due = true;
+    let alert = Alert {
+        // At most one a day, however often the device reconnects.
+        source: format!("sign_in_{code}_{}", cx.wall().0 / 86_400_000),
+        person: None,
+        device: None,
+        text: format!(
+            "This device's sign-in {state}. Without one, mail waits. Run `messaging login`."
+        ),
+        at: cx.wall(),
+    };
+    notices::alert(engine, cx, alert)
 }
 
 /// Whether `req` named an entry that was given back to the relay.

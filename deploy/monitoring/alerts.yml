@@ -142,9 +142,10 @@ groups:
           summary: The write-ahead log of the relay at {{ $labels.instance }} is not emptied any more
           runbook: docs/runbook.md#relayloggrows
 
-      # The metric begins at 0 with each start, and only a relay that follows the feed has it.
+      # The metric begins at 0 with each start, and only a relay that follows the feed has it. Any relay of the job counts,
+      # because the one that read it last may have gone on standby.
       - alert: RelayFeedSilent
-        expr: time() - max_over_time(directory_feed_last_ok_timestamp_seconds[1d]) > 24 * 60 * 60
+        expr: time() - max_over_time(directory_feed_last_ok_timestamp_seconds[1d]) > 24 * 60 * 60 unless on (job) time() - max_over_time(directory_feed_last_ok_timestamp_seconds[1d]) <= 24 * 60 * 60
         for: 2h
         labels: {severity: ticket}
         annotations:
@@ -157,3 +158,21 @@ groups:
         annotations:
           summary: Something failed inside the relay at {{ $labels.instance }}, {{ $labels.where }}
           runbook: docs/runbook.md#relayinternalerrors
+
+  - name: messaging-issuer
+    rules:
+      - alert: IssuerNotReady
+        expr: issuer_ready == 0 or up{job="messaging-issuer"} == 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: The issuer at {{ $labels.instance }} is down or not ready
+          runbook: docs/runbook.md#issuernotready
+
+      - alert: IssuerFeedUnread
+        expr: time() - issuer_feed_read_timestamp_seconds > 300
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: No directory reads deletions and suspensions from the issuer at {{ $labels.instance }}
+          runbook: docs/runbook.md#issuerfeedunread

@@ -309,3 +309,35 @@ tests:
       - {alertname: RelayLogGrows, eval_time: 60m, exp_alerts: []}
       - {alertname: RelayFeedSilent, eval_time: 60m, exp_alerts: []}
       - {alertname: RelayInternalErrors, eval_time: 60m, exp_alerts: []}
+  # A failover after an hour: b reads the feed from then on.
+  - interval: 1h
+    input_series:
+      - series: 'directory_feed_last_ok_timestamp_seconds{instance="a", job="j"}'
+        values: 0 3600x40
+      - series: 'directory_feed_last_ok_timestamp_seconds{instance="b", job="j"}'
+        values: 0+3600x40
+    alert_rule_test:
+      - {alertname: RelayFeedSilent, eval_time: 30h, exp_alerts: []}
+  - interval: 1m
+    input_series:
+      - series: 'issuer_ready{instance="i"}'
+        values: 1x10 0x20
+      - series: 'issuer_feed_read_timestamp_seconds{instance="i"}'
+        values: 0+60x10 600x20
+    alert_rule_test:
+      - {alertname: IssuerNotReady, eval_time: 12m, exp_alerts: []}
+      - {alertname: IssuerFeedUnread, eval_time: 12m, exp_alerts: []}
+      - alertname: IssuerNotReady
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {instance: i, severity: page}
+            exp_annotations:
+              summary: The issuer at i is down or not ready
+              runbook: docs/runbook.md#issuernotready
+      - alertname: IssuerFeedUnread
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {instance: i, severity: page}
+            exp_annotations:
+              summary: No directory reads deletions and suspensions from the issuer at i
+              runbook: docs/runbook.md#issuerfeedunread

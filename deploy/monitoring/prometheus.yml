@@ -5,3 +5,7 @@ scrape_configs:
     scrape_interval: 15s
     static_configs:
       - targets: ["127.0.0.1:9464"]
+  # With an issuer, add its --metrics:
+  # - job_name: messaging-issuer
+  #   static_configs:
+  #     - targets: ["127.0.0.1:9465"]

@@ -1,5 +1,5 @@
-# A key directory for an organisation: two relays on PostgreSQL, the issuer, and Caddy for TLS and load balancing.
-# On one computer it survives the loss of a relay, not of the computer. See docs/sign-in.md and docs/postgres.md.
+# A key directory for an organisation: two relays on PostgreSQL, the issuer, a backup, and Caddy for TLS and load balancing.
+# On one computer it survives the loss of a relay. See docs/sign-in.md, and docs/recovery.md for the loss of the computer.
 name: messaging-organisation
 
 x-program: &program
@@ -24,6 +24,7 @@ x-relay: &relay
     MESSAGING_RELAY_SERVICE_KEY: /data/service.jwk
     MESSAGING_RELAY_ORG_DOMAINS: ${DOMAINS:?your email domains}
     MESSAGING_RELAY_SIGN_INS_PER_HOUR: ${SIGN_INS_PER_HOUR:-200}
+    MESSAGING_RELAY_MAX_SIGN_IN_DAYS: ${MAX_SIGN_IN_DAYS:-45}
     MESSAGING_RELAY_TRUSTED_PROXY: 172.31.251.0/28
     MESSAGING_RELAY_METRICS: 0.0.0.0:9464
   stop_grace_period: 20s
@@ -31,6 +32,12 @@ x-relay: &relay
   volumes: ["shared:/data"]
   networks: [proxied, database, outside]
   depends_on: [postgres]
+
+x-backup: &backup
+  image: docker.io/library/postgres:17
+  init: true
+  environment: {PGHOST: postgres, PGUSER: relay, PGPASSWORD: "${POSTGRES_PASSWORD}"}
+  networks: [database]
 
 services:
   relay-a: *relay
@@ -42,11 +49,14 @@ services:
     environment:
       MESSAGING_ISSUER_LISTEN: 0.0.0.0:8080
       MESSAGING_ISSUER_DB: /data/issuer.db
+      MESSAGING_ISSUER_BACKUP: /data/issuer-copy.db
+      MESSAGING_ISSUER_METRICS: 0.0.0.0:9464
       MESSAGING_ISSUER_URL: https://${ISSUER_HOST}
       MESSAGING_ISSUER_RELAY: wss://${RELAY_HOST}
       MESSAGING_ISSUER_OIDC_ISSUER: ${OIDC_ISSUER:?your provider}
       MESSAGING_ISSUER_OIDC_CLIENT_ID: ${OIDC_CLIENT_ID:?the client id at your provider}
       MESSAGING_ISSUER_OIDC_CLIENT_SECRET: ${OIDC_CLIENT_SECRET:-}
+      MESSAGING_ISSUER_OIDC_SUBJECT_CLAIM: ${OIDC_SUBJECT_CLAIM:-sub}
       MESSAGING_ISSUER_ALLOWED_DOMAINS: ${DOMAINS}
       MESSAGING_ISSUER_SIGN_INS_PER_HOUR: ${SIGN_INS_PER_HOUR:-200}
       MESSAGING_ISSUER_TRUSTED_PROXY: 172.31.251.0/28
@@ -59,8 +69,22 @@ services:
     environment:
       POSTGRES_USER: relay
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD}
-    volumes: ["postgres:/var/lib/postgresql/data"]
+    command: [postgres, -c, hba_file=/etc/pg_hba.conf]
+    volumes: ["postgres:/var/lib/postgresql/data", "./pg_hba.conf:/etc/pg_hba.conf:ro"]
     networks: [database]
+
+  backup:
+    <<: *backup
+    restart: unless-stopped
+    entrypoint: [/scripts/backup, /backup, /shared, /issuer/issuer-copy.db]
+    volumes: ["./backup:/scripts/backup:ro", "${BACKUP_FOLDER:?a folder on another disk}:/backup", "shared:/shared:ro", "issuer:/issuer:ro"]
+    depends_on: [postgres, relay-a, issuer]
+
+  restore:
+    <<: *backup
+    profiles: [restore]
+    entrypoint: [/scripts/restore, /backup, /postgres, /shared, /issuer]
+    volumes: ["./restore:/scripts/restore:ro", "${BACKUP_FOLDER}:/backup:ro", "postgres:/postgres", "shared:/shared", "issuer:/issuer"]
 
   caddy:
     image: docker.io/library/caddy:2
@@ -89,7 +113,7 @@ networks:
     enable_ipv6: ${IPV6:-true}
 
 volumes:
-  # Keys, files and the witness. Never restore it together with the database.
+  # Keys, files and the witness. Never restore it from a snapshot that is as old as the database's.
   shared: {}
   issuer: {}
   postgres: {}

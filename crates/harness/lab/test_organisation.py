@@ -1,0 +1,179 @@
+"""Off-boarding and recovery: two relays on PostgreSQL and the issuer behind HAProxy, with Glewlwyd as the provider."""
+
+import json
+import os
+import pathlib
+import shutil
+import signal
+import socket
+import subprocess
+
+from glewlwyd import SECRET, Glewlwyd
+from lab import BIN, Person, free_port, listens, until
+from servers import Postgres, Relay, balance, get, relay_command
+
+DEPLOY = pathlib.Path(__file__).parents[3] / "deploy/organisation"
+
+
+class Organisation:
+    def __init__(self, lab):
+        self.lab, self.server, self.provider = lab, Postgres(lab), Glewlwyd(lab)
+        self.front, self.port, self.metrics = free_port(), free_port(), free_port()
+        self.url, self.shared, self.own = f"http://127.0.0.1:{self.port}", lab.dir / "shared", lab.dir / "issuer"
+        self.shared.mkdir()
+        self.own.mkdir()
+        # The issuer starts while its provider is down.
+        self.start_issuer()
+        assert "provider_unreachable" in get(f"{self.url}/readyz")[1]
+        self.provider.start(f"{self.url}/callback")
+        assert until(lambda: get(f"{self.url}/readyz")[0] == 200)
+        relay_command("keygen", self.shared / "epoch.jwk", self.shared / "service.jwk")
+        flags = ["--directory=on", f"--issuer={self.url}", f"--resource=http://127.0.0.1:{self.front}"]
+        flags += ["--org-domains=example.org", "--max-sign-in-days=45", "--db", self.server.url]
+        flags += [f"--{name}-key={self.shared}/{name}.jwk" for name in ("epoch", "service")]
+        flags += ["--sth-witness", self.shared / "witness", "--files", self.shared / "files"]
+        self.relays = [Relay(lab, self.front, *flags) for _ in range(2)]
+        balance(lab, self.front, self.relays)
+
+    def start_issuer(self):
+        flags = [f"--db={self.own}/issuer.db", f"--backup={self.own}/copy.db", f"--listen=127.0.0.1:{self.port}"]
+        flags += [f"--url={self.url}", f"--relay=ws://127.0.0.1:{self.front}", f"--metrics=127.0.0.1:{self.metrics}"]
+        flags += [f"--oidc-issuer={self.provider.issuer}", "--oidc-client-id=messaging"]
+        flags += ["--oidc-auth-method=client_secret_post", "--allowed-domains=example.org"]
+        secret = {"MESSAGING_ISSUER_OIDC_CLIENT_SECRET": SECRET}
+        self.issuer = subprocess.Popen([BIN / "messaging-relay", "issuer", *flags], env=secret)
+        assert until(lambda: listens(self.port))
+
+    def do(self, *words):
+        done = relay_command("issuer", f"--db={self.own}/issuer.db", *words)
+        assert done.returncode == 0, done.stderr
+
+    def sign_in(self, person, user, *flags):
+        shown = person.cli("login", f"127.0.0.1:{self.front}", "--yes", "--no-wait", *flags)
+        page = self.provider.approve(self.url, user, shown.get("login", shown)["userCode"])
+        assert "Approved" in page, page
+        person.cli("login", "status", "--wait", "50")
+        assert person.cli("status")["status"]["identity"]
+        return person
+
+    def hire(self, user, email=None):
+        self.provider.create(user, email or f"{user}@example.org")
+        return self.sign_in(Person(self.lab, user), user)
+
+    def people(self):
+        listed = json.loads(relay_command("people", "--db", self.server.url, "--json").stdout)["people"]
+        return {one["email"]: one for one in listed}
+
+
+def send(sender, to, text, *flags):
+    assert until(lambda: sender.run("send", f"{to}@example.org", text, *flags).returncode == 0, 60, pause=1)
+
+
+def receives(person, sender, text):
+    return until(lambda: text in person.run("chat", f"{sender}@example.org").stdout, 90, pause=1)
+
+
+def finds(person, code):
+    """Whether `doctor` names a cause within a minute."""
+    return until(lambda: code in person.run("doctor", "--json").stdout, 60, pause=1)
+
+
+def test_long_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_issuer(lab):
+    acme = Organisation(lab)
+    ann = acme.hire("ann")
+    assert until(lambda: "timestamp_seconds 0" not in get(f"http://127.0.0.1:{acme.metrics}/metrics")[1], 90, pause=1)
+    shutil.copy(acme.own / "copy.db", lab.dir / "old.db")
+    dan = acme.hire("dan")
+    send(ann, "dan", "welcome")
+    assert receives(dan, "ann", "welcome")
+
+    # Unfinished requests do not keep the relays from the feed.
+    silent = [socket.create_connection(("127.0.0.1", acme.port)) for _ in range(540)]
+    assert get(f"{acme.url}/healthz")[0] == 200
+    [one.close() for one in silent]
+    acme.relays[0].stop(signal.SIGKILL)
+    acme.do("suspend", "Dan@example.org")
+    assert finds(dan, '"suspended"') and acme.people()["dan@example.org"]["suspended"]
+    assert "suspended" in acme.provider.approve(acme.url, "dan", "")
+    send(ann, "dan", "while you were out")
+    acme.do("resume", "dan@example.org")
+    assert receives(dan, "ann", "while you were out")
+    acme.do("cut-off", acme.people()["dan@example.org"]["devices"][0]["device"])
+    assert finds(dan, '"suspended"') and "cut off" in relay_command("people", "--db", acme.server.url).stdout
+
+    # The provider creates the user anew, and the address goes to the new account.
+    old_account = acme.people()["dan@example.org"]["account"]
+    acme.provider.call("user/dan", method="DELETE")
+    second = acme.hire("dan2", "dan@example.org")
+    send(ann, "dan", "to the new account")
+    assert receives(second, "ann", "to the new account")
+
+    # The restored issuer has a shorter feed, and does not know the account.
+    acme.issuer.kill()
+    acme.issuer.wait()
+    for file in acme.own.iterdir():
+        file.unlink()
+    shutil.copy(lab.dir / "old.db", acme.own / "issuer.db")
+    acme.start_issuer()
+    acme.do("delete-account", old_account)
+    assert until(lambda: old_account not in str(acme.people()), 60, pause=1)
+    assert list(acme.people()) == ["ann@example.org", "dan@example.org"]
+
+
+def test_long_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab):
+    acme, folder = Organisation(lab), lab.dir / "backup"
+    variables = {"PATH": f"{acme.server.bin}:/usr/bin:/bin", "BACKUP_SECONDS": "0.5", "PGDATABASE": "relay"}
+    variables |= {"PGHOST": "127.0.0.1", "PGPORT": str(acme.server.port), "PGUSER": "admin"}
+    command = [DEPLOY / "backup", folder, acme.shared, acme.own / "copy.db"]
+    backup = subprocess.Popen(command, env=variables)
+    assert until((folder / "complete").exists, 60)
+    ann, ben = acme.hire("ann"), acme.hire("ben")
+    send(ben, "ann", "hello")
+    assert receives(ann, "ben", "hello")
+    ben.cli("daemon", "stop")
+    content = b"\0" + os.urandom(500_000)
+    (ann.work / "dump").write_bytes(content)
+    file = ann.cli("send", "ben@example.org", "--file", "dump")["id"]
+    assert until(lambda: any(path.is_file() for path in (folder / "shared/files").rglob("*")))
+    assert until(lambda: b"ben@example.org" in (folder / "issuer.db").read_bytes())
+    ann.cli("send", "ben@example.org", "the last words")
+    assert until(lambda: '"busy":false' in ann.run("api", "daemon.health").stdout.replace(" ", ""))
+    ann.cli("daemon", "stop")
+
+    def destroy():
+        for process in (backup, acme.issuer, *(relay.process for relay in acme.relays)):
+            process.kill()
+            process.wait()
+        acme.server.crash()
+
+    destroy()
+    restore = [DEPLOY / "restore", folder, acme.server.folder, acme.shared, acme.own]
+    assert "not empty" in subprocess.run(restore, capture_output=True, text=True, check=False).stderr
+    for lost in restore[2:]:
+        shutil.rmtree(lost)
+    subprocess.run(restore, check=True)
+    acme.server.start()
+    assert subprocess.run(command, env=variables, check=False).returncode == 1, "the old backup is not overwritten"
+    acme.start_issuer()
+    [relay.start() for relay in acme.relays]
+    ben.cli("daemon", "start")
+    assert receives(ben, "ann", "the last words")
+    ben.cli("read", file, "--save", "in")
+    assert (ben.work / "in/dump").read_bytes() == content
+    send(acme.hire("cat"), "ben", "I am new")
+    assert receives(ben, "cat", "I am new")
+
+    # Without a backup, the operator starts a new directory at the same address.
+    [relay.stop() for relay in acme.relays]
+    acme.server.sql("DROP SCHEMA messaging_default CASCADE")
+    shutil.rmtree(acme.shared)
+    acme.shared.mkdir()
+    relay_command("keygen", acme.shared / "epoch.jwk", acme.shared / "service.jwk")
+    acme.relays[0].start()
+    assert finds(ben, "directory_replaced")
+    for flags in (["--yes"], ["--anew"], ["--rejoin"]):
+        assert ben.run("login", *flags).returncode != 0
+    acme.sign_in(ben, "ben", "--rejoin")
+    archive = ben.home / ".messaging/archive/1"
+    ben.cli("daemon", "start", "--home", archive)
+    assert "the last words" in ben.run("chat", "ann@example.org", "--home", archive).stdout

@@ -12,7 +12,7 @@ mod status;
 use clap::ValueEnum;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, RelayUrl};
-use messaging_daemon_engine::Cause;
+use messaging_daemon_engine::{Cause, cause_of};
 use messaging_ipc::call;
 use messaging_ipc::error::UNBOUND;
 use messaging_ipc::params::Nothing;
@@ -22,6 +22,7 @@ use messaging_ipc::shapes::{Binding, DeviceKind, DeviceStatus};
 pub(in crate::commands) use realm::enter;
 pub(in crate::commands) use sign_in::{PATIENCE, signed_in, who_i_am};
 
+use super::status::failure_now;
 use super::team;
 use crate::context::Context;
 use crate::fault::{ELSEWHERE, Fault};
@@ -139,8 +140,7 @@ impl Begin {
         let mut link = context.connect_for(PATIENCE).await?;
         if let Some((url, found)) = realm::replacement(&link).await? {
             if !self.rejoin {
-                let (_, meaning, next) = crate::remedy::explained(Cause::OtherDirectory);
-                return Err(Fault::new(Code::InvalidState, meaning).next(next));
+                return Err(refusal(Code::InvalidState, Cause::OtherDirectory));
             }
             if !realm::rejoin(context, url, &found).await? {
                 return Ok(Report::declined());
@@ -149,6 +149,10 @@ impl Begin {
         }
         if !enter(context, &link, self.directory, "login").await? {
             return Ok(Report::declined());
+        }
+        let relay = link.call::<call::DaemonStatus>(&Nothing {}).await?.relay;
+        if failure_now(&relay).and_then(cause_of) == Some(Cause::Suspended) {
+            return Err(refusal(Code::Forbidden, Cause::Suspended));
         }
         let device = link.call::<call::DeviceStatus>(&Nothing {}).await?;
         if device.binding == Binding::Bound && !self.anew && self.named.is_silent() {
@@ -170,4 +174,9 @@ impl Begin {
         Ok(Report::of(&done, text)
             .noting("Next: find people with `messaging people search <name>`."))
     }
+}
+
+fn refusal(code: Code, cause: Cause) -> Fault {
+    let (_, meaning, next) = crate::remedy::explained(cause);
+    Fault::new(code, meaning).next(next)
 }

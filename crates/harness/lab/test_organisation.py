@@ -94,6 +94,7 @@ def test_long_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_
     acme.relays[0].stop(signal.SIGKILL)
     acme.do("suspend", "Dan@example.org")
     assert finds(dan, '"suspended"') and acme.people()["dan@example.org"]["suspended"]
+    assert "suspended" in dan.run("login").stderr
     assert "suspended" in acme.provider.approve(acme.url, "dan", "")
     send(ann, "dan", "while you were out")
     acme.do("resume", "dan@example.org")
@@ -125,6 +126,7 @@ def test_long_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab)
     variables = {"PATH": f"{acme.server.bin}:/usr/bin:/bin", "BACKUP_SECONDS": "0.5", "PGDATABASE": "relay"}
     variables |= {"PGHOST": "127.0.0.1", "PGPORT": str(acme.server.port), "PGUSER": "admin"}
     command = [DEPLOY / "backup", folder, acme.shared, acme.own / "copy.db"]
+    assert subprocess.run([*command[:2], lab.dir / "typo", command[3]], env=variables, check=False).returncode == 2
     backup = subprocess.Popen(command, env=variables)
     assert until((folder / "complete").exists, 60)
     ann, ben = acme.hire("ann"), acme.hire("ben")
@@ -170,7 +172,7 @@ def test_long_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab)
     acme.shared.mkdir()
     relay_command("keygen", acme.shared / "epoch.jwk", acme.shared / "service.jwk")
     acme.relays[0].start()
-    assert finds(ben, "directory_replaced")
+    assert finds(ben, "directory_replaced") and "feed_unauthorized" not in acme.relays[0].why()
     for flags in (["--yes"], ["--anew"], ["--rejoin"]):
         assert ben.run("login", *flags).returncode != 0
     acme.sign_in(ben, "ben", "--rejoin")

@@ -329,6 +329,12 @@ impl State {
             });
         }
         Ok(match self.service.answer(&ask, now.wall, &mut SystemRandom) {
+            // The cached keys may be a former relay's, and after a 401 a new directory waits for an hour.
+            Outcome::Answer(Answer { status: 401, .. })
+                if self.client_keys.0 != now.mono.plus(CLIENT_KEYS_MS) =>
+            {
+                Answer::refusal(503, "temporarily_unavailable")
+            }
             Outcome::Answer(answer) => {
                 if ask.path == EVENTS && answer.status == 200 {
                     self.counts.feed_read_at = now.wall;

@@ -17,7 +17,7 @@ use messaging_runtime::{fatal, variables};
 use self::maintain::Maintain;
 use super::{Refusal, shown};
 use crate::config::readers::{Listed, at_least_1};
-use crate::config::{Listen, RelayId, SIGN_INS_PER_HOUR, Wrong};
+use crate::config::{Listen, RelayId, SIGN_INS_PER_HOUR, Wrong, may_hold_password};
 use crate::directory::flags::{domain, issuer, resource};
 
 /// Run the account service of a key directory, with sign-in through OpenID Connect
@@ -95,6 +95,9 @@ pub(crate) struct Issuer {
 impl Issuer {
     pub(super) fn run(mut self) -> Result<String, Refusal> {
         match self.command.take() {
+            _ if may_hold_password(&self.db.to_string_lossy()) => {
+                Err(Refusal::usage("the issuer's --db is a file, not a URL", "give its issuer.db"))
+            }
             Some(_) if !self.db.is_file() => Err(Refusal::usage(
                 format!("{} does not exist", shown(self.db.as_os_str())),
                 "give the issuer's database with --db",

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use messaging_core::peer_text::one_line;
+use messaging_core::time::Ms;
 use messaging_postgres::{Database, Shard};
 use messaging_relay_engine::{DIRECTORY_RELAY, ListedDevice, ListedPerson, people};
 use messaging_runtime::clock;
@@ -35,6 +36,9 @@ pub(crate) struct People {
     /// Read this shard of the PostgreSQL database
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
     shard: Shard,
+    /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value
+    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS")]
+    max_sign_in_days: Option<u64>,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
@@ -43,6 +47,8 @@ pub(crate) struct People {
 impl People {
     pub(super) fn run(self) -> Result<String, Refusal> {
         let is_json = self.json;
+        let lapsed_at =
+            self.max_sign_in_days.map(|days| clock::wall().minus(days.saturating_mul(86_400_000)));
         let people = people(&self.open()?.view()).map_err(unreadable)?;
         Ok(if is_json {
             format!("{}\n", json!({"people": Vec::from_iter(people.iter().map(object))}))
@@ -51,16 +57,20 @@ impl People {
         } else {
             let head =
                 ["EMAIL", "ACCOUNT", "LABEL", "DEVICE", "SIGNED IN", "STATE"].map(str::to_owned);
-            table(&Vec::from_iter([head].into_iter().chain(people.iter().flat_map(rows))))
+            table(&Vec::from_iter(
+                [head].into_iter().chain(people.iter().flat_map(|one| rows(one, lapsed_at))),
+            ))
         })
     }
 
     fn open(self) -> Result<Store, Refusal> {
         if !Database::is_url(&self.db) {
+            if !Path::new(&self.db).is_file() {
+                return Err(unreadable("the database file does not exist"));
+            }
             let store =
                 Store::open_to_read(Path::new(&self.db), &DIRECTORY_RELAY).map_err(unreadable)?;
-            return store
-                .ok_or_else(|| unreadable("the database is missing, or cannot be read now"));
+            return store.ok_or_else(|| unreadable("the database cannot be read now"));
         }
         let database = Database::new(&self.db, self.shard, self.db_password_file);
         let session = database.map_err(|rule| Refusal::usage("--db is invalid", rule))?.snapshot();
@@ -84,14 +94,15 @@ fn object(one: &ListedPerson) -> Value {
 }
 
 /// Returns a row for each device, or one for a person without any.
-fn rows(one: &ListedPerson) -> Vec<[String; 6]> {
+fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
     let row = |device: Option<&ListedDevice>| {
         let age =
             device.map(|it| format!("{} ago", span(clock::wall().since(it.signed_in_at) / 1_000)));
         let state = match device {
             _ if one.is_suspended => "suspended",
             Some(device) if device.is_cut_off => "cut off",
-            _ => "allowed",
+            Some(device) if Some(device.signed_in_at) <= lapsed_at => "lapsed",
+            _ => "active",
         };
         let cells = [
             one.email.as_ref().map(|it| it.as_str()),

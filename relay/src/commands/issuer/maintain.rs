@@ -14,7 +14,7 @@ use super::unusable_database;
 use crate::commands::Refusal;
 use crate::commands::answer::table;
 
-const SOON: &str = "It holds within a minute, while the issuer and the directory run.";
+const SOON: &str = "It holds within a minute. Then check it with `messaging-relay people`, because any well-formed id is accepted.";
 const LOOK_UP: &str =
     "find the id with `messaging-relay people`, or `messaging-relay issuer accounts`";
 

@@ -88,7 +88,7 @@ fn search(daemon: &Daemon) -> Result<(), Problem> {
             .then(|| start.elapsed().as_secs_f64() * 1e3)
             .ok_or(Problem::from("a command failed"))
     };
-    let miss = ["mail", "search", "ordinary", "zebra"];
+    let miss = ["mail", "search", "ordinary zebra"];
     println!("mail search among 200,000 messages, before they are indexed: {:.0} ms", time(&miss)?);
     std::thread::sleep(Duration::from_secs(100));
     for words in [&miss[..], &["mail", "search", "ordinary"], &["status"]] {

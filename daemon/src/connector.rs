@@ -5,10 +5,8 @@
 use std::net::SocketAddr;
 
 use messaging_daemon_engine::LinkFault;
-use messaging_egress::Trust;
+use messaging_egress::{Proxies, ProxyFault, Trust};
 use tokio::net::TcpStream;
-
-use crate::proxy::{self, Proxies};
 
 /// The ways out of an environment.
 #[derive(Clone)]
@@ -26,10 +24,14 @@ impl Connector {
         secure: bool,
     ) -> Result<TcpStream, LinkFault> {
         // Plain text never leaves this machine, and so never meets a proxy.
-        let proxy = if secure { self.proxies.towards(host)? } else { None };
-        match proxy {
-            Some(proxy) => proxy::through(proxy, host, port).await,
-            None => direct(host, port, secure).await,
+        let tunnel = if secure { self.proxies.tunnel(host, port).await } else { Ok(None) };
+        match tunnel {
+            Ok(Some(stream)) => Ok(stream),
+            Ok(None) => direct(host, port, secure).await,
+            Err(ProxyFault::Unknown) => Err(LinkFault::ProxyUnknown),
+            Err(ProxyFault::Silent) => Err(LinkFault::ProxySilent),
+            Err(ProxyFault::Password) => Err(LinkFault::ProxyPassword),
+            Err(ProxyFault::Refused) => Err(LinkFault::ProxyRefused),
         }
     }
 }

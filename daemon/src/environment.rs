@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use messaging_egress::Trust;
 
-use crate::proxy::Proxies;
+use crate::Proxies;
 
 /// The variables that mean something to a daemon. Its default is an empty environment.
 #[derive(Debug, Clone, Default)]

@@ -2,7 +2,7 @@
 //! Spec: §2, §7 "TLS"
 //!
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
-//! connection takes is the caller's: a daemon may have to pass a proxy. [`Trust`] says by which certificates a server is known,
+//! connection takes is the caller's: it may have to pass [`Proxies`]. [`Trust`] says by which certificates a server is known,
 //! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.
 //! [`Sockets`] is the other direction: the accept loop of every HTTP server.
 //! [`Request::ask_stranger`] is for hosts that others choose, and connects only to addresses that are [public](is_public).
@@ -25,6 +25,7 @@ mod accept;
 mod address;
 mod certificate;
 mod pin;
+mod proxy;
 mod race;
 mod request;
 mod trust;
@@ -33,6 +34,7 @@ pub use accept::Sockets;
 pub use address::{ClientAddress, Network, NotANetwork, is_public};
 pub use certificate::CertificateFault;
 pub use pin::pin_of_pem;
+pub use proxy::{Proxies, ProxyFault};
 pub use race::{connect, race};
 pub use request::{Reply, Request, Unanswered, WAIT, get_plain};
 pub use trust::{NoTrust, Trust};

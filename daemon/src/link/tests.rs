@@ -10,8 +10,8 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 
 use super::dial::SUB_PROTOCOL;
 use super::*;
+use crate::Proxies;
 use crate::owner::Arrival;
-use crate::proxy::Proxies;
 
 pub(super) const MAX_FRAME: usize = 1_000;
 

@@ -11,9 +11,20 @@ use std::fmt;
 use std::net::IpAddr;
 
 use messaging_core::b64;
-use messaging_daemon_engine::LinkFault;
+use tokio::net::TcpStream;
 
-pub(crate) use tunnel::through;
+/// Why a proxy gave no tunnel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProxyFault {
+    /// The variable's value is not understood.
+    Unknown,
+    /// It does not answer.
+    Silent,
+    /// It wants a user and a password, or others.
+    Password,
+    /// It does not let the connection through.
+    Refused,
+}
 
 /// The proxies of an environment.
 #[derive(Clone, Debug, Default)]
@@ -61,7 +72,7 @@ enum Direct {
 
 impl Proxies {
     /// The proxies that variables name.
-    pub(crate) fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
+    pub fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
         let either =
             |upper: &str| variable(upper).or_else(|| variable(&upper.to_ascii_lowercase()));
         let out = match either("HTTPS_PROXY").or_else(|| either("ALL_PROXY")) {
@@ -72,10 +83,18 @@ impl Proxies {
         Self { out, direct: direct.split([',', ' ']).filter_map(Direct::read).collect() }
     }
 
+    /// Opens a tunnel to `host`; `None` if it is reached directly. The caller bounds the time.
+    pub async fn tunnel(&self, host: &str, port: u16) -> Result<Option<TcpStream>, ProxyFault> {
+        match self.towards(host)? {
+            Some(proxy) => tunnel::through(proxy, host, port).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
     /// The proxy on the way to `host`, a name or an address without brackets; none when it is reached directly.
     ///
     /// Errors: a proxy is named that cannot be used.
-    pub(crate) fn towards(&self, host: &str) -> Result<Option<&Proxy>, LinkFault> {
+    fn towards(&self, host: &str) -> Result<Option<&Proxy>, ProxyFault> {
         let name = host.trim_end_matches('.').to_ascii_lowercase();
         let address: Option<IpAddr> = name.parse().ok();
         let own = name == "localhost" || address.is_some_and(|address| address.is_loopback());
@@ -85,7 +104,7 @@ impl Proxies {
         match &self.out {
             Named::None => Ok(None),
             Named::At(proxy) => Ok(Some(proxy)),
-            Named::Unknown => Err(LinkFault::ProxyUnknown),
+            Named::Unknown => Err(ProxyFault::Unknown),
         }
     }
 }
@@ -214,7 +233,7 @@ mod tests {
         match of(set).towards(host) {
             Ok(None) => "direct".to_owned(),
             Ok(Some(proxy)) => format!("{proxy:?}"),
-            Err(fault) => fault.as_str().to_owned(),
+            Err(fault) => format!("{fault:?}"),
         }
     }
 
@@ -282,10 +301,7 @@ mod tests {
             "http://[p]:1",
             "http://u%zz@p:1",
         ] {
-            assert_eq!(
-                place(&[("HTTPS_PROXY", bad)], "relay.example"),
-                LinkFault::ProxyUnknown.as_str()
-            );
+            assert_eq!(place(&[("HTTPS_PROXY", bad)], "relay.example"), "Unknown");
         }
         assert_eq!(place(&[("HTTPS_PROXY", "socks5://p:1")], "localhost"), "direct");
     }

@@ -8,51 +8,47 @@ use hyper::client::conn::http1;
 use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
-use messaging_daemon_engine::LinkFault;
 use tokio::net::TcpStream;
 
-use super::Proxy;
+use super::{Proxy, ProxyFault};
 
 /// Connects to the proxy and asks it for `host` (a name, or an address without brackets) at `port`. The proxy finds the
 /// host's address. The caller bounds the time.
 ///
 /// Errors: what the proxy said, in our own words.
-pub(crate) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpStream, LinkFault> {
-    let stream = messaging_egress::connect(&proxy.host, proxy.port)
-        .await
-        .map_err(|_| LinkFault::ProxySilent)?;
+pub(super) async fn through(proxy: &Proxy, host: &str, port: u16) -> Result<TcpStream, ProxyFault> {
+    let stream = crate::connect(&proxy.host, proxy.port).await.map_err(|_| ProxyFault::Silent)?;
     let place =
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
-    let mut request = Request::connect(&place)
-        .header(HOST, &place)
-        .header(USER_AGENT, messaging_egress::USER_AGENT);
+    let mut request =
+        Request::connect(&place).header(HOST, &place).header(USER_AGENT, crate::USER_AGENT);
     if let Some(words) = &proxy.authorization {
-        let mut value = HeaderValue::from_str(words).map_err(|_| LinkFault::ProxyUnknown)?;
+        let mut value = HeaderValue::from_str(words).map_err(|_| ProxyFault::Unknown)?;
         value.set_sensitive(true);
         request = request.header(PROXY_AUTHORIZATION, value);
     }
-    let request = request.body(Empty::<Bytes>::new()).map_err(|_| LinkFault::ProxyUnknown)?;
+    let request = request.body(Empty::<Bytes>::new()).map_err(|_| ProxyFault::Unknown)?;
     let (mut sender, connection) = http1::Builder::new()
         .max_buf_size(HEAD_BYTES)
         .handshake(TokioIo::new(stream))
         .await
-        .map_err(|_| LinkFault::ProxySilent)?;
+        .map_err(|_| ProxyFault::Silent)?;
     let asking = async {
-        let answer = sender.send_request(request).await.map_err(|_| LinkFault::ProxyRefused)?;
+        let answer = sender.send_request(request).await.map_err(|_| ProxyFault::Refused)?;
         match answer.status() {
             status if status.is_success() => {
-                hyper::upgrade::on(answer).await.map_err(|_| LinkFault::ProxyRefused)
+                hyper::upgrade::on(answer).await.map_err(|_| ProxyFault::Refused)
             }
-            StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(LinkFault::ProxyPassword),
-            _ => Err(LinkFault::ProxyRefused),
+            StatusCode::PROXY_AUTHENTICATION_REQUIRED => Err(ProxyFault::Password),
+            _ => Err(ProxyFault::Refused),
         }
     };
     // The connection only moves while it is asked to.
     let (tunnel, _) = tokio::join!(asking, connection.with_upgrades());
-    let parts = tunnel?.downcast::<TokioIo<TcpStream>>().map_err(|_| LinkFault::ProxyRefused)?;
+    let parts = tunnel?.downcast::<TokioIo<TcpStream>>().map_err(|_| ProxyFault::Refused)?;
     if !parts.read_buf.is_empty() {
         // The relay speaks second: these bytes are the proxy's own.
-        return Err(LinkFault::ProxyRefused);
+        return Err(ProxyFault::Refused);
     }
     Ok(parts.io.into_inner())
 }

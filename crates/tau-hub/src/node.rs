@@ -116,12 +116,23 @@ impl Node {
         }
     }
 
+    /// Refuses to go on if the spine publishes other keys than this home has, or would import.
+    ///
+    /// Errors: `invalid_state`, because replacing the card loses the waiting mail and every contact.
+    pub async fn check_card(&self, spine: &Spine, import: Option<&Path>) -> Result<(), Error> {
+        let Some(published) = spine.published_key().await? else { return Ok(()) };
+        let own = self.find_identity()?.or(import.map(read_identity).transpose()?);
+        if own.is_some_and(|own| own.sign_key() == published) {
+            return Ok(());
+        }
+        Err(Error::new(Code::InvalidState, "the spine already publishes a card with other keys").next(
+            "in a home without tau keys, pass that tau's identity.json with --import. Or pass --replace, which loses its waiting mail and its contacts.",
+        ))
+    }
+
     /// Stores imported or new keys, unless there are some. Returns whether it did.
     pub fn ensure_identity(&self, import: Option<&Path>) -> Result<bool, Error> {
-        let read = |path: &Path| {
-            parse_identity(&read_small(path).map_err(|why| unreadable(path, &why))?, path)
-        };
-        let imported = import.map(read).transpose()?;
+        let imported = import.map(read_identity).transpose()?;
         self.write(|_| {
             if self.find_identity()?.is_some() {
                 return Ok(false);
@@ -251,6 +262,10 @@ fn read_small(path: &Path) -> std::io::Result<Vec<u8>> {
 
 fn unreadable(path: &Path, why: &std::io::Error) -> Error {
     Error::invalid(format!("cannot read {}: {why}", path.display()), "check the path.")
+}
+
+fn read_identity(path: &Path) -> Result<Identity, Error> {
+    parse_identity(&read_small(path).map_err(|why| unreadable(path, &why))?, path)
 }
 
 fn parse_identity(bytes: &[u8], path: &Path) -> Result<Identity, Error> {

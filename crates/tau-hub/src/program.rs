@@ -1,9 +1,11 @@
-//! Runs the hub: its lock, its signals, and the four loops on one thread.
+//! Runs the hub: its lock, its signals, and its loops on one thread.
 
 use std::fs::TryLockError;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use messaging_client::Place;
 use messaging_ipc::params::session::Register;
 use messaging_runtime::lock::Locked;
@@ -16,7 +18,8 @@ use tokio::time::sleep;
 
 use crate::settings::Link;
 use crate::status::{self, State, Status};
-use crate::{Error, Node, link, mailroom, outbox, store, turns};
+use crate::store::work::{self, Work};
+use crate::{Error, Node, link, mailroom, outbox, receive, store, turns};
 
 /// How often the hub looks whether a command has changed the database.
 const LOOK: Duration = Duration::from_millis(250);
@@ -103,6 +106,7 @@ async fn serve(node: Node, Options { home, place, mailbox, log }: Options) {
         link::serve(&hub, spine, settings),
         outbox::serve(&hub),
         turns::serve(&hub),
+        receive::check_requests(&hub),
         mailroom::serve(&hub),
         hub.follow_commands()
     );
@@ -131,6 +135,37 @@ impl Hub {
     pub(crate) async fn rest_after(&self, result: Result<(), Error>) {
         if self.logged(result).is_none() {
             sleep(Duration::from_secs(5)).await;
+        }
+    }
+
+    /// Does queued work until the future is dropped: one piece at a time for each contact, and `at_once` in all.
+    pub(crate) async fn work_through<W: Work>(
+        &self,
+        at_once: usize,
+        act: impl AsyncFn(i64, W) -> Result<(), Error>,
+    ) {
+        let act = &act;
+        let mut busy = Vec::new();
+        let mut running = FuturesUnordered::new();
+        let mut stirs = self.stirs();
+        loop {
+            let heads = work::heads::<W>(&self.node.view()).map_err(Error::from);
+            for (seq, work) in self.logged(heads).unwrap_or_default() {
+                if busy.len() < at_once && !busy.contains(&seq) {
+                    busy.push(seq);
+                    running.push(async move {
+                        self.rest_after(act(seq, work).await).await;
+                        seq
+                    });
+                }
+            }
+            tokio::select! {
+                Some(seq) = running.next() => {
+                    busy.retain(|other| *other != seq);
+                    self.stir();
+                }
+                _ = stirs.changed() => {}
+            }
         }
     }
 

@@ -4,6 +4,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
+use messaging_runtime::log::Level;
 use messaging_store::{Tx, View};
 use messaging_tau::contact::{self, State};
 use messaging_tau::turn::clean_name;
@@ -11,14 +12,16 @@ use messaging_tau::{Address, Card, Content, Envelope, Id};
 use serde_json::Value;
 
 use crate::outbox::{self, Author};
+use crate::program::Hub;
 use crate::settings::Settings;
 use crate::store::log::{self, Place};
-use crate::store::work::{self, About, Mail, Turn};
+use crate::store::work::{self, About, Mail, Turn, Unchecked};
 use crate::store::{self, Counted, contacts, mail};
 use crate::{Contact, Direction, Entry, Error, Node, peers, turns};
 
-/// The most requests that wait for the person.
+/// The most requests that wait for the person, and the most that wait for their card.
 const REQUESTS: u32 = 200;
+const CARDS_AT_ONCE: usize = 8;
 
 /// Whether an envelope was taken, or a word for why it was dropped. Either way it is acknowledged.
 pub(crate) type Outcome = Result<(), &'static str>;
@@ -31,15 +34,40 @@ pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error>
     if envelope.header.to != node.own()?.1.as_str() {
         return Ok(Err("wrong_recipient"));
     }
-    if store::is_handled(&node.view(), from, &envelope.header.id)? {
-        return Ok(Err("duplicate"));
-    }
     if contact::step(state, kind).is_none() {
         return Ok(Err("not_a_contact"));
     }
-    if state.is_none() && contacts::requests(&node.view())? >= REQUESTS {
-        return Ok(Err("too_many_requests"));
+    // A stranger's card may take seconds, and contacts' envelopes must not wait behind it.
+    if matches!(state, None | Some(State::PendingIn)) {
+        if work::count::<Unchecked>(&node.view())? >= REQUESTS {
+            return Ok(Err("too_many_requests"));
+        }
+        let request = Unchecked { from: from.clone(), envelope: wire.clone() };
+        return node.write(|tx| Ok(work::push(tx, &request)?)).map(Ok);
     }
+    verify(node, &envelope, state).await
+}
+
+/// Fetches the cards of strangers who ask for contact, and records their requests, until the future is dropped.
+pub(crate) async fn check_requests(hub: &Hub) {
+    let node = &hub.node;
+    let check = async |seq, request: Unchecked| {
+        let state = contacts::get(&node.view(), &request.from)?.map(|contact| contact.state);
+        let outcome = match Envelope::parse(&request.envelope) {
+            Ok(envelope) => verify(node, &envelope, state).await?,
+            Err(_) => Err("malformed"),
+        };
+        if let Err(why) = outcome {
+            hub.log.write(Level::Info, "tau.dropped", &[("why", why.into())]);
+        }
+        node.write(|tx| Ok(work::remove(tx, seq).map(drop)?))
+    };
+    hub.work_through(CARDS_AT_ONCE, check).await;
+}
+
+/// Checks an envelope against its sender's pinned keys, or else against their card.
+async fn verify(node: &Node, envelope: &Envelope, state: Option<State>) -> Result<Outcome, Error> {
+    let from = &envelope.header.from;
     let card = match state {
         Some(State::Accepted) => None,
         _ => match peers::card(node, from).await {
@@ -47,7 +75,7 @@ pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error>
             Err(_) => return Ok(Err("no_card")),
         },
     };
-    node.write(|tx| record(node, tx, &envelope, card, wall()))
+    node.write(|tx| record(node, tx, envelope, card, wall()))
 }
 
 /// Decides by the contact as it is now, because the person may have changed it while the card was fetched.
@@ -62,6 +90,12 @@ fn record(
     let known = contacts::get(tx, &header.from)?;
     let before = known.as_ref().map(|contact| contact.state);
     let Some(step) = contact::step(before, header.kind) else { return Ok(Err("not_a_contact")) };
+    if store::is_handled(tx, &header.from, &header.id)? {
+        return Ok(Err("duplicate"));
+    }
+    if before.is_none() && contacts::requests(tx)? >= REQUESTS {
+        return Ok(Err("too_many_requests"));
+    }
     let fresh = card.map(|card| (Some(card.sign_key), card.box_key));
     let mut contact = known.unwrap_or_else(|| {
         let (sign_key, box_key) = fresh.unwrap_or_default();

@@ -4,8 +4,9 @@ use std::time::{Duration, SystemTime};
 
 use messaging_core::code::Code;
 use messaging_core::input;
-use messaging_egress::{Request, Trust, Unanswered, WAIT, connect};
-use messaging_tau::{Address, ENVELOPE_BYTES, Identity};
+use messaging_egress::{Proxies, Request, Trust, Unanswered, WAIT, connect};
+use messaging_runtime::variables::variable;
+use messaging_tau::{Address, CARD_PATH, Card, ENVELOPE_BYTES, Identity, Key};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
@@ -81,8 +82,19 @@ impl Spine {
     ///
     /// Errors, here and below: `forbidden` for a wrong token; `relay_unavailable` for anything else.
     pub async fn health(&self) -> Result<Health, Error> {
-        let (body, date) = self.call("GET", "health", None, WAIT).await?;
+        let (body, date) = self.call("GET", "/hub/health", None, WAIT).await?;
         Ok(Health { date, ..self.read(&body)? })
+    }
+
+    /// Returns the signing key of the card that is published, if there is one.
+    pub async fn published_key(&self) -> Result<Option<Key>, Error> {
+        let health = self.health().await?;
+        if !health.card {
+            return Ok(None);
+        }
+        let (card, _) = self.call("GET", CARD_PATH, None, WAIT).await?;
+        let card = Card::parse(card.to_string().as_bytes(), &health.address);
+        card.map(|card| Some(card.sign_key)).map_err(|_| self.unavailable("its card is invalid"))
     }
 
     /// Publishes the card, and stores the own address that the spine reports.
@@ -95,7 +107,7 @@ impl Spine {
         let address = self.health().await?.address;
         let card =
             json!({"name": name, "sign_key": identity.sign_key(), "box_key": identity.box_key()});
-        self.call("PUT", "card", Some(card), WAIT).await?;
+        self.call("PUT", "/hub/card", Some(card), WAIT).await?;
         node.write(|tx| Ok(store::set_address(tx, &address)?))?;
         Ok(address)
     }
@@ -104,14 +116,14 @@ impl Spine {
     ///
     /// It always asks from the start: the spine deletes what is acknowledged, and a new spine counts from 1 again.
     pub(crate) async fn updates(&self, seconds: u8) -> Result<Vec<Update>, Error> {
-        let path = format!("updates?after=0&timeout={seconds}&limit={BATCH}");
+        let path = format!("/hub/updates?after=0&timeout={seconds}&limit={BATCH}");
         let (body, _) =
             self.call("GET", &path, None, WAIT + Duration::from_secs(seconds.into())).await?;
         self.read(&body["updates"])
     }
 
     pub(crate) async fn ack(&self, seqs: &[i64]) -> Result<(), Error> {
-        self.call("POST", "ack", Some(json!({"seqs": seqs})), WAIT).await.map(drop)
+        self.call("POST", "/hub/ack", Some(json!({"seqs": seqs})), WAIT).await.map(drop)
     }
 
     /// Opens the doorbell. `None` if the spine has none.
@@ -138,13 +150,8 @@ impl Spine {
                 .read_buffer_size(4_096)
                 .max_message_size(Some(4_096))
                 .max_frame_size(Some(4_096));
-            client_async_tls_with_config(
-                request,
-                connect(target.host(), target.port()).await?,
-                Some(limits),
-                Some(tls),
-            )
-            .await
+            client_async_tls_with_config(request, dial(&target).await?, Some(limits), Some(tls))
+                .await
         };
         match tokio::time::timeout(WAIT, open).await {
             Ok(Ok((socket, _))) => Ok(Some(socket)),
@@ -164,15 +171,13 @@ impl Spine {
         wait: Duration,
     ) -> Result<(Value, Option<SystemTime>), Error> {
         let ask = async {
-            let request = Request::to(method, &format!("{}/hub/{path}", self.url))?;
+            let request = Request::to(method, &format!("{}{path}", self.url))?;
             let mut request =
                 request.bearer(&self.token)?.limit((BATCH + 1) * (ENVELOPE_BYTES + 256));
             if let Some(body) = body {
                 request = request.json(body.to_string());
             }
-            let way = async {
-                connect(request.host(), request.port()).await.map_err(|_| Unanswered::Unreachable)
-            };
+            let way = async { dial(&request).await.map_err(|_| Unanswered::Unreachable) };
             request.ask(way, &self.trust, wait).await
         };
         match ask.await.map_err(|why| self.unavailable(why.explained()))? {
@@ -200,7 +205,17 @@ impl Spine {
 
     fn unavailable(&self, why: &str) -> Error {
         Error::new(Code::RelayUnavailable, format!("cannot use the spine at {}: {why}", self.url))
-            .next("check the URL, and that the spine is running.")
+            .next("check the URL, any HTTPS_PROXY, and that the spine is running.")
+    }
+}
+
+/// Connects to the spine, through the environment's proxy unless that exempts it.
+async fn dial(to: &Request) -> std::io::Result<TcpStream> {
+    let proxies = Proxies::read(|name| variable(name)?.into_string().ok());
+    match proxies.tunnel(to.host(), to.port()).await {
+        Ok(Some(stream)) => Ok(stream),
+        Ok(None) => connect(to.host(), to.port()).await,
+        Err(_) => Err(std::io::ErrorKind::ConnectionRefused.into()),
     }
 }
 

@@ -4,8 +4,6 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
 use messaging_core::code::Code;
 use messaging_runtime::clock::wall;
 use messaging_runtime::command::{self, Invocation};
@@ -36,28 +34,7 @@ pub(crate) fn command<'a>(settings: &'a Settings, message: &Entry) -> Option<&'a
 
 /// Runs the waiting turns, one at a time for each contact, until the future is dropped.
 pub(crate) async fn serve(hub: &Hub) {
-    let (mut busy, mut running, mut stirs) = (Vec::new(), FuturesUnordered::new(), hub.stirs());
-    loop {
-        for (seq, turn) in hub
-            .logged(work::heads::<Turn>(&hub.node.view()).map_err(Error::from))
-            .unwrap_or_default()
-        {
-            if busy.len() < AT_ONCE && !busy.contains(&seq) {
-                busy.push(seq);
-                running.push(async move {
-                    hub.rest_after(take(hub, seq, &turn).await).await;
-                    seq
-                });
-            }
-        }
-        tokio::select! {
-            Some(seq) = running.next() => {
-                busy.retain(|other| *other != seq);
-                hub.stir();
-            }
-            _ = stirs.changed() => {}
-        }
-    }
+    hub.work_through(AT_ONCE, async |seq, turn: Turn| take(hub, seq, &turn).await).await;
 }
 
 /// Runs one turn. It stays queued until its answer is, so a crash runs it again.

@@ -23,10 +23,12 @@ use crate::serve::Spine;
 
 /// The most card fetches at once.
 pub(crate) const FETCHES: usize = 32;
+/// Clients are hashed into this many lanes. Each may use a quarter of the fetches, so one client cannot take them all.
+const LANES: usize = 256;
 /// How long a card may take, with the wait for a free fetch.
 const FETCH_TIME: Duration = Duration::from_secs(5);
 const CARD_MS: u64 = 3_600_000;
-/// The most cached cards, and the most keys of a minute's counter. A table that is full starts again.
+/// The most cached cards, and the most keys of a minute's counter. A counter that is full starts again.
 const REMEMBERED: usize = 10_000;
 /// How far `ts` may be from the clock, in seconds.
 const SKEW: u64 = 300;
@@ -40,6 +42,7 @@ pub(crate) struct Gate {
     /// Each sender's key, and when it has to be fetched again.
     cards: Mutex<HashMap<Address, (Key, Mono)>>,
     fetches: Semaphore,
+    lanes: [Semaphore; LANES],
 }
 
 /// Counts envelopes a minute in bounded memory.
@@ -57,6 +60,7 @@ impl Gate {
             by_sender: Counter::new(config.sender_limit),
             cards: Mutex::default(),
             fetches: Semaphore::new(FETCHES),
+            lanes: std::array::from_fn(|_| Semaphore::new(FETCHES / 4)),
         }
     }
 }
@@ -98,22 +102,24 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     if header.ts.abs_diff(now.wall.seconds()) > SKEW {
         return Err(Error::Code(400, "stale"));
     }
-    if let Some(client) = ClientAddress::named_by(
+    let client = ClientAddress::named_by(
         peer,
         request.headers(),
         &spine.config.client_ip_header,
         &spine.config.trusted_proxies,
-    ) {
+    );
+    if let Some(client) = client {
         spine.gate.by_ip.count(client, now.mono)?;
     }
-    spine.gate.by_sender.count(&header.from, now.mono)?;
     let key = match header.from == own {
         true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
-        false => sender_key(spine, &header.from, now.mono).await,
+        false => sender_key(spine, &header.from, client, now.mono).await,
     };
     if !envelope.verifies(&key.ok_or(Error::Code(502, "sender_card_unavailable"))?) {
         return Err(Error::Code(403, "bad_signature"));
     }
+    // Later than the protocol has it, so that forgeries do not use up the real sender's limit.
+    spine.gate.by_sender.count(&header.from, now.mono)?;
     let (spine, from, id, wire) =
         (Arc::clone(spine), header.from.clone(), header.id.clone(), envelope.wire().to_string());
     // A task of its own rings the doorbell even if the sender hangs up during the commit.
@@ -140,7 +146,12 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
 }
 
 /// Returns a sender's signing key from the cache or from their card. A failure is not cached.
-async fn sender_key(spine: &Spine, sender: &Address, now: Mono) -> Option<Key> {
+async fn sender_key(
+    spine: &Spine,
+    sender: &Address,
+    client: Option<ClientAddress>,
+    now: Mono,
+) -> Option<Key> {
     let cached =
         lock(&spine.gate.cards).get(sender).filter(|(_, until)| now < *until).map(|(key, _)| *key);
     if cached.is_some() {
@@ -151,6 +162,8 @@ async fn sender_key(spine: &Spine, sender: &Address, now: Mono) -> Option<Key> {
         .ok()?
         .limit(CARD_BYTES);
     let fetch = async {
+        let lane = spine.gate.by_ip.hasher.hash_one(client) % LANES as u64;
+        let _lane = spine.gate.lanes.get(usize::try_from(lane).ok()?)?.acquire().await.ok()?;
         let _turn = spine.gate.fetches.acquire().await.ok()?;
         request.ask_stranger(insecure && sender.is_local(), &spine.trust, FETCH_TIME).await.ok()
     };
@@ -158,9 +171,12 @@ async fn sender_key(spine: &Spine, sender: &Address, now: Mono) -> Option<Key> {
     let key = Card::parse(&reply.body, sender).ok()?.sign_key;
     let mut cards = lock(&spine.gate.cards);
     if cards.len() >= REMEMBERED {
-        cards.clear();
+        cards.retain(|_, (_, until)| now < *until);
     }
-    cards.insert(sender.clone(), (key, now.plus(CARD_MS)));
+    // A flood of new senders never pushes a known one out.
+    if cards.len() < REMEMBERED {
+        cards.insert(sender.clone(), (key, now.plus(CARD_MS)));
+    }
     Some(key)
 }
 

@@ -31,6 +31,9 @@ pub(crate) struct Init {
     /// Use the keys in this identity.json instead of new ones
     #[arg(long, value_name = "FILE")]
     import: Option<PathBuf>,
+    /// Replace a card with other keys at the spine; its waiting mail and its contacts are lost
+    #[arg(long)]
+    replace: bool,
 }
 
 #[derive(Debug, clap::Args)]
@@ -55,6 +58,12 @@ impl Init {
         let spine = node.spine(self.spine.as_deref(), self.token_file.as_deref())?;
         if spine.is_none() && self.token_file.is_some() {
             return Err(Fault::usage("--token-file needs a spine", "add --spine URL."));
+        }
+        // Before new keys are stored, because those would keep a later --import from working.
+        if let Some(spine) = spine.as_ref().filter(|_| !self.replace) {
+            context
+                .step("reading the card", node.check_card(spine, self.import.as_deref()))
+                .await?;
         }
         let created = node.ensure_identity(self.import.as_deref())?;
         let identity = node.find_identity()?.ok_or_else(Node::not_set_up)?;

@@ -1,11 +1,14 @@
 //! `messaging tau`: hubs under real daemons, each with a spine of its own.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpListener;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use messaging_core::random::below;
 use messaging_core::testing::SeededRandom;
-use messaging_testkit::programs::{Process, Spine, Terminal};
+use messaging_testkit::programs::{Process, Spine, TauPeer, Terminal};
 use serde_json::{Value, json};
 
 use crate::harness::{House, Machine, Ran, command, executable, run, wait};
@@ -44,10 +47,14 @@ impl Tau {
     }
 
     fn init(&self, token: &str) -> Ran {
+        self.init_with(token, &[])
+    }
+
+    fn init_with(&self, token: &str, more: &[&str]) -> Ran {
         let (file, url) =
             (self.machine.home().with_extension("token"), format!("http://{}/", self.address));
         fs::write(&file, token).unwrap();
-        self.run(&[
+        let words = [
             "tau",
             "init",
             "--name",
@@ -56,7 +63,8 @@ impl Tau {
             &url,
             "--token-file",
             file.to_str().unwrap(),
-        ])
+        ];
+        self.run(&[&words, more].concat())
     }
 
     fn run(&self, args: &[&str]) -> Ran {
@@ -287,7 +295,7 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
     let (ada, mut bob) = contacts(&house);
     fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
-    assert_eq!(ada.init(Spine::TOKEN).status, 0);
+    assert_eq!(ada.init_with(Spine::TOKEN, &["--replace"]).status, 0);
     // The spine forgets the old card.
     bob.spine.start_again().unwrap();
     ada.tau(&["send", &bob.address, "It is still me"]);
@@ -300,6 +308,68 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
     bob.contact_has("state", "accepted");
     ada.tau(&["send", &bob.address, "Now it is"]);
     bob.hears("Now it is");
+}
+
+#[test]
+fn another_home_gets_the_address_only_with_its_keys() {
+    let house = House::new();
+    let ada = Tau::new(&house, "ada");
+    let before = ada.tau(&["status"])["signKey"].clone();
+    let kept = house.path().join("identity.json");
+    fs::rename(ada.machine.home().join("tau/identity.json"), &kept).unwrap();
+    let refused = ada.init(Spine::TOKEN);
+    assert!(
+        ["--import", "--replace"].iter().all(|flag| refused.stderr.contains(flag)),
+        "{refused:?}"
+    );
+    assert_eq!(ada.init_with(Spine::TOKEN, &["--import", kept.to_str().unwrap()]).status, 0);
+    assert_eq!(ada.tau(&["status"])["signKey"], before);
+}
+
+#[test]
+fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works() {
+    /// Requests for the card.
+    static STEPS: AtomicUsize = AtomicUsize::new(0);
+    let house = House::new();
+    let (ada, bob) = contacts(&house);
+    let stranger = TauPeer::serving(|card, stream| {
+        // The spine gets the card. The hub gets nothing, until it gives up.
+        if STEPS.fetch_add(1, Ordering::SeqCst) == 0 {
+            return write!(stream, "HTTP/1.1 200 OK\r\n\r\n{card}");
+        }
+        stream.read_to_end(&mut Vec::new()).map(drop)
+    })
+    .unwrap();
+    let request = messaging_tau::Content::Request { name: "Eve".into(), text: String::new() };
+    for _ in 0..20 {
+        let envelope =
+            stranger.envelope((&bob.address, &stranger.identity.box_key()), &request, |_| {});
+        assert_eq!(bob.spine.connect().unwrap().post(&envelope.unwrap()).unwrap().status, 202);
+    }
+    ada.tau(&["send", &bob.address, "Hello"]);
+    bob.is_mailed("Hello");
+    assert!(STEPS.load(Ordering::SeqCst) < 20, "the message waited for every card");
+
+    bob.machine.ok(&["read", "last"]);
+    bob.machine.ok(&["reply", "Thanks"]);
+    ada.hears("Thanks");
+}
+
+#[test]
+fn the_own_spine_is_reached_through_the_proxy() {
+    let house = House::new();
+    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut init = command(
+        &house.path().join("ada"),
+        &["tau", "init", "--name", "Ada", "--spine", "spine.invalid"],
+    );
+    init.env("TAU_SPINE_TOKEN", "token")
+        .env("HTTPS_PROXY", proxy.local_addr().unwrap().to_string());
+    let asked =
+        std::thread::spawn(move || BufReader::new(proxy.accept().unwrap().0).lines().next());
+    assert!(run(init, b"").stderr.contains("HTTPS_PROXY"));
+    wait("the proxy to be asked", || asked.is_finished().then_some(()));
+    assert_eq!(asked.join().unwrap().unwrap().unwrap(), "CONNECT spine.invalid:443 HTTP/1.1");
 }
 
 #[test]

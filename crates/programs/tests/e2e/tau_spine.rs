@@ -41,7 +41,7 @@ fn hub(spine: &Spine, line: &str, body: &str) -> Response {
 
 #[test]
 fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
-    let (spine, _folder) = start(&[("INBOX_IP_LIMIT", "7"), ("INBOX_SENDER_LIMIT", "3")]);
+    let (spine, _folder) = start(&[("INBOX_IP_LIMIT", "7"), ("INBOX_SENDER_LIMIT", "2")]);
     let raw = |headers: &str, body: &str| {
         brief(&spine.connect().unwrap().ask("POST /net/inbox", headers, body).unwrap())
     };
@@ -68,8 +68,8 @@ fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
         (&forged, "403 bad_signature"),
         (&good, "202 queued"),
         (&good, "200 duplicate"),
-        // The fourth of this sender, and then the eighth of this IP address.
-        (&forged, "429 rate_limited"),
+        // The third of this sender, because the forgery does not count, and then the eighth of this IP address.
+        (&good, "429 rate_limited"),
         (&unknown, "502 sender_card_unavailable"),
         (&unknown, "502 sender_card_unavailable"),
         (&envelope(&spine, &TauPeer::start().unwrap(), |_| {}), "429 rate_limited"),

@@ -1,4 +1,4 @@
-//! Work that a received envelope left: mail to file, and turns to run. Each kind is done in order for each contact.
+//! Work that a received envelope left: mail to file, turns to run, and requests to check. Each kind is done in order for each contact.
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
@@ -54,6 +54,21 @@ pub(crate) struct Turn {
     pub(crate) seq: i64,
 }
 
+/// A stranger's contact request, whose card is still to be fetched.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Unchecked {
+    pub(crate) from: Address,
+    pub(crate) envelope: serde_json::Value,
+}
+
+impl Work for Unchecked {
+    const KIND: &str = "unchecked";
+
+    fn contact(&self) -> Option<&Address> {
+        Some(&self.from)
+    }
+}
+
 impl Work for Mail {
     const KIND: &str = "mail";
 
@@ -105,6 +120,12 @@ pub(crate) fn tell(
 pub(crate) fn heads<W: Work>(view: &View<'_>) -> Result<Vec<(i64, W)>, StoreError> {
     let sql = "SELECT seq, data FROM work WHERE seq IN (SELECT min(seq) FROM work WHERE kind = ?1 GROUP BY address) ORDER BY seq";
     decode_all(view.rows(sql, [W::KIND], |row| row.try_into())?)
+}
+
+pub(crate) fn count<W: Work>(view: &View<'_>) -> Result<u32, StoreError> {
+    Ok(view
+        .row("SELECT count(*) FROM work WHERE kind = ?1", [W::KIND], |row| row.get(0))?
+        .unwrap_or(0))
 }
 
 /// Whether a message of the contact has not been recorded as filed yet.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use clap::Parser;
 use messaging_client::Place;
-use messaging_core::ids::{ChannelName, ClientKind, SessionName};
+use messaging_core::ids::{ChannelName, ClientKind, PersonId, SessionName};
 use messaging_core::input;
 use messaging_harness::attach::Attachable;
 use messaging_harness::workspace::Workspace;
@@ -46,6 +46,9 @@ pub(crate) struct Args {
     /// Let the agent use this channel; repeatable
     #[arg(long = "channel", value_name = "NAME", value_parser = channel)]
     pub(crate) channels: Vec<ChannelName>,
+    /// Let the agent write to this person's chat, as it may to yours; repeatable
+    #[arg(long = "person", value_name = "NAME", value_parser = person)]
+    pub(crate) persons: Vec<PersonId>,
     /// Push new messages that ask for a wake-up to the client, if it supports channels (Claude Code started with this
     /// channel)
     #[arg(long)]
@@ -197,6 +200,10 @@ fn channel(text: &str) -> Result<ChannelName, &'static str> {
     let text = &input::address(text);
     let text = text.strip_prefix('#').unwrap_or(text);
     ChannelName::parse(text).map_err(|_| "expected a channel name of a-z, 0-9, '-'")
+}
+
+fn person(text: &str) -> Result<PersonId, &'static str> {
+    input::address(text).parse().map_err(|_| "expected a person's name or handle, such as bob")
 }
 
 fn answer_bytes(text: &str) -> Result<usize, String> {

@@ -146,7 +146,9 @@ impl Prepared {
             answer_bytes: args.max_answer_bytes,
             instance: instance.clone(),
         };
-        let tools = Arc::new(Tools::new(link, SystemRandom, options.clone()));
+        let tools = Arc::new(
+            Tools::new(link, SystemRandom, options.clone()).writing_to(args.persons.clone()),
+        );
         tools.recall(&handover.memory);
         let met = Met::known(handover.host);
         let server =

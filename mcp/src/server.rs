@@ -60,6 +60,10 @@ impl Server {
             Implementation::new("messaging-mcp", env!("CARGO_PKG_VERSION")).with_title("Messaging");
         let mut capabilities = ServerCapabilities::builder().enable_tools().build();
         let mut words = instructions(&args.channels);
+        if !args.persons.is_empty() {
+            let names = Vec::from_iter(args.persons.iter().map(ToString::to_string));
+            words += &format!(" People you may write to: {}.", names.join(", "));
+        }
         if push {
             let channel = (CHANNEL.to_owned(), Map::new());
             capabilities.experimental = Some(std::iter::once(channel).collect());

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_core::ids::{ChannelName, SessionName};
+use messaging_core::ids::{ChannelName, PersonId, SessionName};
 use messaging_harness::settings::{Form, Generated};
 use messaging_harness::shell::Shell;
 use messaging_harness::table::Wake;
@@ -75,6 +75,9 @@ pub(crate) struct Setup {
     /// Let the agent use this channel; repeatable
     #[arg(long = "channel", value_name = "NAME", conflicts_with = "remove")]
     channels: Vec<ChannelName>,
+    /// Let the agent write to this person's chat, as it may to yours; repeatable
+    #[arg(long = "person", value_name = "NAME", conflicts_with = "remove")]
+    persons: Vec<PersonId>,
 }
 
 impl Setup {
@@ -137,7 +140,7 @@ impl Setup {
         }))
     }
 
-    /// The settings that `messaging init` writes. A name, channels, `--workers` and what the person allowed are kept.
+    /// The settings that `messaging init` writes. A name, channels, persons, `--workers` and what the person allowed are kept.
     pub(super) fn recommended(
         context: &Context,
         harness: Harness,
@@ -163,6 +166,7 @@ impl Setup {
             workers: present.iter().any(|word| word == "--workers"),
             start_daemon: true,
             channels: values("--channel").filter_map(|(_, name)| name.parse().ok()).collect(),
+            persons: values("--person").filter_map(|(_, name)| name.parse().ok()).collect(),
         };
         setup.want(context, &Scope::User)
     }
@@ -272,6 +276,9 @@ impl Setup {
         }
         for channel in &self.channels {
             server.extend(["--channel".to_owned(), channel.to_string()]);
+        }
+        for person in &self.persons {
+            server.extend(["--person".to_owned(), person.to_string()]);
         }
         server
     }
@@ -442,6 +449,7 @@ mod tests {
             workers: false,
             start_daemon: false,
             channels: Vec::new(),
+            persons: Vec::new(),
         };
         let place = ["--home".to_owned(), "/h".to_owned()];
         assert_eq!(

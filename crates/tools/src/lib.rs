@@ -107,6 +107,8 @@ pub struct Tools<L, R> {
     /// The state of guarded turns. It is separate, so that they do not use up the session's news.
     guarded_state: Arc<Mutex<State>>,
     is_guarded: bool,
+    /// The people to whose chats a line may be sent, beside the own person. With `None`, only the options count.
+    recipients: Option<Vec<PersonId>>,
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
@@ -114,7 +116,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     pub fn new(link: L, rng: R, options: Options) -> Self {
         let (state, guarded_state) = Default::default();
         let rng = Arc::new(Mutex::new(rng));
-        Self { link, rng, options, state, guarded_state, is_guarded: false }
+        Self { link, rng, options, state, guarded_state, is_guarded: false, recipients: None }
+    }
+
+    /// Lets the agent write to its own person's chat and to those of `persons`. It cannot read them.
+    #[must_use]
+    pub fn writing_to(self, persons: Vec<PersonId>) -> Self {
+        Self { recipients: Some(persons), ..self }
     }
 
     /// The link.
@@ -156,6 +164,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             state: Arc::clone(&self.guarded_state),
             guarded_state: Arc::clone(&self.guarded_state),
             is_guarded: true,
+            recipients: None,
         };
         guarded.call(tool, arguments, call).await
     }

@@ -41,6 +41,19 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .ok_or_else(|| ToolError::new(Code::NoIdentity, "this device has no identity yet"))
     }
 
+    /// Whether the place is a chat that the agent was allowed to write to.
+    pub(crate) async fn is_recipient(&self, place: &Place, session: &Session) -> bool {
+        let Some(names) = &self.recipients else { return false };
+        let Place::Person(person) = place else { return matches!(place, Place::Own(_)) };
+        for name in names {
+            let named = self.place(ToolAddress::Person(name.clone()), session).await;
+            if matches!(named, Ok(Place::Person(named)) if named == *person) {
+                return true;
+            }
+        }
+        false
+    }
+
     /// Finds colleagues and contacts by the start of a name or handle. If the directory does not answer, the result has
     /// only those known on this device, and comes with the directory's error.
     pub(crate) async fn find(

@@ -315,7 +315,7 @@ fn contacts_out() -> (Value, Value) {
 fn send_in() -> Value {
     object(
         json!({
-            "to": hint(address("the recipient", RECIPIENTS), "me/agent, person/agent, #channel, group:NAME or tree:children"),
+            "to": hint(address("the recipient", RECIPIENTS), "me, me/agent, person/agent, #channel, group:NAME or tree:children"),
             "text": text(1, 100_000, "message text"),
             "ask": yes_or_no(false, "send as a task; agents only"),
             "requireReply": yes_or_no(false, "keeps an own or trusting agent from stopping until it replies"),

@@ -73,7 +73,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if asked.on_behalf_of.is_some() && !asked.ask {
             return Err(ToolError::field("onBehalfOf", "only with ask"));
         }
-        self.admit(&place)?;
+        if !self.is_recipient(&place, session).await {
+            self.admit(&place)?;
+        }
 
         let text = Part::text(asked.text.into_string());
         let mut params = SendParams::new(session.key.clone(), target, text_only(text.clone())?);

@@ -4,21 +4,28 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
+use messaging_harness::caller::Caller;
+use messaging_harness::seat::Record;
 use messaging_ipc::call;
+use messaging_ipc::params::msg::{self, ContactWish};
 use messaging_ipc::params::people::{ContactPreview, ContactRequest};
-use messaging_ipc::scalars::{Email, Str};
+use messaging_ipc::scalars::{Email, List, Str};
+use messaging_ipc::shapes::Part;
+use messaging_ui::names::Names;
 
+use crate::address::Recipient;
 use crate::body;
 use crate::complete;
-use crate::context::Context;
+use crate::context::{Context, Link};
 use crate::fault::Fault;
+use crate::mailbox::Mailbox;
 use crate::render::Report;
-use messaging_ui::names::Names;
 
 /// Ask a person outside your organisation to accept your messages
 ///
 /// The person is found by exact email, if they allow that. Until they accept, they see only this text. Teammates can
-/// always write to each other, so a team does not need this command.
+/// always write to each other, so a team does not need this command. In an agent's shell it only suggests the contact
+/// to the agent's person, who finds it in `messaging request list`.
 ///
 /// Examples:
 ///   messaging contact request carol@example.com "Bob said you know the parser."
@@ -49,6 +56,9 @@ impl Request {
         let text = Str::new(text)
             .map_err(|_| Fault::usage("the text is empty or too long", "write a few sentences."))?;
         let link = context.connect().await?;
+        if let Caller::Agent(agent) = link.caller() {
+            return suggest(&link, agent, self.email, text.into_string()).await;
+        }
         let look = ContactPreview {
             email: self.email.clone(),
             text: Some(text.clone()),
@@ -79,4 +89,23 @@ impl Request {
         );
         Ok(Report::of(&sent, text))
     }
+}
+
+/// Sends the text to the agent's own person, with a suggestion that they can follow or dismiss.
+async fn suggest(
+    link: &Link<'_>,
+    agent: &Record,
+    contact: Email,
+    text: String,
+) -> Result<Report, Fault> {
+    let (key, _) = Mailbox::of_agent(link, agent).await?;
+    let to = Recipient::parse("me")?.resolve(link).await?;
+    let line = msg::Send::new(key, to, List::new(vec![Part::text(text)])?);
+    let sent = link
+        .call::<call::MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line })
+        .await?;
+    Ok(Report::of(
+        &sent,
+        "suggested the contact to your person, who decides whether to send the request\n",
+    ))
 }

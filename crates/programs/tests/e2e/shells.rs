@@ -35,7 +35,8 @@ impl Harness {
         let folder = house.path().join(format!("harness-{name}"));
         fs::create_dir(&folder).unwrap();
         let own = folder.join("claude");
-        fs::copy("/bin/sh", &own).unwrap();
+        // Another test's child could inherit a descriptor that this process writes with, and the copy would then be busy.
+        assert!(Command::new("cp").arg("/bin/sh").arg(&own).status().unwrap().success());
         program(&folder, "messaging");
         program(&folder, "messaging-mcp");
         let path = std::env::var("PATH").unwrap_or_default();
@@ -128,6 +129,34 @@ fn a_line_is_said_to_go_out_under_the_name_that_others_see() {
     second.call("contacts", json!({}));
     let line = harness.shell("messaging send '#plans' 'a line'");
     assert_eq!((line.status, line.stdout.as_str()), (0, "sent to #plans as the agent worker-2\n"));
+}
+
+#[test]
+fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
+    let house = House::new();
+    let (alice, bob) = house.two();
+    let (_harness, mut allowed) = Harness::start(&house, &bob, "allowed --person alice");
+    let (_other, mut plain) = Harness::start(&house, &bob, "plain");
+    let line = |to: &str| json!({"to": to, "text": format!("a line for {to}")});
+    plain.call("send", line("me"));
+    assert!(bob.ok(&["chat", "me"]).contains("a line for me"));
+    assert_eq!(plain.refusal("send", line("alice")).as_deref(), Some("forbidden"));
+    allowed.call("send", line("alice"));
+    wait("the line", || alice.ok(&["chat", "bob"]).contains("a line for alice").then_some(()));
+    for with in ["me", "alice"] {
+        assert_eq!(allowed.refusal("read", json!({"with": with})).as_deref(), Some("forbidden"));
+    }
+}
+
+#[test]
+fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
+    let house = House::new();
+    let (_alice, bob) = house.two();
+    let (mut harness, mut agent) = Harness::start(&house, &bob, "worker");
+    agent.call("contacts", json!({}));
+    let ran = harness.shell("messaging contact request carol@example.com 'She knows the parser.'");
+    assert!(ran.stdout.contains("suggested"), "{ran:?}");
+    assert_eq!(bob.json(&["request", "list"])["requests"][0]["email"], "carol@example.com");
 }
 
 #[test]

@@ -33,14 +33,16 @@ pub(super) fn send(
     params: &Send,
 ) -> Handled<Sent> {
     let session = call.session()?;
-    let is_given = matches!(room, Room::Channel(name) if session.channels.contains(name));
+    let own = engine.ready()?.me.person.clone();
+    let is_given = match room {
+        Room::Channel(name) => session.channels.contains(name),
+        Room::Dm(person) => *person == own,
+    };
     if !is_given && engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn()) {
-        let words =
-            "an agent can write only to other agents, and to the channels that it was given";
+        let words = "an agent can write only to other agents, its person, and the channels that it was given";
         return Err(Halt::refused(Code::Forbidden, words));
     }
     let (text, files) = content(params)?;
-    let own = engine.ready()?.me.person.clone();
     let contact = match &params.request {
         None => None,
         Some(wish) if *room == Room::Dm(own.clone()) => Some(wish.contact.as_str()),

@@ -215,8 +215,9 @@ fn one_asks_somebody_else_whom_one_does_not_block_and_one_person_alone() {
     let blocked = ask(&mut bench, ALICE, "carol@home.test", "hello");
     assert_eq!(blocked.unwrap_err(), "invalid_state");
     bench.join("carol@home.test#2", "desk");
-    let two = ask(&mut bench, BOB, "carol@home.test", "hello");
-    assert_eq!(two.unwrap_err(), "ambiguous_address");
+    // The address has passed to the account that signed in last.
+    let asked = ask(&mut bench, BOB, "carol@home.test", "hello").unwrap();
+    assert_ne!(asked["person"], json!(carol));
     assert!(waiting(&mut bench, CAROL).is_empty());
 }
 

@@ -155,8 +155,9 @@ def test_long_every_server_is_destroyed_and_restored_and_then_lost_for_good(lab)
         shutil.rmtree(lost)
     subprocess.run(restore, check=True)
     acme.server.start()
-    assert subprocess.run(command, env=variables, check=False).returncode == 1, "the old backup is not overwritten"
     acme.start_issuer()
+    assert until((acme.own / "copy.db").exists)
+    assert subprocess.run(command, env=variables, check=False).returncode == 1, "the old backup is not overwritten"
     [relay.start() for relay in acme.relays]
     ben.cli("daemon", "start")
     assert receives(ben, "ann", "the last words")

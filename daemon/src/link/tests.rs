@@ -122,6 +122,10 @@ async fn nobody_listening_and_a_plain_answer_are_told_apart() {
         tokio::io::AsyncWriteExt::write_all(&mut stream, answer.as_bytes()).await.unwrap();
         rig.expect_down(2, None, why).await;
     }
+    assert!(
+        LinkFault::Full.as_str().starts_with("the relay is unavailable"),
+        "a 503 has many causes"
+    );
 }
 
 #[tokio::test]

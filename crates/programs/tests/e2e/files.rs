@@ -499,3 +499,20 @@ fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
     assert_eq!(alice.fails(&["send", "bob", "--file", &path]).1, "too_large");
     assert!(names(&small).is_empty());
 }
+
+#[test]
+fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
+    let mut house = House::with(&["--metrics", "127.0.0.1:0"]);
+    let (alice, bob) = two(&house);
+    let id = send(&alice, "bob/cli", &sample(house.path(), "dump", SEGMENT).0);
+    arrived(&bob, &id);
+    fs::remove_dir_all(house.path().join("relay.db-files")).unwrap();
+    for _ in 0..2 {
+        let ran = bob.run(&["read", &id, "--save", house.path().join("in").to_str().unwrap()]);
+        assert!(ran.stderr.contains("the relay has lost it"), "{ran:?}");
+        assert!(metric(&mut house, r#"relay_file_errors_total{reason="missing"}"#) > 0);
+        assert!(house.relay.process().unwrap().words().concat().contains("files.missing"));
+        house.relay.kill().unwrap();
+        house.relay.start_again().unwrap();
+    }
+}

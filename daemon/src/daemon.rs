@@ -291,6 +291,8 @@ impl Daemon {
 }
 
 /// Waits until the home has been deleted: nobody could reach or stop the daemon then.
+///
+/// It polls, because a network file system reports no change that another computer made.
 async fn deleted(home: PathBuf, log: Logger) {
     while !messaging_runtime::files::is_gone(&home) {
         tokio::time::sleep(Duration::from_secs(5)).await;

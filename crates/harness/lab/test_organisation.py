@@ -102,7 +102,7 @@ def test_long_a_leaver_is_locked_out_also_after_a_failover_and_a_restore_of_the_
     acme.do("cut-off", acme.people()["dan@example.org"]["devices"][0]["device"])
     assert finds(dan, '"suspended"') and "cut off" in relay_command("people", "--db", acme.server.url).stdout
 
-    # The provider creates the user anew, and the address goes to the new account.
+    # The provider creates the user again, and the address goes to the new account.
     old_account = acme.people()["dan@example.org"]["account"]
     acme.provider.call("user/dan", method="DELETE")
     second = acme.hire("dan2", "dan@example.org")

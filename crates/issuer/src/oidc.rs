@@ -69,7 +69,7 @@ impl From<Refused> for Failure {
     }
 }
 
-/// The one failure of discovery that waiting does not mend.
+/// The one failure of discovery that needs a change of the settings.
 pub(crate) const OTHER_ISSUER: Refused =
     "the provider's `issuer` differs from --oidc-issuer, perhaps by a final slash";
 

@@ -43,7 +43,7 @@ impl Issuer {
             let found =
                 Provider::discover(&self.config.provider, callback(&self.config), &self.trust)
                     .await;
-            if let (true, Err(why)) = (was_up, &found) {
+            if was_up && let Err(why) = &found {
                 tell_provider_down(&self.log, why);
             }
             self.state().provider = found.ok();
@@ -59,7 +59,9 @@ impl Issuer {
                 let mut state = self.state();
                 let changes = Some((state.records.version().ok(), state.counts.signed_in));
                 let result = if changes == copied { Ok(()) } else { state.records.back_up(to) };
-                if let (false, Err(error)) = (state.counts.is_backup_failing, result) {
+                if !state.counts.is_backup_failing
+                    && let Err(error) = result
+                {
                     self.log.write(
                         Level::Error,
                         "issuer.backup_failed",

@@ -1,12 +1,14 @@
 //! The help of the servers inside their pages: what a program prints stands between two marks.
 
-use super::Page;
-use crate::tree;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use super::Page;
+use crate::tree;
+
 /// The pages that show help. Each says by its marks whose: a program, or a program and one of its commands.
-const PAGES: [&str; 4] = ["docs/relay.md", "docs/daemon.md", "docs/audit.md", "docs/load.md"];
+const PAGES: [&str; 5] =
+    ["docs/sign-in.md", "docs/relay.md", "docs/daemon.md", "docs/audit.md", "docs/load.md"];
 
 pub(super) fn pages(faults: &mut Vec<String>) -> Vec<Page> {
     let mut pages = Vec::new();

@@ -7,10 +7,7 @@ use std::io::Write;
 use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::RelayUrl;
-use messaging_ipc::error::{
-    ADMINS_ONLY, AGENTS_SHELL, HAS_KEYS, KEYS_MISSING, LABEL_TAKEN, LAST_ADMIN, NO_RELAY, NO_TASKS,
-    RELAY_DOWN, REMOVED, RESTORED, RETRY_IN, RETRY_UNTIMED, TURNED_AWAY, UNBOUND,
-};
+use messaging_ipc::error::{RETRY_UNTIMED, Reason};
 use serde_json::json;
 
 use crate::access::OWN_TERMINAL;
@@ -29,13 +26,15 @@ pub(crate) struct Fault {
     pub(crate) remedy: Cow<'static, str>,
     /// How the program ends.
     pub(crate) exit: Exit,
+    /// The failed call to the daemon, for a command that explains it better.
+    pub(crate) source: Option<Box<ClientError>>,
 }
 
 impl Fault {
     /// A failure with its code's remedy and status.
     pub(crate) fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Self {
         let remedy = remedy::of(code).into();
-        Self { code, message: message.into(), remedy, exit: Exit::of(code) }
+        Self { code, message: message.into(), remedy, exit: Exit::of(code), source: None }
     }
 
     /// A command that was not understood: `invalid_request`, status 2.
@@ -48,6 +47,7 @@ impl Fault {
             message: message.into(),
             remedy: remedy.into(),
             exit: Exit::Usage,
+            source: None,
         }
     }
 
@@ -76,6 +76,11 @@ impl Fault {
             return self;
         }
         Self { message: format!("{} ({})", self.message, relay.as_str()).into(), ..self }
+    }
+
+    /// Returns the reason of the daemon's refusal.
+    pub(crate) fn reason(&self) -> Option<Reason> {
+        self.source.as_ref()?.reason()
     }
 
     /// Whether it says that no daemon answers for now, so that waiting for one can help.
@@ -108,19 +113,21 @@ impl From<ClientError> for Fault {
     fn from(error: ClientError) -> Self {
         let code = error.code();
         let message = error.message().into_owned();
-        match &error {
+        let fault = match &error {
             ClientError::Unfit { code: Code::InvalidRequest, .. } => {
                 Self::usage(message, "use a shorter path with --home or MESSAGING_HOME.")
             }
             ClientError::Refused(refused) => {
                 let data = refused.data.as_ref();
-                let kind = data.and_then(|data| data.kind.as_deref());
+                let kind = data
+                    .and_then(|data| data.kind.as_deref())
+                    .filter(|_| code == Code::SecretRefused);
                 let message = match kind {
                     Some(kind) => format!("{message} ({kind})"),
                     None => message,
                 };
                 let fault = Self::new(code, message);
-                match own_step(code, &fault.message) {
+                match own_step(&error) {
                     Some(step) => fault.next(step),
                     None => fault,
                 }
@@ -128,15 +135,14 @@ impl From<ClientError> for Fault {
             ClientError::Untrusted(_) => {
                 Self::new(code, message).next("run `messaging doctor`, which suggests a fix.")
             }
-            ClientError::Unavailable(_) if message.ends_with("the home is missing") => Self::new(
-                code, message,
-            )
-            .next("run `messaging init` to set up this device, or `messaging daemon start`."),
+            _ if error == ClientError::NO_HOME => Self::new(code, message)
+                .next("run `messaging init` to set up this device, or `messaging daemon start`."),
             // It hangs or is suspended: no start helps.
             ClientError::Silent => Self::new(code, message)
                 .next("run `messaging daemon stop`, which explains what to check."),
             _ => Self::new(code, message),
-        }
+        };
+        Self { source: Some(Box::new(error)), ..fault }
     }
 }
 
@@ -148,36 +154,44 @@ pub(crate) const ADD_A_RELAY: &str =
     "host a relay with `messaging team host`, or use one with `messaging team relay URL`.";
 
 /// The next step of a refusal whose reason says more than its code.
-fn own_step(code: Code, message: &str) -> Option<&'static str> {
-    Some(match message {
-        KEYS_MISSING => "restore identity.json from a backup, or run `messaging doctor`.",
-        NO_RELAY => ADD_A_RELAY,
-        AGENTS_SHELL => OWN_TERMINAL,
-        ADMINS_ONLY => "ask a team admin; `messaging team list` shows the admins.",
-        LAST_ADMIN => "make another device an admin first, with `messaging team role`.",
-        LABEL_TAKEN => "give the new device another label with --label.",
-        NO_TASKS => {
+fn own_step(error: &ClientError) -> Option<&'static str> {
+    let code = error.code();
+    Some(match error.reason() {
+        Some(Reason::KeysMissing) => {
+            "restore identity.json from a backup, or run `messaging doctor`."
+        }
+        Some(Reason::NoRelay) => ADD_A_RELAY,
+        Some(Reason::AgentsShell) => OWN_TERMINAL,
+        Some(Reason::AdminsOnly) => "ask a team admin; `messaging team list` shows the admins.",
+        Some(Reason::LastAdmin) => {
+            "make another device an admin first, with `messaging team role`."
+        }
+        Some(Reason::LabelTaken) => "give the new device another label with --label.",
+        Some(Reason::NoTasks) => {
             "send it as a message (`messaging send`), or ask an agent that `messaging contact list` shows."
         }
-        // A call that would join says more behind it.
-        _ if message.starts_with(REMOVED) => {
+        Some(Reason::Removed) => {
             "run `messaging team leave`, which archives the team, and join again with a new invite. `messaging chat` and `messaging export` still work."
         }
-        TURNED_AWAY => crate::remedy::explained(messaging_daemon_engine::Cause::TurnedAway).2,
-        HAS_KEYS => {
+        Some(Reason::TurnedAway) => {
+            crate::remedy::explained(messaging_daemon_engine::Cause::TurnedAway).2
+        }
+        Some(Reason::HasKeys) => {
             "see `messaging status`: the device is being recovered from its relay. To abandon the team, run `messaging team leave`."
         }
-        UNBOUND => ELSEWHERE,
-        _ if message.starts_with("worker ") && code == Code::Forbidden => {
-            "write to the worker's parent instead. Its person can widen the scope with `messaging workers scope`."
+        Some(Reason::Unbound) => ELSEWHERE,
+        Some(Reason::OutOfScope) => {
+            "write to the worker's parent instead. The parent can introduce the two with `messaging workers allow`, and the person can widen the scope with `messaging workers scope`."
         }
-        RESTORED => {
+        Some(Reason::Restored) => {
             "run `messaging doctor`. In a key directory, `messaging replace` gives this device new keys."
         }
-        RELAY_DOWN => "check `messaging status`, and try again when the relay is back.",
-        _ if code == Code::RateLimited && !message.contains(RETRY_IN) => RETRY_UNTIMED,
+        Some(Reason::RelayDown) => {
+            "check `messaging status`, and try again when the relay is back."
+        }
+        _ if code == Code::RateLimited && error.retry_after_ms().is_none() => RETRY_UNTIMED,
         _ if code == Code::RelayUnavailable => {
-            crate::remedy::explained(messaging_daemon_engine::cause_of(message)?).2
+            crate::remedy::explained(messaging_daemon_engine::cause_of(&error.message())?).2
         }
         _ if code == Code::Internal => {
             "run `messaging doctor` to check for a full disk, then `messaging daemon logs`."
@@ -226,18 +240,15 @@ mod tests {
 
     #[test]
     fn who_misses_their_keys_is_not_told_to_join() {
-        let refusal = Refusal::new(Code::NoIdentity, KEYS_MISSING);
+        let refusal = Reason::KeysMissing.refusal(Code::NoIdentity);
         let fault = Fault::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
         assert!(fault.remedy.contains("identity.json"), "{}", fault.remedy);
     }
 
     #[test]
     fn who_was_removed_is_told_what_still_works() {
-        let joining = format!("{REMOVED}; move the home aside");
-        for (code, message) in
-            [(Code::NotMember, REMOVED.to_owned()), (Code::InvalidState, joining)]
-        {
-            let refusal = Refusal::new(code, message);
+        for code in [Code::NotMember, Code::InvalidState] {
+            let refusal = Reason::Removed.refusal(code);
             let fault = Fault::from(ClientError::Refused(Box::new(RpcError::from(refusal))));
             assert!(fault.remedy.contains("`messaging export`"), "{}", fault.remedy);
         }
@@ -245,15 +256,15 @@ mod tests {
 
     #[test]
     fn what_is_refused_for_its_own_reason_has_a_step_of_its_own() {
-        for (code, message, command) in [
-            (Code::Forbidden, ADMINS_ONLY, "`messaging team list`"),
-            (Code::Forbidden, LAST_ADMIN, "`messaging team role`"),
-            (Code::Forbidden, LABEL_TAKEN, "--label"),
-            (Code::Refused, NO_TASKS, "`messaging send`"),
+        for (code, reason, command) in [
+            (Code::Forbidden, Reason::AdminsOnly, "`messaging team list`"),
+            (Code::Forbidden, Reason::LastAdmin, "`messaging team role`"),
+            (Code::Forbidden, Reason::LabelTaken, "--label"),
+            (Code::Refused, Reason::NoTasks, "`messaging send`"),
         ] {
-            let refused = RpcError::from(Refusal::new(code, message));
+            let refused = RpcError::from(reason.refusal(code));
             let fault = Fault::from(ClientError::Refused(Box::new(refused)));
-            assert_eq!(fault.message, message);
+            assert_eq!(fault.message, reason.message());
             assert!(fault.remedy.contains(command), "{}", fault.remedy);
         }
     }

@@ -440,5 +440,11 @@ fn link_error(error: &ClientError) -> LinkError {
         ClientError::Refused(refused) => refused.data.as_ref().and_then(|data| data.field.clone()),
         _ => None,
     };
-    LinkError { code: error.code(), message: error.message().into_owned(), field }
+    LinkError {
+        code: error.code(),
+        message: error.message().into_owned(),
+        field,
+        reason: error.reason(),
+        retry_after_ms: error.retry_after_ms(),
+    }
 }

@@ -153,7 +153,7 @@ impl ServerHandler for Server {
         let call = serde_json::to_value(&context.id).unwrap_or_default();
         let conversation = CONVERSATION.iter().find_map(|name| context.meta.get(*name)?.as_str());
         let refuse = |code, message| {
-            let error = ToolError { code, message, step: None };
+            let error = ToolError { code, message, step: None, reason: None };
             Ok(result(Answer { result: Err(error), news: None }, None).into())
         };
         let Some(tools) = self.conversations.tools(conversation).await else {
@@ -164,7 +164,12 @@ impl ServerHandler for Server {
         };
         if approval::question(&arguments).is_some_and(|question| !self.may_use_files(question)) {
             let message = "attaching by path and saving files need your person's approval, and this harness did not ask".into();
-            let error = ToolError { code: Code::Forbidden, message, step: Some(FILES_REMEDY) };
+            let error = ToolError {
+                code: Code::Forbidden,
+                message,
+                step: Some(FILES_REMEDY),
+                reason: None,
+            };
             return Ok(result(Answer { result: Err(error), news: None }, None).into());
         }
         let peer = context.meta.get(GUARDED_PEER);
@@ -255,7 +260,8 @@ mod tests {
 
     #[test]
     fn an_error_is_text_alone() {
-        let error = ToolError { code: Code::Forbidden, message: "no".into(), step: None };
+        let error =
+            ToolError { code: Code::Forbidden, message: "no".into(), step: None, reason: None };
         let result = object!(result(Answer { result: Err(error), news: None }, None));
         assert_eq!(result["isError"], true);
         assert!(result.get("structuredContent").is_none());

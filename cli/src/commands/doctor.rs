@@ -176,7 +176,7 @@ impl Doctor {
 
 /// Whether a daemon may be there and only this program cannot open its socket.
 fn is_hidden(error: &ClientError) -> bool {
-    error.message().contains("a sandbox")
+    *error == ClientError::DENIED
 }
 
 fn daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> Check {

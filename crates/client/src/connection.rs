@@ -178,9 +178,6 @@ impl Client {
     }
 }
 
-/// Spec: §11
-const CLOSED_TO_US: &str =
-    "permission denied on the daemon's socket, by a sandbox or by the socket's mode";
 const CLOSED: ClientError = ClientError::Unavailable("the daemon closed the connection");
 
 /// Forgets a call whose caller went away, so that a late answer is dropped.
@@ -219,7 +216,7 @@ async fn open(
     let greet = async {
         let mut stream = local::connect(&path).await.map_err(|error| match error.kind() {
             // Somebody may be there: whoever cannot reach them must not take their place.
-            PermissionDenied if HAS_MODES => ClientError::Untrusted(CLOSED_TO_US),
+            PermissionDenied if HAS_MODES => ClientError::DENIED,
             _ => unreached(&error),
         })?;
         let mut lines = Lines::new(HELLO_BYTES);

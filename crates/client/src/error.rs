@@ -1,6 +1,7 @@
 //! What can go wrong between a client and its daemon.
 //! Spec: §8.2
 
+use messaging_ipc::error::Reason;
 use std::borrow::Cow;
 use std::fmt;
 
@@ -34,6 +35,27 @@ pub enum ClientError {
 }
 
 impl ClientError {
+    /// A sandbox or the socket's mode denies access. A daemon may be running all the same.
+    pub const DENIED: Self = Self::Untrusted(
+        "permission denied on the daemon's socket, by a sandbox or by the socket's mode",
+    );
+    /// The home does not exist.
+    pub const NO_HOME: Self = Self::Unavailable("no daemon has run here: the home is missing");
+
+    /// Returns the reason of the daemon's refusal.
+    #[must_use]
+    pub fn reason(&self) -> Option<Reason> {
+        let Self::Refused(error) = self else { return None };
+        error.reason()
+    }
+
+    /// Returns the time after which a rate limit allows the call, in ms.
+    #[must_use]
+    pub fn retry_after_ms(&self) -> Option<u64> {
+        let Self::Refused(error) = self else { return None };
+        error.data.as_ref()?.retry_after_ms
+    }
+
     /// The code of §13.
     pub fn code(&self) -> Code {
         match self {

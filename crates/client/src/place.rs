@@ -104,7 +104,10 @@ impl Place {
             return Err(ClientError::Unfit { code: Code::InvalidRequest, message });
         }
         self.check_above()?;
-        let run = lstat(&self.run, "no daemon has run here: the socket folder is missing")?;
+        let run = lstat(
+            &self.run,
+            ClientError::Unavailable("no daemon has run here: the socket folder is missing"),
+        )?;
         if !run.is_directory() {
             return Err(ClientError::Untrusted("the socket folder is not a real directory"));
         }
@@ -114,7 +117,7 @@ impl Place {
             ));
         }
         // Windows denies access to a pointer while a daemon that stops removes it.
-        let found = lstat(&path, ABSENT).map_err(|error| {
+        let found = lstat(&path, ClientError::Unavailable(ABSENT)).map_err(|error| {
             if access::HAS_MODES { error } else { ClientError::Unavailable(ABSENT) }
         })?;
         if found.kind != local::KIND {
@@ -128,9 +131,9 @@ impl Place {
 
     fn check_above(&self) -> Result<(), ClientError> {
         let missing = if self.is_home {
-            "no daemon has run here: the home is missing"
+            ClientError::NO_HOME
         } else {
-            "the socket folder is missing"
+            ClientError::Unavailable("the socket folder is missing")
         };
         let above = lstat(&self.above, missing)?;
         // A folder of its own often stands in one of the system's, such as /run.
@@ -149,12 +152,12 @@ impl Place {
     }
 }
 
-fn lstat(path: &Path, missing: &'static str) -> Result<Status, ClientError> {
+fn lstat(path: &Path, missing: ClientError) -> Result<Status, ClientError> {
     access::of_path(path).map_err(|error| match error.kind() {
         std::io::ErrorKind::PermissionDenied => {
             ClientError::Untrusted("this user has no access to the daemon's socket folder")
         }
-        _ => ClientError::Unavailable(missing),
+        _ => missing,
     })
 }
 

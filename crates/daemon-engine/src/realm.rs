@@ -23,7 +23,7 @@ use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::realm::{Anchor, DirectoryView, RealmKind, RealmView, RosterView};
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
-use messaging_ipc::error::BY_ID;
+use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::OrgTie;
 use messaging_store::{StoreError, View};
 
@@ -422,8 +422,8 @@ impl Realm {
 }
 
 /// Returns a hint when a team-style name is used in a directory, where names are not unique.
-pub(crate) fn misnamed(realm: &Realm, person: &PersonId) -> Option<&'static str> {
-    (realm.directory().is_some() && !person.is_hosted()).then_some(BY_ID)
+pub(crate) fn misnamed(realm: &Realm, person: &PersonId) -> Option<Reason> {
+    (realm.directory().is_some() && !person.is_hosted()).then_some(Reason::NeedsPersonId)
 }
 
 /// Returns the refusal for an unknown person.

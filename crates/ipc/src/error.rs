@@ -1,6 +1,8 @@
 //! The error object, and the one function that says which number and words a refusal has.
 //! Spec: §8.2, §13
 
+mod reason;
+
 use std::borrow::Cow;
 
 use messaging_core::code::{Code, Failure};
@@ -8,10 +10,12 @@ use messaging_core::json::Misshape;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+pub use reason::Reason;
+
 /// The longest message, characters.
 pub const MESSAGE_CHARS: usize = 300;
 
-/// The error of an answer. A client reads `data.code` and nothing else for its decisions.
+/// The error of an answer. A client decides by `data.code` and [`reason`](Self::reason), never by the message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RpcError {
     /// The JSON-RPC number.
@@ -38,7 +42,7 @@ pub struct ErrorData {
     /// When to try again, ms; at least 1. With `rate_limited`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub retry_after_ms: Option<u64>,
-    /// Which detector found a credential. With `secret_refused`.
+    /// With `secret_refused`, the detector that found a credential. With another code, the name of a [`Reason`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
 }
@@ -79,7 +83,7 @@ pub enum Refusal {
         field: Option<String>,
         /// When to try again, ms.
         retry_after_ms: Option<u64>,
-        /// Which detector found a credential.
+        /// The detector that found a credential, or the name of a [`Reason`].
         kind: Option<&'static str>,
     },
 }
@@ -93,6 +97,15 @@ impl Refusal {
     /// A refusal with a code alone.
     pub fn code(code: Code) -> Self {
         Self::new(code, "")
+    }
+
+    /// Adds a reason.
+    #[must_use]
+    pub fn because(mut self, reason: Reason) -> Self {
+        if let Self::Call { kind, .. } = &mut self {
+            *kind = Some(reason.as_str());
+        }
+        self
     }
 
     /// `rate_limited`, with when to try again.
@@ -256,6 +269,12 @@ pub const NO_TASKS: &str =
     "the address is a person's command-line mailbox, which does not accept tasks";
 
 impl RpcError {
+    /// Returns the reason, if the daemon gave one that this version knows.
+    #[must_use]
+    pub fn reason(&self) -> Option<Reason> {
+        Reason::parse(self.data.as_ref()?.kind.as_deref()?)
+    }
+
     /// The code of §13: of `data`, else what the number implies.
     pub fn as_code(&self) -> Code {
         match &self.data {

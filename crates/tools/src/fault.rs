@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::json::Misshape;
-use messaging_ipc::error::{RETRY_IN, RETRY_UNTIMED};
+use messaging_ipc::error::{RETRY_UNTIMED, Reason};
 use serde_json::{Value, json};
 
 use crate::link::LinkError;
@@ -17,11 +17,13 @@ pub struct ToolError {
     pub message: String,
     /// The one step that follows, where it is another than the code's: a sentence without its `Next: `.
     pub step: Option<&'static str>,
+    /// The reason of the daemon's refusal.
+    pub reason: Option<Reason>,
 }
 
 impl ToolError {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), step: None }
+        Self { code, message: message.into(), step: None, reason: None }
     }
 
     /// `invalid_request` naming a field.
@@ -36,7 +38,7 @@ impl ToolError {
             return self;
         }
         let message = format!("outcome unknown ({}): {what}", self.message);
-        Self { code: self.code, message, step: Some(step) }
+        Self { message, step: Some(step), ..self }
     }
 
     /// The error as a tool returns it.
@@ -51,8 +53,12 @@ impl ToolError {
 
 impl From<LinkError> for ToolError {
     fn from(error: LinkError) -> Self {
-        let is_untimed = error.code == Code::RateLimited && !error.message.contains(RETRY_IN);
-        Self { step: is_untimed.then_some(RETRY_UNTIMED), ..Self::new(error.code, error.message) }
+        let is_untimed = error.code == Code::RateLimited && error.retry_after_ms.is_none();
+        Self {
+            step: is_untimed.then_some(RETRY_UNTIMED),
+            reason: error.reason,
+            ..Self::new(error.code, error.message)
+        }
     }
 }
 

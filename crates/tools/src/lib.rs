@@ -44,7 +44,7 @@ use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
 use messaging_ipc::call::Call;
-use messaging_ipc::error::BY_ID;
+use messaging_ipc::error::Reason;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -314,7 +314,7 @@ fn decode<T: DeserializeOwned>(tool: &schema::Tool, arguments: &Value) -> Result
 
 /// The refusal of an address that the daemon does not know. Where it says how such an address is written, that is told.
 fn unknown_address(error: ToolError) -> ToolError {
-    let message = match error.message == BY_ID {
+    let message = match error.reason == Some(Reason::NeedsPersonId) {
         true => error.message,
         false => "unknown person, agent or channel".to_owned(),
     };

@@ -1,6 +1,7 @@
 //! What the tools need of the daemon: a registered session, and calls of the method table.
 //! Spec: §11 "MCP server"
 
+use messaging_ipc::error::Reason;
 use std::future::Future;
 
 use messaging_core::code::Code;
@@ -40,12 +41,16 @@ pub struct LinkError {
     pub message: String,
     /// The parameter at fault, when the daemon named one.
     pub field: Option<String>,
+    /// The reason, when the daemon gave one.
+    pub reason: Option<Reason>,
+    /// The time after which a rate limit allows the call, in ms.
+    pub retry_after_ms: Option<u64>,
 }
 
 impl LinkError {
     /// An error that names no parameter.
     pub fn new(code: Code, message: &str) -> Self {
-        Self { code, message: message.to_owned(), field: None }
+        Self { code, message: message.to_owned(), field: None, reason: None, retry_after_ms: None }
     }
 }
 

@@ -85,7 +85,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let ids: Vec<&str> = fitting.iter().map(PersonId::as_str).collect();
             let message = format!("the handle \"{handle}\" matches {}", ids.join(" and "));
             let step = Some("use the person's id instead; messaging_contacts shows who is who.");
-            return Err(ToolError { code: Code::AmbiguousAddress, message, step });
+            return Err(ToolError { code: Code::AmbiguousAddress, message, step, reason: None });
         }
         fitting.pop().ok_or_else(|| failed.unwrap_or_else(unknown))
     }

@@ -60,11 +60,7 @@ impl AgentLink for Daemon {
 
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {
         self.calls.lock().unwrap().push((method.name().to_owned(), params.clone()));
-        (self.script)(method.name(), &params).map_err(|code| LinkError {
-            code,
-            message: code.meaning().to_owned(),
-            field: None,
-        })
+        (self.script)(method.name(), &params).map_err(|code| LinkError::new(code, code.meaning()))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use messaging_core::ids::ChannelName;
 use messaging_ipc::call;
-use messaging_ipc::error::WORKER_ENDED;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};
 use messaging_ui::names::Names;
@@ -18,7 +18,7 @@ const AGENTS: usize = 5;
 /// seconds.
 pub(super) async fn or_agents(link: &Link<'_>, fault: Fault, to: &Target) -> Fault {
     let Target::Agent(to) = to else { return fault };
-    if fault.message == WORKER_ENDED {
+    if fault.reason() == Some(Reason::WorkerEnded) {
         let name = &to.session;
         return Fault { message: format!("worker {name} has ended").into(), ..fault }.next(
             format!("continue its conversation with `messaging spawn --resume {name} PROMPT`."),

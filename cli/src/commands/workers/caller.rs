@@ -1,6 +1,7 @@
 //! Calls `worker.*` as the agent or mailbox that runs the command, and waits across daemon restarts.
 //! Spec: §11 "Workers"
 
+use messaging_client::ClientError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -57,7 +58,7 @@ impl<'a> Caller<'a> {
         context: &'a Context,
         mailbox: &SessionName,
     ) -> Result<Self, Fault> {
-        let link = context.connect_for(POLL).await.map_err(|fault| match fault.message.contains("a sandbox") {
+        let link = context.connect_for(POLL).await.map_err(|fault| match fault.source.as_deref() == Some(&ClientError::DENIED) {
             true => fault.next("inside a sandbox, use the tools that `messaging setup HARNESS --workers` adds."),
             false => fault,
         })?;

@@ -7,7 +7,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, MachineId, PersonId, SessionAddress, SessionName};
 use messaging_core::presence::{Activity, PresenceSession, Tier};
-use messaging_ipc::error::WORKER_ENDED;
+use messaging_ipc::error::Reason;
 use messaging_ipc::shapes::Expect;
 use messaging_store::{StoreError, View};
 
@@ -200,11 +200,12 @@ pub(crate) fn resolve<'e>(
         return Ok(Found { target, known: Some(known) });
     }
     let is_own = engine.ready().is_ok_and(|ready| ready.me.person == address.person);
-    let words = match is_own && !workers::sessions(view, Some(&address.session))?.is_empty() {
-        true => WORKER_ENDED,
-        false => "that person has no running agent with that name",
+    let unknown = match is_own && !workers::sessions(view, Some(&address.session))?.is_empty() {
+        true => Halt::because(Code::UnknownSession, Reason::WorkerEnded),
+        false => {
+            Halt::refused(Code::UnknownSession, "that person has no running agent with that name")
+        }
     };
-    let unknown = Halt::refused(Code::UnknownSession, words);
     match &address.label {
         Some(label) => {
             let devices = engine.realm.devices_of(&address.person);
@@ -256,6 +257,8 @@ const ONE_LABEL: &str =
     "that person has several devices with this label, and the agent could be on any of them";
 
 fn nobody(engine: &DaemonEngine, person: &PersonId) -> Halt {
-    let words = realm::misnamed(&engine.realm, person);
-    Halt::refused(Code::NoRecipients, words.unwrap_or("the address matches no active device"))
+    match realm::misnamed(&engine.realm, person) {
+        Some(reason) => Halt::because(Code::NoRecipients, reason),
+        None => Halt::refused(Code::NoRecipients, "the address matches no active device"),
+    }
 }

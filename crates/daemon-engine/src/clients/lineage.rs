@@ -4,7 +4,7 @@
 //! Scopes keep honest agents in order. They are not a sandbox.
 
 use messaging_core::code::Code;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
 use messaging_store::{StoreError, View};
 
@@ -94,7 +94,7 @@ pub(crate) fn check_send(
         let (name, scope) = (&session.name, scope.as_str());
         let words =
             format!("worker {name} has the scope \"{scope}\", which does not allow this message");
-        Err(Refusal::new(Code::Forbidden, words).into())
+        Err(Refusal::new(Code::Forbidden, words).because(Reason::OutOfScope).into())
     };
     if let Counterpart::Local(to) = to {
         if from.is_cli() || (to.tree.parent.is_some() && descends(view, to.id, from.id)?) {

@@ -12,7 +12,7 @@ use messaging_core::ids::{ChannelName, ClientKind, SessionName};
 use messaging_core::jcs;
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_core::time::Ms;
-use messaging_ipc::error::Refusal;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::results::peek::Note;
 use messaging_ipc::scalars::SessionKey;
@@ -216,7 +216,7 @@ pub(crate) fn add_worker(cx: &mut Ctx<'_, '_>, new: NewWorker) -> CallResult<Ses
     }
     if sessions::by_name(cx.tx, &name)?.is_some() || sessions::by_key(cx.tx, &key_hash)?.is_some() {
         let words = format!("the name \"{name}\" is in use by another agent");
-        return Err(Refusal::new(Code::InvalidState, words).into());
+        return Err(Refusal::new(Code::InvalidState, words).because(Reason::NameTaken).into());
     }
     make_room(cx)?;
     let wish = Wish {

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::keys::Identity;
 use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
-use messaging_ipc::error::LABEL_TAKEN;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::device::Wait;
 use messaging_ipc::params::team::{Add, OneMachine, Pair, WithKey};
@@ -101,7 +101,7 @@ fn check_new(roster: &Roster, new: &RosterMember) -> CallResult<()> {
     } else if roster.member(&new.machine).is_some() {
         "that device is already in the team"
     } else if roster.members().any(is_taken) {
-        LABEL_TAKEN
+        return Err(Halt::because(Code::Forbidden, Reason::LabelTaken));
     } else {
         return Ok(());
     };

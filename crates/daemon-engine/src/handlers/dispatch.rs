@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::call::{self, Call as Typed};
-use messaging_ipc::error::{AGENT_METHODS_ONLY, AGENTS_SHELL, Refusal};
+use messaging_ipc::error::{AGENT_METHODS_ONLY, Reason, Refusal};
 use messaging_ipc::for_each_method;
 use messaging_ipc::methods::{Caller, KeyScope, Method, RealmRule};
 use messaging_ipc::params::{self, Params};
@@ -89,7 +89,7 @@ fn admit(
     // Under a host it is the host's grant that says whether the person wants it.
     let is_granted = engine.supervisor.is_some();
     if !method.is_open_to_agents_shell() && !is_granted && engine.ipc.is_agents_command(conn) {
-        return Err(Refusal::new(Code::Forbidden, AGENTS_SHELL));
+        return Err(Reason::AgentsShell.refusal(Code::Forbidden));
     }
     if engine.is_stopping() && !method.is_served_while_stopping() {
         return Err(Refusal::new(Code::DaemonUnavailable, "the daemon is stopping"));

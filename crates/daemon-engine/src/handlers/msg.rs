@@ -11,7 +11,7 @@ mod request;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::error::NO_TASKS;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Room, Target};
@@ -327,7 +327,7 @@ fn resolve_recipient(
         let known = found.known.as_ref();
         // Its machine would refuse it too, but only after the sender was told that it is on its way.
         if matches!(about, About::NewTask { .. }) && known.is_some_and(Known::is_terminal) {
-            return Err(Halt::refused(Code::Refused, NO_TASKS));
+            return Err(Halt::because(Code::Refused, Reason::NoTasks));
         }
         let expect = expect(known)?;
         return Ok((found.target, expect));

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
-use messaging_ipc::error::AGENTS_SHELL;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::{CheckCaller, Host, Register, RegisterGuest, Update};
 use messaging_ipc::results::Done;
@@ -45,7 +45,7 @@ pub(super) fn register(
     }
     if params.agent.as_str() == CLI && engine.ipc.is_in_agents_shell(call.conn()) {
         // A terminal's mailbox is its person's.
-        return Err(Halt::refused(Code::Forbidden, AGENTS_SHELL));
+        return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
     }
     let known = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
     if params.agent.as_str() == CLI && known.is_some_and(|known| !known.is_cli()) {

@@ -8,7 +8,7 @@ use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
 use messaging_core::ticket::{InviteTicket, Pinned, TeamCard, TextForm};
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
-use messaging_ipc::error::{ADMINS_ONLY, LAST_ADMIN, NO_RELAY};
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::{
     Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole, WithKey,
@@ -268,18 +268,18 @@ pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> CallResult<R
 /// Checks that this device can change the roster: it is an admin, and a relay orders the entries.
 pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     if engine.is_personal() {
-        Err(Halt::refused(Code::InvalidState, NO_RELAY))
+        Err(Halt::because(Code::InvalidState, Reason::NoRelay))
     } else if engine.ready()?.me.role == Role::Admin {
         Ok(())
     } else {
-        Err(Halt::refused(Code::Forbidden, ADMINS_ONLY))
+        Err(Halt::because(Code::Forbidden, Reason::AdminsOnly))
     }
 }
 
 fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> CallResult<()> {
     let admins = engine.realm.devices().filter(|device| device.role == Role::Admin);
     if member.role == Role::Admin && admins.count() == 1 {
-        return Err(Halt::refused(Code::Forbidden, LAST_ADMIN));
+        return Err(Halt::because(Code::Forbidden, Reason::LastAdmin));
     }
     Ok(())
 }

@@ -77,7 +77,7 @@ fn verified_chain(
 ) -> Result<Value, Code> {
     let chain = letter.raw.get("delegation").ok_or(Code::InvalidRequest)?;
     let view = engine.realm.view().ok_or(engine.realm.stranger())?;
-    let me = engine.ready().map_err(|failure| failure.code)?.me;
+    let me = engine.ready().map_err(|refusal| refusal.as_code())?.me;
     let from = SessionAddress::new(&sender.person, letter.from, &sender.label);
     let to = SessionAddress::new(&me.person, letter.to, &me.label);
     let hop = Hop { device: &sender.machine, from: &from, to: &to, task: id };

@@ -133,7 +133,7 @@ fn send_next(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), Stor
 
 /// Signs an entry on the head, and judges it as the relay will: what can be known here needs no network.
 fn sign(engine: &DaemonEngine, cx: &Ctx<'_, '_>, op: &Op) -> Result<(Hash, Value), Failure> {
-    let ready = engine.ready()?;
+    let ready = engine.signer()?;
     let roster = ready.realm.team().ok_or(Failure::new(Code::InvalidState, "no team"))?;
     let entry = roster.sign_next(op, cx.wall(), &ready.keys.identity.signing)?;
     let mut trial = roster.clone();

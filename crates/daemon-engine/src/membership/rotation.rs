@@ -20,7 +20,7 @@ use messaging_core::limits::RETAINED_KEYS;
 use messaging_core::roster::Op;
 use messaging_core::rotation;
 use messaging_core::time::{Mono, Ms};
-use messaging_ipc::error::{NO_RELAY, Refusal};
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::results::identity::Rotated;
 use messaging_ipc::shapes::{DaemonAlarm, RotationView};
 
@@ -144,7 +144,7 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallRes
         return Err(Halt::refused(Code::InvalidState, words));
     }
     if engine.is_personal() {
-        return Err(Halt::refused(Code::InvalidState, NO_RELAY));
+        return Err(Halt::because(Code::InvalidState, Reason::NoRelay));
     }
     if !engine.link.is_ready() {
         return Err(Halt::refused(Code::RelayUnavailable, "the relay is not connected"));
@@ -158,7 +158,9 @@ pub(crate) fn ask(engine: &mut DaemonEngine, reply: Reply, now: Mono) -> CallRes
 /// A home with an alarm publishes no key. Spec: §8.9
 pub(crate) fn refuse_alarmed(engine: &DaemonEngine) -> CallResult<()> {
     let words = match home::alarm(engine) {
-        Some(DaemonAlarm::Restored) => RESTORED,
+        Some(DaemonAlarm::Restored) => {
+            return Err(Halt::because(Code::InvalidState, Reason::Restored));
+        }
         Some(DaemonAlarm::KeysMissing) => "this device's keys are missing; restore identity.json",
         None => return Ok(()),
     };
@@ -383,8 +385,6 @@ fn tell(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
     }
 }
 
-/// The refusal of what a home that runs from an older copy does not do.
-pub(crate) const RESTORED: &str = messaging_ipc::error::RESTORED;
 /// How long a caller waits for the relay.
 const ANSWER_MS: u64 = 25_000;
 /// The interval between checks of the schedule.

@@ -5,7 +5,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::directory::DeviceKind;
 use messaging_core::ids::{Label, MachineId, PersonId, RelayUrl};
 use messaging_core::time::Ms;
-use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, REMOVED, UNBOUND};
+use messaging_ipc::error::{NOT_BOUND, Reason, Refusal};
 use messaging_ipc::shapes::DaemonAlarm;
 
 use crate::engine::DaemonEngine;
@@ -61,23 +61,28 @@ impl DaemonEngine {
         }
     }
 
+    /// Returns this device for signing, where only the code of a refusal matters.
+    pub(crate) fn signer(&self) -> Result<Ready<'_>, Failure> {
+        self.ready().map_err(|refusal| Failure::new(refusal.as_code(), "identity"))
+    }
+
     /// This machine as a member that can act.
     ///
     /// Errors: `no_identity` before a realm and without keys, `not_member` or `unknown_device` after a removal.
-    pub(crate) fn ready(&self) -> Result<Ready<'_>, Failure> {
+    pub(crate) fn ready(&self) -> Result<Ready<'_>, Refusal> {
         let in_directory = self.realm.directory().is_some();
         let words = if in_directory { NOT_BOUND } else { "this device is not in a team" };
-        let missing = Failure::new(Code::NoIdentity, words);
+        let missing = || Refusal::new(Code::NoIdentity, words);
         match self.standing() {
-            MemberStatus::Outside => Err(missing),
-            MemberStatus::KeysMissing => Err(Failure::new(Code::NoIdentity, KEYS_MISSING)),
+            MemberStatus::Outside => Err(missing()),
+            MemberStatus::KeysMissing => Err(Reason::KeysMissing.refusal(Code::NoIdentity)),
             MemberStatus::Removed if in_directory => {
-                Err(Failure::new(Code::UnknownDevice, UNBOUND))
+                Err(Reason::Unbound.refusal(Code::UnknownDevice))
             }
-            MemberStatus::Removed => Err(Failure::new(Code::NotMember, REMOVED)),
+            MemberStatus::Removed => Err(Reason::Removed.refusal(Code::NotMember)),
             MemberStatus::Member => {
-                let keys = self.home.keys.as_ref().ok_or(missing)?;
-                let me = self.realm.device(keys.machine()).ok_or(missing)?;
+                let keys = self.home.keys.as_ref().ok_or_else(missing)?;
+                let me = self.realm.device(keys.machine()).ok_or_else(missing)?;
                 Ok(Ready { keys, me, realm: &self.realm })
             }
         }

@@ -2,8 +2,7 @@
 //! Spec: §8.1, §8.9, §3
 
 use messaging_core::testing::SeededRandom;
-use messaging_core::time::Ms;
-use messaging_core::time::Now;
+use messaging_core::time::{Ms, Now};
 use messaging_ipc::shapes::{DaemonAlarm, DaemonState};
 use messaging_store::{FaultPlan, How, Loop, Store, StoreError};
 use serde_json::json;
@@ -51,7 +50,7 @@ fn a_new_home_is_in_no_team_and_dials_nobody() {
     assert!(!first.iter().any(|wish| matches!(wish, Out::Dial { .. })));
     let status = status::daemon(engine, Ms(0));
     assert!(status.identity.is_none() && status.team.is_none() && status.alarm.is_none());
-    assert_eq!(engine.ready().err().unwrap().code.as_str(), "no_identity");
+    assert_eq!(engine.ready().err().unwrap().as_code().as_str(), "no_identity");
     let told = |key: &str| {
         first.iter().any(|wish| matches!(wish, Out::Log(LogEvent::ConfigUnknownKey { key: told }) if told.0 == key))
     };
@@ -72,7 +71,7 @@ fn a_home_without_its_keys_keeps_its_store_and_raises_the_alarm() {
     let engine = running.machine();
     assert_eq!(standing(engine), MemberStatus::KeysMissing);
     assert_eq!(home::alarm(engine), Some(DaemonAlarm::KeysMissing));
-    assert_eq!(engine.ready().err().unwrap().code.as_str(), "no_identity");
+    assert_eq!(engine.ready().err().unwrap().as_code().as_str(), "no_identity");
     assert!(
         !first.iter().any(|wish| matches!(wish, Out::Dial { .. })),
         "nothing is opened or sent"

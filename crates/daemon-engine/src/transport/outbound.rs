@@ -255,7 +255,7 @@ pub(crate) fn seal_as(
     letter: &Unsealed<'_>,
     id: Option<Ulid>,
 ) -> Result<Sealed, Failure> {
-    let ready = engine.ready()?;
+    let ready = engine.signer()?;
     let in_directory = ready.realm.directory().is_some();
     let code = if in_directory { Code::UnknownDevice } else { Code::NoRecipients };
     let gone = Failure::new(code, "that device was removed");

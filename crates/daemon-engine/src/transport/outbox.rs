@@ -13,7 +13,7 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
 use messaging_directory_client::Freshness;
-use messaging_ipc::error::{Refusal, TURNED_AWAY};
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::Waiting;
 use messaging_store::{StoreError, View};
 use messaging_wire::{Nack, text};
@@ -345,7 +345,7 @@ pub(crate) fn withdraw(
 /// Errors: `not_member` while the relay turns this device away; as [`check_room`].
 pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> CallResult<()> {
     if engine.link.is_turned_away() {
-        return Err(Halt::refused(Code::NotMember, TURNED_AWAY));
+        return Err(Halt::because(Code::NotMember, Reason::TurnedAway));
     }
     check_room(view)
 }

@@ -5,6 +5,7 @@ use messaging_core::ids::{Email, HostedPerson, Ulid};
 use messaging_core::random::{self, Random};
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::Freshness;
+use messaging_ipc::error::Reason;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::scalars::Str;
 use messaging_store::{Effects, StoreError, Turn, Tx};
@@ -124,6 +125,11 @@ impl From<StoreError> for Halt {
 }
 
 impl Halt {
+    /// A refusal with a reason and its default message.
+    pub(crate) fn because(code: Code, reason: Reason) -> Self {
+        Self::Refused(reason.refusal(code))
+    }
+
     /// A refusal with `code` at `at`.
     pub(crate) fn refused(code: Code, at: &'static str) -> Self {
         Self::Refused(Refusal::new(code, at))

@@ -1,7 +1,7 @@
 //! `messaging_send`, the task tools, and references.
 //! Spec: §11
 
-use messaging_ipc::error::BY_ID;
+use messaging_ipc::error::{BY_ID, Reason};
 
 use super::*;
 use crate::fault::ToolError;
@@ -284,7 +284,10 @@ fn who_is_not_known_is_an_unknown_address() {
 
 #[test]
 fn who_writes_to_a_name_in_a_directory_is_told_how_its_addresses_begin() {
-    let error = crate::unknown_address(ToolError::new(Code::NoRecipients, BY_ID));
+    let error = crate::unknown_address(ToolError {
+        reason: Some(Reason::NeedsPersonId),
+        ..ToolError::new(Code::NoRecipients, BY_ID)
+    });
     assert_eq!((error.code, error.message.as_str()), (Code::UnknownAddress, BY_ID));
     assert!(crate::fault::remedy(error.code).contains("messaging_contacts"));
 }

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_directory_client::BindingState;
-use messaging_ipc::error::UNBOUND;
+use messaging_ipc::error::Reason;
 use messaging_ipc::params::identity::Replace;
 use messaging_ipc::results::identity::{Predecessor, ReplacePreview, Replaced};
 use messaging_ipc::scalars::OrNull;
@@ -57,7 +57,7 @@ fn under_way(engine: &DaemonEngine) -> CallResult<(MachineId, Option<MachineId>,
     };
     match (client.binding(), client.device()) {
         _ if engine.standing() == MemberStatus::Removed => {
-            Err(Halt::refused(Code::InvalidState, UNBOUND))
+            Err(Halt::because(Code::InvalidState, Reason::Unbound))
         }
         (BindingState::Replacing { predecessor, has_keys, bound }, device) => {
             let device = device.filter(|_| has_keys).copied();

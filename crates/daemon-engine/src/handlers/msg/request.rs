@@ -60,7 +60,7 @@ fn chain(
     task: &Ulid,
     held: Option<&Value>,
 ) -> Result<(Value, DelegationSummary), Failure> {
-    let ready = engine.ready()?;
+    let ready = engine.signer()?;
     let view = engine.realm.view().ok_or(Failure::new(Code::NotMember, "realm"))?;
     let realm = engine.realm.id().ok_or(Failure::new(Code::NotMember, "realm"))?;
     let agent = draft.to.agent.as_ref().ok_or(Failure::invalid("to"))?;

@@ -6,7 +6,7 @@ use messaging_core::ids::{Hash, Label, PersonId, RosterPerson, TeamName};
 use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_core::time::Ms;
-use messaging_ipc::error::{HAS_KEYS, TURNED_AWAY};
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::team::Create;
 use serde_json::Value;
 
@@ -131,11 +131,18 @@ pub(crate) fn check_free(engine: &DaemonEngine) -> CallResult<()> {
         {
             "keys are being written or erased"
         }
-        MemberStatus::Outside if recovery::is_needed(engine) => HAS_KEYS,
+        MemberStatus::Outside if recovery::is_needed(engine) => {
+            return Err(Halt::because(Code::InvalidState, Reason::HasKeys));
+        }
         MemberStatus::Outside => return Ok(()),
-        MemberStatus::Member if engine.link.is_turned_away() => TURNED_AWAY,
+        MemberStatus::Member if engine.link.is_turned_away() => {
+            return Err(Halt::because(Code::InvalidState, Reason::TurnedAway));
+        }
         MemberStatus::Member => "this device is already in a team",
-        MemberStatus::Removed => "this device was removed from its team; leave it first",
+        MemberStatus::Removed => {
+            let words = "this device was removed from its team; leave it first";
+            return Err(Refusal::new(Code::InvalidState, words).because(Reason::Removed).into());
+        }
         MemberStatus::KeysMissing => "this device's keys are missing; restore identity.json",
     };
     Err(Halt::refused(Code::InvalidState, words))

@@ -3,9 +3,8 @@
 
 use messaging_core::code::{Code, Failure};
 use messaging_directory_client::Refused;
-use messaging_ipc::error::{KEYS_MISSING, NOT_BOUND, RELAY_DOWN, Refusal, UNBOUND};
+use messaging_ipc::error::{NOT_BOUND, Reason, Refusal};
 
-use crate::membership::rotation::RESTORED;
 use crate::realm::home::TWO_HISTORIES;
 
 /// Converts a failure to the refusal that a caller gets.
@@ -16,17 +15,33 @@ pub(super) fn refusal(refused: Refused) -> Refusal {
         (Code::InvalidRequest, at @ ("sas" | "token" | "reason"), _) => {
             Refusal::field(at, words(&failure))
         }
-        _ => Refusal::new(failure.code, words(&failure)),
+        _ => unread(&failure),
     }
 }
 
 /// Converts a failed lookup to the refusal that a caller gets.
 pub(super) fn unread(failure: &Failure) -> Refusal {
-    Refusal::new(failure.code, words(failure))
+    match reason(failure) {
+        Some(reason) => reason.refusal(failure.code),
+        None => Refusal::new(failure.code, words(failure)),
+    }
+}
+
+fn reason(failure: &Failure) -> Option<Reason> {
+    match (failure.code, failure.at) {
+        (Code::InvalidState, "removed") | (Code::UnknownDevice, _) => Some(Reason::Unbound),
+        (Code::InvalidState, "restored") => Some(Reason::Restored),
+        (Code::NoIdentity, "keys") => Some(Reason::KeysMissing),
+        (Code::DirectoryUnavailable, "relay") => Some(Reason::RelayDown),
+        _ => None,
+    }
 }
 
 /// Describes a failure in one line.
 pub(super) fn words(failure: &Failure) -> &'static str {
+    if let Some(reason) = reason(failure) {
+        return reason.message();
+    }
     match (failure.code, failure.at) {
         (Code::Forbidden, "vouch") => NOT_VOUCHED,
         (Code::Forbidden, "too many wrong codes") => {
@@ -37,10 +52,7 @@ pub(super) fn words(failure: &Failure) -> &'static str {
             "removing another device needs a fresh token for this device's key; removing this device needs none"
         }
         (Code::InvalidRequest, "reason") => "the value does not match the device",
-        (Code::InvalidState, "removed") | (Code::UnknownDevice, _) => UNBOUND,
-        (Code::InvalidState, "restored") => RESTORED,
         (Code::InvalidState, "device") => "this device is, or was, bound to an account",
-        (Code::NoIdentity, "keys") => KEYS_MISSING,
         (Code::NoIdentity, _) => NOT_BOUND,
         (Code::NotFound, "device") => "this person has no such active device",
         (Code::DeviceLimit, _) => "this person has the maximum of ten devices; remove one first",
@@ -51,7 +63,6 @@ pub(super) fn words(failure: &Failure) -> &'static str {
         (Code::BindingInvalid, "link.sig") => "the link was altered",
         (Code::Expired, "link" | "link.ts") => "the link expired after ten minutes",
         (Code::DirectoryInconsistent, "alarm") => TWO_HISTORIES,
-        (Code::DirectoryUnavailable, "relay") => RELAY_DOWN,
         (Code::DirectoryUnavailable, _) => "the key directory did not answer",
         (Code::LogConflict, _) => "this person's device list changed concurrently; try again",
         _ => failure.words(),

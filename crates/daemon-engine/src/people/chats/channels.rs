@@ -246,7 +246,7 @@ fn whole(engine: &DaemonEngine, record: &ChannelRecord) -> CallResult<ChannelOp>
 }
 
 fn own(engine: &DaemonEngine) -> Result<Device, Failure> {
-    engine.ready().map(|ready| ready.me.clone())
+    engine.signer().map(|ready| ready.me.clone())
 }
 
 fn held(cx: &Ctx<'_, '_>, local: &ChannelName) -> CallResult<ChannelRow> {

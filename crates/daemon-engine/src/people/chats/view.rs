@@ -61,7 +61,7 @@ pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallR
     match room {
         Room::Dm(person) if engine.realm.has(person) => Ok(RoomKey::Dm(person.clone())),
         Room::Dm(person) => Err(match realm::misnamed(&engine.realm, person) {
-            Some(words) => Halt::refused(Code::NotFound, words),
+            Some(reason) => Halt::because(Code::NotFound, reason),
             None => realm::nobody(),
         }),
         Room::Channel(name) => match channels::by_local(view, name)? {

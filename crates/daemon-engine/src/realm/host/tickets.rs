@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::host_grant::SessionTicket;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
-use messaging_ipc::error::{AGENTS_SHELL, Refusal};
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::params::session::Register;
 
 use super::Supervisor;
@@ -37,7 +37,7 @@ impl Supervisor {
         }
         if params.agent.as_str() == "cli" {
             // Tickets are for agents, and a terminal's mailbox is its person's.
-            return Err(Halt::refused(Code::Forbidden, AGENTS_SHELL));
+            return Err(Halt::because(Code::Forbidden, Reason::AgentsShell));
         }
         Ok((name, Tenure { agt, until: Ms(exp.saturating_mul(1_000)) }))
     }

@@ -5,7 +5,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::ids::PersonId;
 use messaging_core::relay_auth::{Challenge, RosterHello};
 use messaging_core::roster::{Live, Roster, RosterHead};
-use messaging_ipc::error::{LABEL_TAKEN, Refusal};
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_store::StoreError;
 use messaging_wire::{
     ClientFrame, Hello, Join, Nack, RelayFrame, RosterAppend, RosterPage, RosterSync,
@@ -233,7 +233,7 @@ fn append(
 fn judged_here(entry: &Value, failure: Failure) -> Refusal {
     let is_redeem = entry.get("op").and_then(Value::as_str) == Some(REDEEM);
     match failure.code {
-        Code::Forbidden if is_redeem => Refusal::new(Code::Forbidden, LABEL_TAKEN),
+        Code::Forbidden if is_redeem => Reason::LabelTaken.refusal(Code::Forbidden),
         Code::InviteInvalid => {
             Refusal::new(Code::InviteInvalid, "the invite was used, revoked or has expired")
         }

@@ -1,0 +1,104 @@
+//! The reasons that tell refusals with the same code apart.
+//! Spec: §8.2
+
+use messaging_core::code::Code;
+
+use super::Refusal;
+
+macro_rules! reasons {
+    ($($(#[$doc:meta])* $variant:ident $name:literal $message:expr;)*) => {
+        /// Why a call was refused, where the code is not specific enough. It travels in `data.kind`.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Reason {
+            $($(#[$doc])* $variant,)*
+        }
+
+        impl Reason {
+            /// Every reason.
+            pub const ALL: &[Self] = &[$(Self::$variant),*];
+
+            /// Returns the name on the wire.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self { $(Self::$variant => $name,)* }
+            }
+
+            /// Returns the default message.
+            #[must_use]
+            pub const fn message(self) -> &'static str {
+                match self { $(Self::$variant => $message,)* }
+            }
+        }
+    };
+}
+
+reasons! {
+    /// The home has lost its keys.
+    KeysMissing "keys_missing" super::KEYS_MISSING;
+    /// The home has a team's keys, but not its database.
+    HasKeys "has_keys" super::HAS_KEYS;
+    /// The device was removed from its team.
+    Removed "removed" super::REMOVED;
+    /// The device was removed from its account.
+    Unbound "unbound" super::UNBOUND;
+    /// The device was restored from an older backup.
+    Restored "restored" super::RESTORED;
+    /// The relay does not accept the device as a member.
+    TurnedAway "turned_away" super::TURNED_AWAY;
+    /// The team is personal, and has no relay.
+    NoRelay "no_relay" super::NO_RELAY;
+    /// The key directory's relay is unreachable.
+    RelayDown "relay_down" super::RELAY_DOWN;
+    /// The address has a name where a key directory needs an id.
+    NeedsPersonId "needs_person_id" super::BY_ID;
+    /// The caller runs in an agent's shell.
+    AgentsShell "agents_shell" super::AGENTS_SHELL;
+    /// The caller is not a team admin.
+    AdminsOnly "admins_only" super::ADMINS_ONLY;
+    /// The team would have no admin left.
+    LastAdmin "last_admin" super::LAST_ADMIN;
+    /// Another device of the person has the label.
+    LabelTaken "label_taken" super::LABEL_TAKEN;
+    /// Another agent has the name.
+    NameTaken "name_taken" "the name is in use by another agent";
+    /// The recipient does not accept tasks.
+    NoTasks "no_tasks" super::NO_TASKS;
+    /// The recipient is a worker that has ended.
+    WorkerEnded "worker_ended" super::WORKER_ENDED;
+    /// The scope of the sender or of the recipient excludes the other.
+    OutOfScope "out_of_scope" "a scope does not allow this message";
+    /// The recipient has too much unread mail from this sender.
+    InboxFull "inbox_full" "the recipient's inbox is full";
+}
+
+impl Reason {
+    /// Returns the reason of a name, or `None` for a name from a later version.
+    #[must_use]
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|reason| reason.as_str() == name)
+    }
+
+    /// Returns a refusal with this reason and its default message.
+    #[must_use]
+    pub fn refusal(self, code: Code) -> Refusal {
+        Refusal::new(code, self.message()).because(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::RpcError;
+
+    #[test]
+    fn a_reason_reaches_the_client_whatever_the_message_says() {
+        for reason in Reason::ALL {
+            let error =
+                RpcError::from(Refusal::new(Code::Forbidden, "other words").because(*reason));
+            assert_eq!(error.reason(), Some(*reason));
+            let unexplained = RpcError::from(Refusal::new(Code::Forbidden, reason.message()));
+            assert_eq!(unexplained.reason(), None);
+        }
+    }
+}

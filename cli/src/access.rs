@@ -68,6 +68,7 @@ const TABLE: &[(Access, &[&str])] = &[
             "task wait",
             "whoami",
             "workers",
+            "workers allow",
             "workers clean",
             "workers diff",
             "workers list",

@@ -7,9 +7,13 @@ mod text;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap_complete::ArgValueCompleter;
+use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_ipc::call;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::scope::Allow;
 use messaging_ipc::params::worker::{ListWorkers, SetScope, StopWorkers};
+use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::WorkerScope;
 use serde_json::json;
 
@@ -188,6 +192,28 @@ enum Verb {
         #[arg(value_name = "SCOPE", value_parser = scopes())]
         scope: WorkerScope,
     },
+    /// Let a worker and another agent of this device exchange messages, whatever their scopes
+    ///
+    /// You can introduce any two. An agent can introduce one of its workers to an agent that it reaches itself.
+    /// This lasts until either of them ends, or its scope is narrowed.
+    ///
+    /// Examples:
+    ///   messaging workers allow api tests
+    ///   messaging workers allow api tests --remove
+    ///
+    /// See also: messaging workers scope, messaging workers show
+    #[command(verbatim_doc_comment)]
+    Allow {
+        /// The worker
+        #[arg(value_name = "NAME", add = ArgValueCompleter::new(complete::own_agents))]
+        name: SessionName,
+        /// The other worker or agent
+        #[arg(value_name = "OTHER", add = ArgValueCompleter::new(complete::own_agents))]
+        other: SessionName,
+        /// Revoke it
+        #[arg(long)]
+        remove: bool,
+    },
 }
 
 /// Parses a scope.
@@ -207,8 +233,25 @@ impl Workers {
                 return Ok(Report::of(&listed, text::tree(&context.screen, &listed.workers)));
             }
             Verb::Show { name } => {
-                let observed = caller.observe(&[caller.get(name).await?]).await;
-                let text = String::from_iter(observed.iter().map(|it| text::details(context, it)));
+                let observed = caller.observe(&[caller.get(name.clone()).await?]).await;
+                let mut text =
+                    String::from_iter(observed.iter().map(|it| text::details(context, it)));
+                // An older daemon has no allow lists.
+                let scopes = caller
+                    .link
+                    .call::<call::ScopeList>(&KeyOnly { key })
+                    .await
+                    .map(|found| found.scopes)
+                    .unwrap_or_default();
+                if let Some(own) =
+                    scopes.iter().find(|it| it.agent == name && !it.allowed.is_empty())
+                {
+                    let names: Vec<&str> = own.allowed.iter().map(SessionName::as_str).collect();
+                    text += &format!(
+                        "\nBeyond its scope, it may exchange messages with: {}\n",
+                        names.join(", ")
+                    );
+                }
                 return Ok(Report::new(json!({"worker": observed.first()}), text));
             }
             Verb::Logs { name, follow } => {
@@ -226,6 +269,31 @@ impl Workers {
                 let changed =
                     caller.link.call::<call::WorkerScope>(&SetScope { name, scope }).await?;
                 return Ok(Report::of(&changed, text));
+            }
+            Verb::Allow { name, other, remove } => {
+                let text = match remove {
+                    false => format!("{name} and {other} can now exchange messages\n"),
+                    true => format!(
+                        "only their scopes now decide whether {name} and {other} can exchange messages\n"
+                    ),
+                };
+                let allow = Allow {
+                    key,
+                    agent: name,
+                    others: List::new(vec![other])?,
+                    mutual: true,
+                    remove,
+                };
+                let scopes =
+                    caller.link.call::<call::ScopeAllow>(&allow).await.map_err(|fault| {
+                        fault
+                            .next_if(Code::NotFound, "see `messaging agents` for the names.")
+                            .next_if(
+                                Code::Forbidden,
+                                "ask an ancestor of both, or your person, to run this command.",
+                            )
+                    })?;
+                return Ok(Report::of(&scopes, text));
             }
             Verb::Stop { names, all } => {
                 let stop = StopWorkers { key, names: caller::list(names)?, all };

@@ -121,6 +121,14 @@ pub struct Quota {
     pub bytes: Option<u64>,
 }
 
+impl Quota {
+    /// Whether one more message of `size` bytes exceeds it, given the count and the size of those that are stored.
+    pub(crate) fn is_exceeded(self, (items, bytes): (u64, u64), size: u64) -> bool {
+        self.items.is_some_and(|most| items >= most)
+            || self.bytes.is_some_and(|most| bytes.saturating_add(size) > most)
+    }
+}
+
 /// The limits on mail between sessions of one daemon; `None` is no limit. Spec: §8.3
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalLimits {

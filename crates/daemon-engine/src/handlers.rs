@@ -35,6 +35,7 @@ mod person;
 mod reminders;
 mod repeat;
 mod request;
+mod scope;
 mod screen;
 mod search;
 mod sent;

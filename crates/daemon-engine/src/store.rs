@@ -6,6 +6,7 @@
 //! JSON.
 
 pub(crate) mod agent_history;
+pub(crate) mod allowed;
 pub(crate) mod archive;
 pub(crate) mod cards;
 pub(crate) mod causal_budget;

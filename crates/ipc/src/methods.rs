@@ -179,6 +179,14 @@ macro_rules! for_each_method {
                 $crate::params::worker::AwaitNews => $crate::results::worker::WorkerNews, worker::await_news, "ours, §11";
             WorkerScope "worker.scope" [Human] Local Free Grant Any Kept
                 $crate::params::worker::SetScope => $crate::results::worker::OneWorker, worker::set_scope, "ours, §11";
+            ScopeList "scope.list" [Agent] Local Key Grant Any Kept
+                $crate::params::KeyOnly => $crate::results::scope::Scopes, scope::list, "ours, §11";
+            ScopeAllow "scope.allow" [Agent] Local Key Grant Any Kept
+                $crate::params::scope::Allow => $crate::results::scope::Scopes, scope::allow, "ours, §11";
+            ScopeSet "scope.set" [Human] Local Free Grant Any Kept
+                $crate::params::scope::SetAgentScope => $crate::results::Done, scope::set, "ours, §11";
+            MsgCheck "msg.check" [Agent] Local Key Grant Any Device
+                $crate::params::msg::Check => $crate::results::Done, msg::check, "ours, §11";
             ActivityReport "activity.report" [Agent] Local Free Grant Any Anyone
                 $crate::params::activity::ReportActivity => $crate::results::activity::Reported, activity::report, "ours, §11";
             CollisionConfirm "collision.confirm" [Agent] Local Free Grant Any Anyone
@@ -524,6 +532,10 @@ mod tests {
                 "worker.stop",
                 "worker.awaitNews",
                 "worker.scope",
+                "scope.list",
+                "scope.allow",
+                "scope.set",
+                "msg.check",
                 "activity.report",
                 "collision.confirm",
                 "agents.files",

@@ -20,6 +20,7 @@ pub mod news;
 pub mod notice;
 pub mod peek;
 pub mod people;
+pub mod scope;
 pub mod session;
 pub mod task;
 pub mod team;

@@ -17,6 +17,7 @@ pub mod notice;
 pub mod peek;
 pub mod people;
 pub mod request;
+pub mod scope;
 pub mod session;
 pub mod task;
 pub mod team;

@@ -101,6 +101,12 @@ fn example(method: Method) -> Value {
         GroupChange => json!({"key": key, "action": "add", "group": "g", "agents": ["w"]}),
         GroupList => json!({"key": key}),
         GroupResolve => json!({"key": key, "to": "tree:children"}),
+        ScopeList => json!({"key": key}),
+        ScopeAllow => {
+            json!({"key": key, "agent": "a", "others": ["b"], "mutual": true, "remove": true})
+        }
+        ScopeSet => json!({"agent": "w", "scope": "none"}),
+        MsgCheck => json!({"key": key, "to": ["bob/api@desk"], "bytes": 7, "replyTo": ULID}),
         WorkerScope => json!({"name": "w", "scope": "none"}),
         NewsAck => json!({"key": key, "ids": [ULID], "read": [ULID], "pointers": [], "asOf": 1}),
         NewsSettle => json!({"key": key, "sent": true, "upTo": 1, "peer": "bob"}),

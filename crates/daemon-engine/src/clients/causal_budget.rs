@@ -79,20 +79,30 @@ pub(crate) fn place(
     } else {
         CausalPosition { root: known.map(|trace| trace.root), opens: None, counts: true }
     };
-    let limit = engine.config.causal_limit;
-    if let (Some(root), Some(limit)) = (&place.root, limit)
-        && causal_budget::count(cx.tx, root, limit)? >= limit
-    {
-        cx.log(LogEvent::LoopRefused { session: session.name.clone(), root: *root });
-        let words = format!(
-            "loop protection: agents on this device sent {limit} messages in a chain started by {root}, without human input"
-        );
-        return Err(Refusal::new(Code::LoopGuard, words).into());
-    }
+    place.check_room(cx, engine.config.causal_limit, session, 1)?;
     Ok(place)
 }
 
 impl CausalPosition {
+    /// Errors: `loop_guard` if `count` more messages would take the chain past `limit`.
+    pub(crate) fn check_room(
+        &self,
+        cx: &mut Ctx<'_, '_>,
+        limit: Option<u64>,
+        session: &SessionRow,
+        count: u64,
+    ) -> CallResult<()> {
+        let (Some(root), Some(limit)) = (&self.root, limit) else { return Ok(()) };
+        if causal_budget::count(cx.tx, root, limit)? + count <= limit {
+            return Ok(());
+        }
+        cx.log(LogEvent::LoopRefused { session: session.name.clone(), root: *root });
+        let words = format!(
+            "loop protection: agents on this device sent {limit} messages in a chain started by {root}, without human input"
+        );
+        Err(Refusal::new(Code::LoopGuard, words).into())
+    }
+
     /// Remembers the message as envelope `id`.
     pub(crate) fn write(
         &self,

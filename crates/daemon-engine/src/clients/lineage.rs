@@ -8,6 +8,7 @@ use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::shapes::{Kinship, WorkerScope};
 use messaging_store::{StoreError, View};
 
+use crate::store::allowed;
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::turn::ctx::Halt;
 
@@ -72,6 +73,7 @@ pub(crate) fn excluding(
     let needed = match other {
         Counterpart::Person => WorkerScope::None,
         Counterpart::Local(other) if other.is_guest => WorkerScope::Team,
+        Counterpart::Local(other) if allowed::has(view, session.id, other.id)? => WorkerScope::None,
         Counterpart::Local(other) if session.tree.parent == Some(other.id) => WorkerScope::Parent,
         Counterpart::Local(other) if descends(view, other.id, session.id)? => WorkerScope::Parent,
         Counterpart::Local(other) if root(other.id)? == root(session.id)? => WorkerScope::Tree,
@@ -90,19 +92,26 @@ pub(crate) fn check_send(
     from: &SessionRow,
     to: Counterpart<'_>,
 ) -> Result<(), Halt> {
-    let refuse = |session: &SessionRow, scope: WorkerScope| {
-        let (name, scope) = (&session.name, scope.as_str());
-        let words =
-            format!("worker {name} has the scope \"{scope}\", which does not allow this message");
-        Err(Refusal::new(Code::Forbidden, words).because(Reason::OutOfScope).into())
-    };
     if let Counterpart::Local(to) = to {
         if from.is_cli() || (to.tree.parent.is_some() && descends(view, to.id, from.id)?) {
             return Ok(());
         }
-        if let Some(scope) = excluding(view, to, Counterpart::Local(from))? {
-            return refuse(to, scope);
-        }
+        check_end(view, to, Counterpart::Local(from))?;
     }
-    excluding(view, from, to)?.map_or(Ok(()), |scope| refuse(from, scope))
+    check_end(view, from, to)
+}
+
+/// Checks the scope at one end of an exchange.
+pub(crate) fn check_end(
+    view: &View<'_>,
+    session: &SessionRow,
+    other: Counterpart<'_>,
+) -> Result<(), Halt> {
+    let Some(scope) = excluding(view, session, other)? else { return Ok(()) };
+    let words = format!(
+        "worker {} has the scope \"{}\", which does not allow this message",
+        session.name,
+        scope.as_str()
+    );
+    Err(Refusal::new(Code::Forbidden, words).because(Reason::OutOfScope).into())
 }

@@ -189,10 +189,11 @@ fn inherit(cx: &mut Ctx<'_, '_>, from: SessionId, to: SessionId) -> Result<(), S
     notes::set(cx.tx, to, &note)
 }
 
-/// Deletes an ended session's news, groups and note.
+/// Deletes an ended session's news, groups, allow list and note.
 fn clear(cx: &mut Ctx<'_, '_>, session: SessionId) -> Result<(), StoreError> {
     news::clear(cx.tx, session)?;
     groups::remove(cx.tx, None, session)?;
+    crate::store::allowed::forget(cx.tx, session)?;
     notes::clear(cx.tx, session)
 }
 

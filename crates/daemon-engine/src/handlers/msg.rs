@@ -3,6 +3,7 @@
 
 mod answered;
 pub(super) mod automatic;
+mod check;
 mod draft;
 mod file_route;
 mod line;
@@ -43,6 +44,7 @@ use crate::turn::ctx::{CallResult, Ctx, Halt};
 use answered::Answered;
 use draft::Draft;
 
+pub(super) use check::check;
 pub(super) use file_route::route_files;
 pub(super) use line::check_size;
 

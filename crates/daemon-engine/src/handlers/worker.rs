@@ -14,7 +14,7 @@ use messaging_ipc::params::worker::{
 use messaging_ipc::results::Done;
 use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::{Observed, WorkerScope};
+use messaging_ipc::shapes::Observed;
 use messaging_store::{StoreError, View};
 
 use super::{Answer, Call, Handled, not_found};
@@ -23,7 +23,7 @@ use crate::agents::workers::waits::Awaited;
 use crate::agents::workers::{self, Ending, view, views};
 use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
-use crate::store::sessions::{self as session_rows, SessionId, SessionRow};
+use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self as rows, WorkerRow};
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::Tier;
@@ -100,15 +100,6 @@ pub(super) fn refuse_under_host(engine: &DaemonEngine) -> CallResult<()> {
         ));
     }
     Ok(())
-}
-
-/// Errors: `forbidden` for a scope that is wider than the parent's.
-fn check_scope(parent: &SessionRow, scope: WorkerScope) -> CallResult<()> {
-    let Some(limit) = parent.tree.scope.filter(|limit| *limit < scope) else { return Ok(()) };
-    let (scope, limit, name) = (scope.as_str(), limit.as_str(), &parent.name);
-    let words =
-        format!("the scope \"{scope}\" is wider than \"{limit}\", the scope of the parent {name}");
-    Err(Refusal::new(Code::Forbidden, words).into())
 }
 
 fn of_keeper(view: &View<'_>, key: &SessionKey) -> CallResult<WorkerRow> {
@@ -280,17 +271,7 @@ pub(super) fn set_scope(
     let id = Reach::Everything.worker(cx.tx, &params.name)?;
     let row = rows::get(cx.tx, id)?.filter(|row| row.result.is_none());
     let row = row.ok_or_else(|| Halt::refused(Code::InvalidState, "the worker has ended"))?;
-    if let Some(parent) = session_rows::parent(cx.tx, id)?
-        && let Some(parent) = session_rows::get(cx.tx, parent)?
-    {
-        check_scope(&parent, params.scope)?;
-    }
-    for session in session_rows::open(cx.tx)? {
-        let is_wider = session.tree.scope > Some(params.scope);
-        if session.id == id || (is_wider && lineage::descends(cx.tx, session.id, id)?) {
-            session_rows::set_scope(cx.tx, session.id, params.scope)?;
-        }
-    }
+    super::scope::change(cx.tx, id, params.scope)?;
     engine.presence.changed();
     Ok(Answer::Now(OneWorker { worker: view(engine, cx.tx, row)? }))
 }

@@ -339,7 +339,7 @@ pub(super) fn enter(
     let text = message.to_string();
     let quota = engine.config.quota;
     let is_local = engine.is_me(&sender.machine);
-    let (items, held) = match (quota.items.or(quota.bytes), is_local) {
+    let held = match (quota.items.or(quota.bytes), is_local) {
         (None, _) => (0, 0),
         // A guest never reads its mail, so its inbox would fill up.
         _ if session.is_guest => (0, 0),
@@ -347,9 +347,7 @@ pub(super) fn enter(
         (_, true) => inbox::unread_from(cx.tx, session.id, &sender.machine, letter.from)?,
         (_, false) => inbox::held_from(cx.tx, &sender.machine)?,
     };
-    if quota.items.is_some_and(|most| items >= most)
-        || quota.bytes.is_some_and(|most| held.saturating_add(text.len() as u64) > most)
-    {
+    if quota.is_exceeded(held, text.len() as u64) {
         return Ok(Err(Code::RateLimited));
     }
     let guarded = !session.is_cli() && !is_terminal(engine, cx, &sender, letter.from)?;

@@ -11,11 +11,11 @@ pub const LAYOUT: Layout = Layout {
     records: "kv",
     schema_at: SchemaAt::Record,
     generation: 2,
-    schema: 6,
+    schema: 7,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: BASELINE,
-    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6],
+    growth: &[SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7],
     ignored: &[],
     pages: Pages::SMALL,
 };
@@ -137,6 +137,16 @@ const SCHEMA_6: Growth = Growth {
              )",
         ),
     ],
+};
+
+/// Adds the allow lists of scoped sessions.
+const SCHEMA_7: Growth = Growth {
+    schema: 7,
+    steps: &[Step::Create(
+        "CREATE TABLE IF NOT EXISTS allowed (
+           session_id INTEGER NOT NULL, other_id INTEGER NOT NULL, PRIMARY KEY (session_id, other_id)
+         ) STRICT, WITHOUT ROWID",
+    )],
 };
 
 const BASELINE: &str = "
@@ -321,7 +331,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = Store::memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_6", store.shape().unwrap());
+        insta::assert_snapshot!("store_schema_7", store.shape().unwrap());
     }
 
     #[test]
@@ -370,7 +380,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "6")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "7")]
         );
     }
 }

@@ -226,3 +226,119 @@ fn nothing_waits_for_a_worker_that_has_ended() {
         end(&mut bench, "w", "exited", "");
     }
 }
+
+fn allow(
+    bench: &mut Bench,
+    caller: &Session,
+    agent: &str,
+    other: &str,
+    remove: bool,
+) -> Result<Value, String> {
+    bench.ask(
+        caller,
+        "scope.allow",
+        json!({"agent": agent, "others": [other], "mutual": true, "remove": remove}),
+    )
+}
+
+#[test]
+fn an_ancestor_introduces_two_scoped_workers_until_either_is_narrowed_or_ends() {
+    for undo in ["remove", "narrow", "end"] {
+        let (mut bench, lead) = team();
+        let [a, mut b, c] =
+            ["a", "b", "c"].map(|name| spawn(&mut bench, &lead, name, Some("parent")).unwrap());
+        assert_eq!(write(&mut bench, &a, "alice/b", json!({})).unwrap_err(), "forbidden");
+        assert_eq!(allow(&mut bench, &a, "a", "b", false).unwrap_err(), "not_found");
+        allow(&mut bench, &lead, "a", "b", false).unwrap();
+        write(&mut bench, &a, "alice/b", json!({})).unwrap();
+        write(&mut bench, &b, "alice/a", json!({})).unwrap();
+        assert_eq!(write(&mut bench, &c, "alice/a", json!({})).unwrap_err(), "forbidden");
+        match undo {
+            "remove" => drop(allow(&mut bench, &lead, "b", "a", true).unwrap()),
+            "narrow" => drop(
+                bench.call(0, CONN, "scope.set", json!({"agent": "a", "scope": "parent"})).unwrap(),
+            ),
+            _ => {
+                end(&mut bench, "b", "exited", "");
+                b = bench.session(0, "b", json!({}));
+            }
+        }
+        assert_eq!(write(&mut bench, &a, "alice/b", json!({})).unwrap_err(), "forbidden", "{undo}");
+        assert_eq!(write(&mut bench, &b, "alice/a", json!({})).unwrap_err(), "forbidden", "{undo}");
+    }
+}
+
+#[test]
+fn an_allow_list_never_reaches_further_than_the_agent_that_sets_it() {
+    let (mut bench, lead) = team();
+    bench.session(0, "other", json!({}));
+    let middle = spawn(&mut bench, &lead, "middle", Some("tree")).unwrap();
+    spawn(&mut bench, &lead, "closed", Some("parent")).unwrap();
+    let leaf = spawn(&mut bench, &middle, "leaf", Some("none")).unwrap();
+    for other in ["other", "closed", "nobody"] {
+        assert_eq!(allow(&mut bench, &middle, "leaf", other, false).unwrap_err(), "not_found");
+    }
+    allow(&mut bench, &lead, "middle", "closed", false).unwrap();
+    assert_eq!(allow(&mut bench, &middle, "leaf", "closed", false).unwrap_err(), "forbidden");
+
+    allow(&mut bench, &lead, "middle", "other", false).unwrap();
+    allow(&mut bench, &middle, "leaf", "other", false).unwrap();
+    write(&mut bench, &leaf, "alice/other", json!({})).unwrap();
+    allow(&mut bench, &lead, "middle", "other", true).unwrap();
+    assert_eq!(write(&mut bench, &leaf, "alice/other", json!({})).unwrap_err(), "forbidden");
+}
+
+#[test]
+fn an_allow_list_has_at_most_64_agents() {
+    let (mut bench, lead) = team();
+    spawn(&mut bench, &lead, "w", Some("none")).unwrap();
+    for number in 1..=65 {
+        let name = format!("agent{number}");
+        bench.session(0, &name, json!({}));
+        let refusal = allow(&mut bench, &lead, "w", &name, false).err();
+        assert_eq!(refusal.as_deref(), (number == 65).then_some("too_large"));
+    }
+}
+
+#[test]
+fn a_check_foresees_each_guard_that_refuses_the_second_recipient() {
+    type Configure = fn(&mut crate::config::Config);
+    let guards: [(&str, Configure); 4] = [
+        ("rate_limited", |config| config.quota.items = Some(2)),
+        ("loop_guard", |config| config.local.per_pair = Some(2)),
+        ("rate_limited", |config| config.local.per_minute = Some(3)),
+        ("loop_guard", |config| config.causal_limit = Some(3)),
+    ];
+    for (code, configure) in guards {
+        let (mut bench, lead) = team();
+        bench.configure(0, configure);
+        let lead = bench.resume(&lead);
+        let first = bench.session(0, "a", json!({}));
+        bench.session(0, "b", json!({}));
+        let both = json!({"to": ["alice/a@laptop", "alice/b@laptop"], "bytes": 3});
+        for _ in 0..2 {
+            bench.ask(&lead, "msg.check", both.clone()).unwrap();
+            bench.send(&lead, "alice/b", "Hi.");
+        }
+        assert_eq!(bench.ask(&lead, "msg.check", both).unwrap_err(), code);
+        assert_eq!(bench.ask(&first, "inbox.list", json!({})).unwrap()["unread"], 0);
+    }
+}
+
+#[test]
+fn subagents_that_left_with_unread_mail_make_room_for_a_new_agent() {
+    let (mut bench, lead) = team();
+    bench.configure(0, |config| {
+        config.causal_limit = None;
+        config.local.per_minute = None;
+    });
+    let lead = bench.resume(&lead);
+    for number in 0..205 {
+        let name = format!("sub{number}");
+        let subagent = bench.session(0, &name, json!({"parent": lead.key}));
+        bench.send(&lead, &format!("alice/{name}"), "Too late.");
+        bench.ask(&subagent, "session.unregister", json!({})).unwrap();
+    }
+    let agent = bench.session(0, "new", json!({}));
+    write(&mut bench, &agent, "alice/lead", json!({})).unwrap();
+}

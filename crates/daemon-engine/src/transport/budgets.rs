@@ -97,9 +97,14 @@ impl Budgets {
         self.sessions.entry(from.clone()).or_insert_with(fresh).take(1, now)
     }
 
-    /// How long until a session may send a local message, ms; 0 when it may now.
-    pub(crate) fn wait_local(&self, from: &SessionName, now: Mono) -> u64 {
-        self.sessions.get(from).map_or(0, |bucket| bucket.wait_for(1, now))
+    /// How long until a session may send `count` local messages, ms; 0 when it may now.
+    pub(crate) fn wait_local(&self, from: &SessionName, count: u64, now: Mono) -> u64 {
+        self.sessions.get(from).map_or(0, |bucket| bucket.wait_for(count, now))
+    }
+
+    /// How long until the loop guard lets one local agent write to another, ms; 0 when it does now.
+    pub(crate) fn wait_pair(&self, (from, to): (&SessionName, &SessionName), now: Mono) -> u64 {
+        self.pairs.get(&(from.clone(), to.clone())).map_or(0, |window| window.wait(now))
     }
 
     /// The loop guard for two local agents: counts a message, unless the pair has sent `limit` in the guard's window.

@@ -88,7 +88,7 @@ pub(crate) fn prepare(
 ) -> CallResult<Prepared> {
     let local = engine.home.machine.as_ref() == Some(&mail.to.device);
     if local {
-        let wait = engine.budgets.wait_local(&mail.session.name, cx.mono());
+        let wait = engine.budgets.wait_local(&mail.session.name, 1, cx.mono());
         if wait > 0 {
             return Err(Refusal::rate_limited(wait).into());
         }

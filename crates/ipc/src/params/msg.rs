@@ -1,7 +1,7 @@
 //! `msg.send`: a session writes to an agent, a person or a channel.
 //! Spec: §8.2 "msg.send"
 
-use messaging_core::ids::{ScopeLabel, Ulid};
+use messaging_core::ids::{ScopeLabel, SessionAddress, Ulid};
 use messaging_core::limits::{A2A_ID_CHARS, DELEGATION_SCOPES, PARTS_PER_MESSAGE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -103,7 +103,22 @@ pub struct ContactWish {
     pub contact: Email,
 }
 
-keyed!(Send);
+/// Asks whether one message to each recipient would be accepted now. Nothing is sent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Check {
+    /// The sending session.
+    pub key: SessionKey,
+    /// The recipients.
+    pub to: List<SessionAddress, 1, 64>,
+    /// The size of the message.
+    pub bytes: u64,
+    /// As in `msg.send`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<Ulid>,
+}
+
+keyed!(Send, Check);
 
 /// The recipient of a message whose files are about to be stored: a task's other party, or else `to`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -128,7 +128,7 @@ pub(super) fn overview() -> Overview {
     let held: messaging_ipc::shapes::RequestView = of(request(1, text));
     Overview {
         status: of(json!({
-            "version": "0.1.0", "protocol": 1, "storeSchema": 6, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},
+            "version": "0.1.0", "protocol": 1, "storeSchema": 7, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},
             "identity": {"device": KEY, "person": "alice", "label": "desk", "enc": KEY},
             "relay": {"url": "wss://relay.example/v1/connect", "state": "connected"},
         })),

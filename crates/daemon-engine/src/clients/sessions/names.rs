@@ -65,12 +65,20 @@ fn suffixed(base: &SessionName, number: u32) -> CallResult<SessionName> {
 
 /// Ends the oldest finished session if the device is full.
 ///
-/// Errors: `rate_limited` if every session is running, or has unread mail or open tasks.
+/// If none is finished, the oldest kept subagent goes: it will not return to read its mail.
+///
+/// Errors: `rate_limited` if every other session is running, or has unread mail or open tasks.
 pub(super) fn make_room(cx: &mut Ctx<'_, '_>) -> CallResult<()> {
     if sessions::count_open(cx.tx, false)? < MAX_SESSIONS {
         return Ok(());
     }
-    let oldest = sessions::finished(cx.tx)?.into_iter().next();
+    let subagents = sessions::open(cx.tx)?
+        .into_iter()
+        .filter(|row| row.tree.parent.is_some() && row.kept_at.is_some());
+    let oldest = sessions::finished(cx.tx)?
+        .into_iter()
+        .next()
+        .or_else(|| subagents.min_by_key(|row| row.kept_at));
     let oldest = oldest
         .ok_or(Halt::refused(Code::RateLimited, "this device has the maximum of 200 sessions"))?;
     Ok(expire(cx, &oldest)?)

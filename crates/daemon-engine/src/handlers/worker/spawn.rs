@@ -52,7 +52,7 @@ pub(in crate::handlers) fn spawn(
     let depth = check_limits(engine.config.max_workers, cx.tx, above.as_ref())?;
     let widest = parent.tree.scope.unwrap_or(WorkerScope::Team);
     let scope = params.scope.unwrap_or(widest.min(WorkerScope::Tree));
-    super::check_scope(&parent, scope)?;
+    crate::handlers::scope::check_within(&parent, scope)?;
     params.groups.iter().try_for_each(|name| group::check_name(name, "groups"))?;
     let keeper_hash = sessions::key_hash(&params.keeper_key)?;
     if workers::by_keeper(cx.tx, &keeper_hash)?.is_some() {

@@ -1,0 +1,59 @@
+//! `msg.check`: applies the guards of `msg.send` to several recipients, so that a client can send to all or to none.
+//! Spec: §11 "Groups, notes and peek"
+
+use messaging_core::code::Code;
+use messaging_core::ids::Address;
+use messaging_ipc::error::{Reason, Refusal};
+use messaging_ipc::params::msg::Check;
+use messaging_ipc::results::Done;
+
+use super::answered::Answered;
+use super::{About, check_scope, prepare_own, resolve_recipient};
+use crate::clients::causal_budget::{self, CausalLinks};
+use crate::engine::DaemonEngine;
+use crate::handlers::{Answer, Call, Handled};
+use crate::membership::key_directory;
+use crate::store::{inbox, sessions};
+use crate::transport::outbox;
+use crate::turn::ctx::{Ctx, Halt};
+
+pub(in crate::handlers) fn check(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Check,
+) -> Handled<Done> {
+    let session = call.session()?;
+    let answered = Answered::find(cx, session, params.reply_to.as_ref())?;
+    let links = CausalLinks { reply_to: params.reply_to.as_ref(), ..CausalLinks::default() };
+    let mut local = 0;
+    for address in params.to.iter() {
+        let address = Address::parse(address.as_str())?;
+        key_directory::check(engine, cx, [&address.person])?;
+        prepare_own(engine, cx, &address, false)?;
+        let (to, _) = resolve_recipient(engine, cx, (&address, None), &About::Nothing, false)?;
+        if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
+            check_scope(engine, cx, session, &to)?;
+        }
+        let position = causal_budget::place(engine, cx, session, &to, &links)?;
+        position.check_room(cx, engine.config.causal_limit, session, params.to.len() as u64)?;
+        if !engine.is_me(&to.device) {
+            outbox::check_open(engine, cx.tx)?;
+            continue;
+        }
+        local += 1;
+        let recipient = sessions::by_name(cx.tx, &address.session)?;
+        let recipient = recipient.ok_or(Refusal::code(Code::UnknownSession))?;
+        let unread = inbox::unread_from(cx.tx, recipient.id, &to.device, &session.name)?;
+        if !recipient.is_guest && engine.config.quota.is_exceeded(unread, params.bytes) {
+            return Err(Halt::because(Code::RateLimited, Reason::InboxFull));
+        }
+        if engine.budgets.wait_pair((&session.name, &recipient.name), cx.mono()) > 0 {
+            return Err(Refusal::code(Code::LoopGuard).into());
+        }
+    }
+    match engine.budgets.wait_local(&session.name, local, cx.mono()) {
+        0 => Ok(Answer::Now(Done::OK)),
+        wait => Err(Refusal::rate_limited(wait).into()),
+    }
+}

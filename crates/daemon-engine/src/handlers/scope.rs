@@ -1,0 +1,178 @@
+//! `scope.*`: changes scopes and allow lists.
+//! Spec: §11 "Workers"
+
+use messaging_core::code::Code;
+use messaging_core::ids::SessionName;
+use messaging_ipc::error::Refusal;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::scope::{ALLOWED_AGENTS, Allow, SetAgentScope};
+use messaging_ipc::results::Done;
+use messaging_ipc::results::scope::{AgentScope, Scopes};
+use messaging_ipc::shapes::WorkerScope;
+use messaging_store::{StoreError, Tx, View};
+
+use super::worker::{Reach, refuse_under_host};
+use super::{Answer, Call, Handled, field};
+use crate::clients::lineage::{self, Counterpart};
+use crate::engine::DaemonEngine;
+use crate::store::allowed;
+use crate::store::sessions::{self, SessionId, SessionRow};
+use crate::turn::ctx::{CallResult, Ctx, split_refusal};
+
+/// Lists the scopes of the caller and of the sessions that it controls.
+pub(super) fn list(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    _: KeyOnly,
+) -> Handled<Scopes> {
+    Ok(Answer::Now(scopes(cx.tx, Reach::of(engine, call)?, call.session()?.id)?))
+}
+
+fn scopes(view: &View<'_>, reach: Reach, caller: SessionId) -> Result<Scopes, StoreError> {
+    let mut scopes = Vec::new();
+    for row in sessions::open(view)? {
+        if let Some(scope) = row.tree.scope
+            && (row.id == caller || reach.covers(view, row.id)?)
+        {
+            scopes.push(AgentScope { allowed: allowed::of(view, row.id)?, agent: row.name, scope });
+        }
+    }
+    Ok(Scopes { scopes })
+}
+
+/// Changes allow lists, all of them or none.
+pub(super) fn allow(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    call: &Call,
+    params: Allow,
+) -> Handled<Scopes> {
+    let reach = Reach::of(engine, call)?;
+    let caller = call.session()?;
+    let agent = find(cx.tx, &params.agent)?;
+    if !reach.covers(cx.tx, agent.id)? {
+        let words = format!("you have no worker named \"{}\"", agent.name);
+        return Err(Refusal::new(Code::NotFound, words).into());
+    }
+    let others =
+        params.others.iter().map(|name| find(cx.tx, name)).collect::<CallResult<Vec<_>>>()?;
+    if others.iter().any(|other| other.id == agent.id) {
+        return Err(field("others", "name two different agents"));
+    }
+    let mut entries = Vec::new();
+    for other in &others {
+        if !params.remove
+            && split_refusal(lineage::check_send(cx.tx, caller, Counterpart::Local(other)))?
+                .is_err()
+        {
+            return Err(unknown(&other.name).into());
+        }
+        entries.push((&agent, other));
+        if params.mutual && reach.covers(cx.tx, other.id)? {
+            entries.push((other, &agent));
+        } else if params.mutual && !params.remove {
+            lineage::check_end(cx.tx, other, Counterpart::Local(&agent))?;
+        }
+    }
+    if params.remove {
+        remove(cx.tx, &entries)?;
+    } else {
+        add(cx.tx, entries)?;
+    }
+    Ok(Answer::Now(scopes(cx.tx, reach, caller.id)?))
+}
+
+/// Adds the second session of each pair to the list of the first, unless its scope has that session.
+fn add(tx: &mut Tx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallResult<()> {
+    let mut new = Vec::new();
+    for (session, other) in entries {
+        if lineage::excluding(tx, session, Counterpart::Local(other))?.is_none() {
+            continue;
+        }
+        let pending = new.iter().filter(|(id, _)| *id == session.id).count();
+        if allowed::of(tx, session.id)?.len() + pending >= ALLOWED_AGENTS {
+            let words = format!(
+                "\"{}\" is allowed {ALLOWED_AGENTS} agents, which is the limit",
+                session.name
+            );
+            return Err(Refusal::new(Code::TooLarge, words).into());
+        }
+        new.push((session.id, other.id));
+    }
+    Ok(new.into_iter().try_for_each(|(id, other)| allowed::add(tx, id, other))?)
+}
+
+/// Removes entries, and those that their sessions may have passed on to descendants.
+fn remove(tx: &mut Tx<'_>, entries: &[(&SessionRow, &SessionRow)]) -> Result<(), StoreError> {
+    for row in sessions::open(tx)? {
+        let ancestors = lineage::ancestors(tx, row.id)?;
+        for (session, other) in entries {
+            if session.id == row.id || ancestors.contains(&session.id) {
+                allowed::remove(tx, row.id, Some(other.id))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Changes any agent's scope.
+pub(super) fn set(
+    engine: &mut DaemonEngine,
+    cx: &mut Ctx<'_, '_>,
+    _: &Call,
+    params: SetAgentScope,
+) -> Handled<Done> {
+    refuse_under_host(engine)?;
+    let agent = find(cx.tx, &params.agent)?;
+    change(cx.tx, agent.id, params.scope)?;
+    engine.presence.changed();
+    Ok(Answer::Now(Done::OK))
+}
+
+/// Sets a session's scope, and narrows its descendants to it. Unless the scope grows, their allow lists are emptied.
+pub(super) fn change(tx: &mut Tx<'_>, id: SessionId, scope: WorkerScope) -> CallResult<()> {
+    let tree = sessions::get(tx, id)?.ok_or(StoreError::Other)?.tree;
+    if let Some(parent) = tree.parent.map(|parent| sessions::get(tx, parent)).transpose()?.flatten()
+    {
+        check_within(&parent, scope)?;
+    }
+    let is_widened = tree.scope.is_some_and(|old| old < scope);
+    for row in sessions::open(tx)? {
+        if row.id != id && !lineage::descends(tx, row.id, id)? {
+            continue;
+        }
+        if row.id == id || row.tree.scope.is_none_or(|own| own > scope) {
+            sessions::set_scope(tx, row.id, scope)?;
+        }
+        if !is_widened {
+            allowed::remove(tx, row.id, None)?;
+        }
+    }
+    Ok(())
+}
+
+/// Errors: `forbidden` for a scope that is wider than the parent's.
+pub(super) fn check_within(parent: &SessionRow, scope: WorkerScope) -> CallResult<()> {
+    let Some(limit) = parent.tree.scope.filter(|limit| *limit < scope) else { return Ok(()) };
+    let words = format!(
+        "the scope \"{}\" is wider than \"{}\", the scope of the parent {}",
+        scope.as_str(),
+        limit.as_str(),
+        parent.name
+    );
+    Err(Refusal::new(Code::Forbidden, words).into())
+}
+
+/// Finds an agent of this device. A guest and a terminal are not agents.
+fn find(view: &View<'_>, name: &SessionName) -> CallResult<SessionRow> {
+    let found = sessions::by_name(view, name)?.filter(|row| !row.is_guest && !row.is_cli());
+    Ok(found.ok_or_else(|| unknown(name))?)
+}
+
+fn unknown(name: &SessionName) -> Refusal {
+    Refusal::new(
+        Code::NotFound,
+        format!("there is no agent \"{name}\" that you can reach on this device"),
+    )
+}

@@ -1,0 +1,44 @@
+//! `scope.*`: whom the sessions of this device may exchange messages with.
+//! Spec: §11 "Workers"
+
+use messaging_core::ids::SessionName;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{Params, keyed};
+use crate::scalars::{List, SessionKey};
+use crate::shapes::WorkerScope;
+
+/// The most agents on one session's allow list.
+pub const ALLOWED_AGENTS: usize = 64;
+
+/// Changes an agent's allow list: the local agents that it reaches beyond its scope.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Allow {
+    /// The caller: the person, or an ancestor of `agent` that reaches `other`.
+    pub key: SessionKey,
+    /// The agent whose list changes.
+    pub agent: SessionName,
+    /// The agents to add or remove.
+    pub others: List<SessionName, 1, ALLOWED_AGENTS>,
+    /// Also changes the lists of `others`, so that messages can pass.
+    #[serde(default)]
+    pub mutual: bool,
+    /// Removes them instead, also from the lists of the agent's descendants.
+    #[serde(default)]
+    pub remove: bool,
+}
+
+/// Changes the scope of any agent. Unless that widens it, its descendants are narrowed too, and their allow lists emptied.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SetAgentScope {
+    /// The agent.
+    pub agent: SessionName,
+    /// Its new scope, which cannot be wider than its parent's.
+    pub scope: WorkerScope,
+}
+
+impl Params for SetAgentScope {}
+keyed!(Allow);

@@ -20,14 +20,15 @@ const KEPT_CHARS: usize = 2_000;
 const READ_UNITS: usize = 65_536;
 /// The shortest quotation of a message that is removed, in characters.
 const QUOTE_CHARS: usize = 40;
-const OMITTED: &str = "[relay message omitted]";
+/// What replaces a message in a turn.
+pub const OMITTED: &str = "[relay message omitted]";
 
 /// Removes the steer note, control characters, credentials, fences and quotations of the
 /// `received` messages from a turn, and cuts it to 2,000 characters.
 #[must_use]
 pub fn clean(text: &str, received: &[String]) -> String {
     let text = output::clean(utf16_cut(without_steer_note(text), READ_UNITS));
-    clip(without_quotes(&without_fences(&text), received).trim(), KEPT_CHARS)
+    clip(without_quotes(&without_blocks(&text, "messaging-"), received).trim(), KEPT_CHARS)
 }
 
 /// Cuts a text to `chars` characters, between words and never inside a `[marker]`. A cut text ends with `…`.
@@ -54,16 +55,20 @@ fn without_steer_note(text: &str) -> &str {
     note.map_or(text, |(prompt, _)| prompt)
 }
 
-/// Replaces each block of ours. An unclosed one reaches to the end of the text.
-fn without_fences(text: &str) -> String {
-    let (mut out, mut rest) = (String::new(), text);
-    while let Some((before, tag)) = rest.split_once("<messaging-") {
-        let name = tag.split([' ', '>']).next().unwrap_or_default();
+/// Replaces each element whose name starts with `prefix`. An unclosed one reaches to the end of the text.
+#[must_use]
+pub fn without_blocks(text: &str, prefix: &str) -> String {
+    let opening = format!("<{prefix}");
+    let closing = format!("</{prefix}");
+    let mut out = String::new();
+    let mut rest = text;
+    while let Some((before, tag)) = rest.split_once(&opening) {
+        let name = tag.split([' ', '\n', '\t', '>']).next().unwrap_or_default();
         out.extend([before, OMITTED]);
-        rest = tag.split_once(&format!("</messaging-{name}>")).map_or("", |(_, after)| after);
+        rest = tag.split_once(&format!("{closing}{name}>")).map_or("", |(_, after)| after);
     }
     out.push_str(rest);
-    let mut pieces = out.split("</messaging-");
+    let mut pieces = out.split(&closing);
     let first = pieces.next().unwrap_or_default();
     let orphans = pieces.flat_map(|it| [OMITTED, it.split_once('>').map_or("", |(_, rest)| rest)]);
     [first].into_iter().chain(orphans).collect()

@@ -22,6 +22,14 @@ pub struct Process {
 }
 
 impl Process {
+    /// Returns how long before `later` it started, in ms.
+    #[must_use]
+    pub fn started_before(&self, later: &Self) -> u64 {
+        let span = later.start.saturating_sub(self.start);
+        // Linux reports 100 clock ticks a second on every architecture that we build for.
+        if cfg!(target_os = "linux") { span.saturating_mul(10) } else { span / 1_000 }
+    }
+
     /// Returns the calling process.
     #[must_use]
     pub fn own() -> Option<Self> {

@@ -1,38 +1,39 @@
-//! What all connections share: the endpoints with their presence, and the way to the daemon.
+//! What all connections share: the endpoints with their presence, and the connection to the daemon.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::rc::{Rc, Weak};
 
 use messaging_client::Client;
+use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_harness::seat::worker::WorkerSeat;
+use messaging_ipc::call::Call;
 use messaging_runtime::clock::wall;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Duration, Instant, timeout_at};
 
+use crate::Options;
+use crate::activity::Activity;
+use crate::address::{Address, Device};
+use crate::audit::Entry;
 use crate::connection::Connection;
 use crate::error::{Error, Result};
-use crate::store::{self, Db, Endpoint};
-use crate::{Options, params};
-
-/// The id of the person's endpoint, and the name of its session.
-pub(crate) const HUMAN: &str = "ep_0000000000000000000000001";
-pub(crate) const MAILBOX: &str = "cli";
-pub(crate) const SYSTEM: &str = "ep_0000000000000000000000002";
+use crate::limits::{
+    CAUSAL_WINDOW_S, DEPTH_MAX, HOOK_IDLE_S, HOOK_ONLINE_S, ONLINE_WITHIN_S, RESTART_GRACE_S,
+};
+use crate::protocol::derived_id;
+use crate::store::{self, Db, Endpoint, HUMAN};
 
 pub(crate) struct Broker {
     pub(crate) options: Options,
-    /// The `broker` member of `hello`.
-    pub(crate) about: Value,
+    pub(crate) about: About,
     pub(crate) db: Db,
     pub(crate) link: RefCell<Option<Rc<Link>>>,
-    /// This device's person and label.
-    pub(crate) me: RefCell<(String, String)>,
     endpoints: RefCell<BTreeMap<String, Endpoint>>,
     live: RefCell<HashMap<String, Live>>,
-    /// Held while an endpoint is claimed, registered or ended.
+    /// Held while an endpoint is claimed, registered, given a scope or ended.
     pub(crate) claiming: Mutex<()>,
     /// The ids of messages whose `send` records their deliveries itself.
     pub(crate) sending: RefCell<HashSet<String>>,
@@ -40,18 +41,38 @@ pub(crate) struct Broker {
     pub(crate) offers: RefCell<HashMap<i64, Ms>>,
     /// The prompts of grants that are not spent. They are bodies, so they stay in memory.
     pub(crate) prompts: RefCell<HashMap<String, String>>,
-    pub(crate) activity: RefCell<VecDeque<Value>>,
+    pub(crate) activity: RefCell<VecDeque<Activity>>,
     pub(crate) watchers: RefCell<Vec<Weak<Connection>>>,
     changes: watch::Sender<()>,
 }
 
-/// One connection to the daemon, and the endpoints whose keys it holds.
+/// The `broker` member of `hello`.
+#[derive(Clone, Default, Serialize)]
+pub(crate) struct About {
+    pub(crate) name: &'static str,
+    pub(crate) conformance: &'static str,
+    pub(crate) socket: String,
+    pub(crate) dir: String,
+    pub(crate) pid: u32,
+}
+
+/// One connection to the daemon.
 pub(crate) struct Link {
     pub(crate) client: Client,
+    pub(crate) device: Device,
+    /// The endpoints whose keys it holds.
     pub(crate) held: RefCell<HashSet<String>>,
 }
 
-/// What a restart forgets of an endpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Presence {
+    Online,
+    Idle,
+    Offline,
+}
+
+/// The state of an endpoint that a restart forgets.
 #[derive(Default)]
 pub(crate) struct Live {
     pub(crate) connections: u32,
@@ -59,39 +80,60 @@ pub(crate) struct Live {
     pub(crate) grace: Ms,
     pub(crate) ended_at: Option<Ms>,
     pub(crate) tool_at: Ms,
+    /// When a stop push last showed one of its messages.
+    pub(crate) pushed_at: Option<Ms>,
     /// The hop of the last message that it read, and when.
     pub(crate) received: Option<(u64, Ms)>,
     /// The presence that watchers were last told.
-    pub(crate) told: &'static str,
+    pub(crate) told: Option<Presence>,
     pub(crate) seat: Option<WorkerSeat>,
 }
 
+impl Live {
+    /// Returns the hop of a message that it read lately.
+    pub(crate) fn causal_hop(&self, now: Ms) -> Option<u64> {
+        self.received
+            .filter(|(_, at)| now.since(*at) <= CAUSAL_WINDOW_S * 1_000)
+            .map(|(hop, _)| hop)
+    }
+
+    fn presence(&self, row: &Endpoint, now: Ms) -> Presence {
+        let is_within = |at: Ms, seconds: u64| now.since(at) < seconds * 1_000;
+        let is_hooked = |seconds| row.hook_at.is_some_and(|at| is_within(at, seconds));
+        let is_connected = self.connections > 0;
+        if row.is_gone {
+            Presence::Offline
+        } else if (is_connected && is_within(row.last_seen, ONLINE_WITHIN_S))
+            || is_hooked(HOOK_ONLINE_S)
+        {
+            Presence::Online
+        } else if is_connected || is_hooked(HOOK_IDLE_S) || self.grace > now {
+            Presence::Idle
+        } else {
+            Presence::Offline
+        }
+    }
+}
+
 impl Broker {
-    pub(crate) fn load(options: Options, about: Value, db: Db) -> Result<Self> {
-        let rows: Vec<Endpoint> = db.docs("SELECT doc FROM endpoints", &[])?;
-        // A hook's word outlasts the restart by itself.
-        let grace = |row: &Endpoint| if row.is_present { wall().plus(60_000) } else { Ms(0) };
-        let live = RefCell::new(
-            rows.iter()
-                .map(|row| (row.id.clone(), Live { grace: grace(row), ..Live::default() }))
-                .collect(),
-        );
-        let endpoints = RefCell::new(rows.into_iter().map(|row| (row.id.clone(), row)).collect());
-        let (link, me, claiming, sending, offers, prompts, activity, watchers) = Default::default();
+    pub(crate) fn load(options: Options, about: About, db: Db) -> Result<Self> {
+        let rows = db.endpoints()?;
+        let grace = wall().plus(RESTART_GRACE_S * 1_000);
+        let present = rows.iter().filter(|row| row.is_present);
+        let live = present.map(|row| (row.id.clone(), Live { grace, ..Live::default() })).collect();
         Ok(Self {
             options,
             about,
             db,
-            link,
-            me,
-            endpoints,
-            live,
-            claiming,
-            sending,
-            offers,
-            prompts,
-            activity,
-            watchers,
+            link: RefCell::default(),
+            endpoints: RefCell::new(rows.into_iter().map(|row| (row.id.clone(), row)).collect()),
+            live: RefCell::new(live),
+            claiming: Mutex::default(),
+            sending: RefCell::default(),
+            offers: RefCell::default(),
+            prompts: RefCell::default(),
+            activity: RefCell::default(),
+            watchers: RefCell::default(),
             changes: watch::Sender::new(()),
         })
     }
@@ -100,26 +142,63 @@ impl Broker {
         self.endpoints.borrow().get(id).cloned().ok_or_else(Error::not_found)
     }
 
+    /// Returns the person's endpoint, which exists once the daemon has answered.
+    pub(crate) fn human(&self) -> Result<Endpoint> {
+        self.endpoint(HUMAN).map_err(|_| Error::unavailable())
+    }
+
     /// Returns the endpoints that are not gone and pass `test`, the oldest first.
     pub(crate) fn endpoints(&self, test: impl Fn(&Endpoint) -> bool) -> Vec<Endpoint> {
         self.endpoints.borrow().values().filter(|row| !row.is_gone && test(row)).cloned().collect()
     }
 
-    pub(crate) fn named(&self, handle: &str) -> Option<Endpoint> {
-        self.endpoints(|row| row.handle == handle).pop()
+    pub(crate) fn named(&self, handle: &SessionName) -> Option<Endpoint> {
+        self.endpoints(|row| row.handle == *handle).pop()
     }
 
-    /// Returns an endpoint's ancestors, the nearest first.
+    pub(crate) fn at(&self, address: &Address) -> Option<Endpoint> {
+        self.named(address.local_name()?)
+    }
+
+    /// Finds an endpoint by the address that a client wrote.
+    pub(crate) fn find(&self, address: &str) -> Result<Endpoint> {
+        self.at(&self.parse(address)?).ok_or_else(Error::not_found)
+    }
+
+    pub(crate) fn parse(&self, address: &str) -> Result<Address> {
+        self.link()?.device.parse(address)
+    }
+
+    pub(crate) fn show(&self, address: &Address) -> String {
+        address.shown(self.options.protocol)
+    }
+
+    /// Returns an endpoint's id, or a stable one for a session that is no endpoint.
+    pub(crate) fn id_of(&self, address: &Address) -> Result<String> {
+        match self.at(address) {
+            Some(row) => Ok(row.id),
+            None => Ok(derived_id("ep", Ms(0), self.link()?.device.full(address).as_str())),
+        }
+    }
+
+    /// Returns the ids of an endpoint's ancestors, the nearest first.
     pub(crate) fn ancestors(&self, row: &Endpoint) -> Vec<String> {
-        std::iter::successors(row.parent.clone(), |id| {
-            self.endpoints.borrow().get(id)?.parent.clone()
-        })
-        .take(8)
-        .collect()
+        let parent = |id: &String| self.endpoints.borrow().get(id)?.parent.clone();
+        std::iter::successors(row.parent.clone(), parent).take(DEPTH_MAX + 1).collect()
+    }
+
+    /// Whether `row` is `root`, or descends from it.
+    pub(crate) fn is_within(&self, row: &Endpoint, root: &str) -> bool {
+        row.id == root || self.ancestors(row).iter().any(|id| id == root)
+    }
+
+    /// Whether `actor` is the person, the endpoint `id`, or one of its ancestors.
+    pub(crate) fn controls(&self, actor: &Endpoint, id: &str) -> bool {
+        actor.is_human() || self.endpoint(id).is_ok_and(|row| self.is_within(&row, &actor.id))
     }
 
     pub(crate) fn save(&self, row: &Endpoint) -> Result<()> {
-        self.db.write(|tx| store::put(tx, "endpoints", &row.id, row))?;
+        self.db.write(|tx| store::put_endpoint(tx, row))?;
         self.remember(row);
         Ok(())
     }
@@ -130,14 +209,25 @@ impl Broker {
     }
 
     pub(crate) fn forget(&self, id: &str) -> Result<()> {
-        self.db.write(|tx| tx.execute("DELETE FROM endpoints WHERE id = ?1", [id]))?;
+        self.db.write(|tx| store::delete_endpoint(tx, id))?;
         self.endpoints.borrow_mut().remove(id);
         self.live.borrow_mut().remove(id);
         Ok(())
     }
 
+    /// Deletes the absent endpoints that were last seen before `time`.
+    pub(crate) fn forget_before(&self, time: Ms) -> Result<()> {
+        self.db
+            .endpoints()?
+            .iter()
+            .filter(|row| !row.is_present && row.last_seen < time)
+            .try_for_each(|row| self.forget(&row.id))
+    }
+
     pub(crate) fn touch(&self, id: &str) {
-        self.endpoints.borrow_mut().get_mut(id).into_iter().for_each(|row| row.last_seen = wall());
+        if let Some(row) = self.endpoints.borrow_mut().get_mut(id) {
+            row.last_seen = wall();
+        }
     }
 
     /// Changes an endpoint durably.
@@ -151,17 +241,15 @@ impl Broker {
         act(self.live.borrow_mut().entry(id.to_owned()).or_default())
     }
 
-    pub(crate) fn presence(&self, row: &Endpoint) -> &'static str {
-        let (now, (connections, grace)) =
-            (wall(), self.live(&row.id, |live| (live.connections, live.grace)));
-        let hooked = |ms| row.hook_at.is_some_and(|at| now.since(at) < ms);
-        match () {
-            () if row.is_gone => "offline",
-            () if (connections > 0 && now.since(row.last_seen) < 60_000) || hooked(300_000) => {
-                "online"
-            }
-            () if connections > 0 || hooked(1_800_000) || grace > now => "idle",
-            () => "offline",
+    pub(crate) fn presence(&self, row: &Endpoint) -> Presence {
+        let of = |row: &Endpoint| self.live(&row.id, |live| live.presence(row, wall()));
+        // A subagent runs in its root's process, and ends with it.
+        let root =
+            row.parent.as_ref().filter(|_| row.is_subagent()).and_then(|id| self.endpoint(id).ok());
+        if root.is_some_and(|root| of(&root) == Presence::Offline) {
+            Presence::Offline
+        } else {
+            of(row)
         }
     }
 
@@ -169,28 +257,17 @@ impl Broker {
         self.link.borrow().clone().ok_or_else(Error::unavailable)
     }
 
-    /// Calls the daemon. Members that are `null` are left out.
-    pub(crate) async fn call(&self, method: &str, params: Value) -> Result {
-        Ok(self.link()?.client.call_raw(method, Some(params::present(params)), None).await?)
+    /// Calls the daemon.
+    pub(crate) async fn call<C: Call>(&self, params: &C::Params) -> Result<C::Result> {
+        Ok(self.link()?.client.call::<C>(params).await?)
     }
 
-    /// Calls the daemon as an endpoint's session.
-    pub(crate) async fn call_as(&self, row: &Endpoint, method: &str, params: Value) -> Result {
-        self.call(method, params::with(params, json!({"key": row.key}))).await
-    }
-
-    pub(crate) fn audit(
-        &self,
-        event: &str,
-        endpoint: &str,
-        about: Option<&str>,
-        detail: &Value,
-    ) -> Result<()> {
-        Ok(self.db.write(|tx| store::audit(tx, event, endpoint, about, detail))?)
+    pub(crate) fn audit(&self, entry: &Entry) -> Result<()> {
+        Ok(self.db.write(|tx| store::audit(tx, entry))?)
     }
 
     /// Wakes the calls that wait.
-    pub(crate) fn stir(&self) {
+    pub(crate) fn wake(&self) {
         self.changes.send_replace(());
     }
 
@@ -199,11 +276,25 @@ impl Broker {
         if Instant::now() >= until || connection.is_closing() {
             return false;
         }
-        let _ = timeout_at(
-            until.min(Instant::now() + Duration::from_secs(1)),
-            self.changes.subscribe().changed(),
-        )
-        .await;
+        let recheck = until.min(Instant::now() + Duration::from_secs(1));
+        let _ = timeout_at(recheck, self.changes.subscribe().changed()).await;
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn presence_fades_with_the_time_since_the_last_call_or_hook() {
+        let mut row = Endpoint::new("api".parse().unwrap(), "codex").unwrap();
+        let connected = Live { connections: 1, ..Live::default() };
+        assert_eq!(connected.presence(&row, Ms(59_999)), Presence::Online);
+        assert_eq!(connected.presence(&row, Ms(60_000)), Presence::Idle);
+        row.hook_at = Some(Ms(0));
+        let hooked =
+            [299_999, 300_000, 1_800_000].map(|now| Live::default().presence(&row, Ms(now)));
+        assert_eq!(hooked, [Presence::Online, Presence::Idle, Presence::Offline]);
     }
 }

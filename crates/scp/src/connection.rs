@@ -1,19 +1,20 @@
-//! One client: reads its lines within the limits, runs its requests, and writes what it takes.
+//! One client: reads its lines within the limits, runs its requests, and writes the responses.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use messaging_runtime::local::{self, ReadHalf, Stream};
-use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::spawn_local;
 use tokio::time::{Duration, sleep, timeout};
 
 use crate::broker::Broker;
-use crate::error::{Error, Result};
-use crate::hello::Binding;
+use crate::error::{Error, Kind};
+use crate::fleet::{Event, Notification};
+use crate::frame::{self, Request};
+use crate::hello::{Binding, Mode};
 use crate::{link, methods};
 
 const LINE_BYTES: usize = 256 * 1_024;
@@ -22,7 +23,7 @@ const REQUESTS: u32 = 32;
 const OUTPUT_BYTES: usize = 4 << 20;
 
 pub(crate) struct Connection {
-    /// The client's process, by the kernel's word.
+    /// The client's process, as the kernel reports it.
     pub(crate) pid: Option<u32>,
     pub(crate) binding: RefCell<Option<Binding>>,
     /// An empty text ends the output.
@@ -37,8 +38,8 @@ impl Connection {
         self.is_closing.get()
     }
 
-    fn write(&self, frame: &Value) {
-        let (line, queued) = (format!("{frame}\n"), self.queued.get());
+    fn write(&self, line: String) {
+        let queued = self.queued.get();
         if queued > 0 && queued + line.len() > OUTPUT_BYTES {
             return self.overflow.notify_one();
         }
@@ -46,37 +47,28 @@ impl Connection {
         let _ = self.output.send(line);
     }
 
-    fn answer(&self, id: Option<&Value>, result: &Result, frame: Option<i64>) {
-        match (id, result) {
-            (None, _) => {}
-            (Some(id), Ok(result)) => {
-                self.write(&json!({"jsonrpc": "2.0", "id": id, "result": result}))
-            }
-            (Some(id), Err(error)) => {
-                self.write(&json!({"jsonrpc": "2.0", "id": id, "error": error.json(frame)}))
-            }
-        }
-    }
-
     /// Sends a notification. Returns `false` if the watcher has fallen behind, and tells it so instead.
-    pub(crate) fn notify(&self, event: &Value) -> bool {
-        let lagged = (self.queued.get() > OUTPUT_BYTES / 2).then(
-            || json!({"type": "lagged", "at": event["at"], "queued_bytes": self.queued.get()}),
-        );
-        self.write(&json!({"jsonrpc": "2.0", "method": "fleet", "params": lagged.as_ref().unwrap_or(event)}));
-        lagged.is_none()
+    pub(crate) fn notify(&self, event: &Event<'_>) -> bool {
+        let queued_bytes = self.queued.get();
+        let keeps_up = queued_bytes <= OUTPUT_BYTES / 2;
+        let lagged = Event::Lagged { queued_bytes };
+        self.write(frame::notification(Notification::now(if keeps_up { event } else { &lagged })));
+        keeps_up
     }
 }
 
 pub(crate) async fn serve(broker: Rc<Broker>, stream: Stream) {
-    let pid = local::peer(&stream);
-    let ((reader, mut writer), (output, mut lines)) =
-        (stream.into_split(), mpsc::unbounded_channel::<String>());
-    let (binding, queued, is_closing, overflow) = Default::default();
-    let (connection, room) = (
-        Rc::new(Connection { pid, binding, output, queued, is_closing, overflow }),
-        Arc::new(Semaphore::new(REQUESTS as usize)),
-    );
+    let (output, mut lines) = mpsc::unbounded_channel::<String>();
+    let connection = Rc::new(Connection {
+        pid: local::peer(&stream),
+        binding: RefCell::default(),
+        output,
+        queued: Cell::default(),
+        is_closing: Cell::default(),
+        overflow: Notify::new(),
+    });
+    let (reader, mut writer) = stream.into_split();
+    let room = Arc::new(Semaphore::new(REQUESTS as usize));
     // A task of its own, so that a `hello` is never cut short.
     let reading = spawn_local(read(
         Rc::clone(&broker),
@@ -103,14 +95,19 @@ pub(crate) async fn serve(broker: Rc<Broker>, stream: Stream) {
         () = connection.overflow.notified() => {}
         () = abandoned => {}
     }
+
     connection.is_closing.set(true);
-    broker.stir();
+    broker.wake();
     let _idle = room.acquire_many(REQUESTS).await;
     reading.abort();
     drop(writer);
-    if let Some(Binding { endpoint: Some(id), is_counted: true, .. }) = connection.binding.take() {
-        broker.live(&id, |live| live.connections = live.connections.saturating_sub(1));
-        let _ = link::settle(&broker, &id).await;
+    if let Some(Binding { endpoint, mode, is_counted }) = connection.binding.take()
+        && (is_counted || mode == Mode::Hook)
+    {
+        broker.live(&endpoint, |live| {
+            live.connections = live.connections.saturating_sub(is_counted.into())
+        });
+        let _ = link::settle(&broker, &endpoint).await;
     }
 }
 
@@ -120,53 +117,44 @@ async fn read(
     mut reader: BufReader<ReadHalf>,
     room: Arc<Semaphore>,
 ) {
-    let refuse = |id: &Value, number, error| connection.answer(Some(id), &Err(error), Some(number));
     while reader.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty()) && !connection.is_closing() {
         let mut line = Vec::new();
         let mut limited = (&mut reader).take(LINE_BYTES as u64 + 1);
         if timeout(LINE_TIME, limited.read_until(b'\n', &mut line)).await.is_err() {
-            refuse(&Value::Null, -32600, Error::invalid("a line must be complete within 30 s"));
+            connection
+                .write(frame::bad_line(&Error::invalid("a line must be complete within 30 s")));
             break;
         }
         if line.strip_suffix(b"\n").unwrap_or(&line).len() > LINE_BYTES {
-            refuse(&Value::Null, -32600, Error::new("too_large", "a line has at most 256 KiB"));
+            connection.write(frame::bad_line(&Kind::TooLarge.error("a line has at most 256 KiB")));
             break;
         }
         if line.trim_ascii().is_empty() {
             continue;
         }
-        let Ok(mut frame) = serde_json::from_slice::<Value>(&line) else {
-            refuse(&Value::Null, -32700, Error::invalid("the line is not JSON"));
-            continue;
-        };
-        let is_id = |id: &Value| id.is_string() || id.is_number() || id.is_null();
-        let (Some(method), true) =
-            (frame["method"].as_str().map(str::to_owned), is_id(&frame["id"]))
-        else {
-            refuse(
-                frame.get("id").filter(|id| is_id(id)).unwrap_or(&Value::Null),
-                -32600,
-                Error::invalid("a request is an object with a method"),
-            );
-            continue;
+        let Request { id, method, params } = match Request::parse(&line) {
+            Ok(request) => request,
+            Err(response) => {
+                connection.write(response);
+                continue;
+            }
         };
         let Ok(permit) = Arc::clone(&room).acquire_owned().await else { break };
-        let (id, params, is_hello) =
-            (frame.get("id").cloned(), frame["params"].take(), method == "hello");
-        let (broker, connection) = (Rc::clone(&broker), Rc::clone(&connection));
+        let is_hello = method == "hello";
+        let broker = Rc::clone(&broker);
+        let connection = Rc::clone(&connection);
         let request = async move {
-            connection.answer(
-                id.as_ref(),
-                &methods::call(&broker, &connection, &method, &params).await,
-                None,
-            );
+            let result = methods::call(&broker, &connection, &method, params).await;
+            if let Some(id) = id {
+                connection.write(frame::response(&id, &result));
+            }
             drop(permit);
         };
         // Requests that follow a `hello` in the same write need its binding.
         if is_hello { request.await } else { drop(spawn_local(request)) }
     }
     connection.is_closing.set(true);
-    broker.stir();
+    broker.wake();
     drop(room.acquire_many(REQUESTS).await);
     let _ = connection.output.send(String::new());
 }
@@ -179,6 +167,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
+    use crate::broker::About;
     use crate::store::Db;
     use crate::{Options, Protocol};
 
@@ -195,14 +184,15 @@ mod tests {
             log: Logger::to(Level::Error, std::io::sink()),
         };
         let db = Db::open(&home.path().join("db")).unwrap();
-        let broker = Rc::new(Broker::load(options, Value::Null, db).unwrap());
+        let broker = Rc::new(Broker::load(options, About::default(), db).unwrap());
         let (mut client, server) = Stream::pair().unwrap();
         client.write_all(b"{").await.unwrap();
-        let (began, mut answer) = (Instant::now(), String::new());
+        let began = Instant::now();
+        let mut answer = String::new();
         let both =
             async { tokio::join!(serve(broker, server), client.read_to_string(&mut answer)) };
         tokio::task::LocalSet::new().run_until(both).await.1.unwrap();
-        let error = serde_json::from_str::<Value>(&answer).unwrap()["error"].take();
+        let error = serde_json::from_str::<serde_json::Value>(&answer).unwrap()["error"].take();
         assert_eq!(error["code"], -32600);
         assert_eq!(error["data"]["code"], "invalid_params");
         assert!(began.elapsed() >= LINE_TIME);

@@ -1,105 +1,228 @@
 //! SCP's errors, and which of them each refusal of the daemon becomes.
 
 use messaging_client::ClientError;
-use messaging_core::code::Code;
+use messaging_core::code::{Code, Failure};
+use messaging_ipc::error::Reason;
+use messaging_ipc::scalars::Rule;
 use messaging_store::StoreError;
-use serde_json::{Value, json};
 
-pub(crate) type Result<T = Value> = std::result::Result<T, Error>;
+pub(crate) type Result<T> = std::result::Result<T, Error>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    InvalidParams,
+    /// Another agent has the name. A claim then tries the next one.
+    NameTaken,
+    MethodNotFound,
+    Unauthorized,
+    NotFound,
+    /// A scope excludes the recipient. Only the audit log tells this from `NotFound`.
+    OutOfScope,
+    ScopeRefused,
+    PolicyRefused,
+    SecretRefused,
+    JudgeRefused,
+    DataClassRefused,
+    TooLarge,
+    RateLimited,
+    LoopGuard,
+    InboxFull,
+    Unavailable,
+    Internal,
+}
+
+impl Kind {
+    /// Returns SCP's code.
+    pub(crate) fn code(self) -> &'static str {
+        match self {
+            Self::InvalidParams | Self::NameTaken => "invalid_params",
+            Self::MethodNotFound => "method_not_found",
+            Self::Unauthorized => "unauthorized",
+            Self::NotFound | Self::OutOfScope => "not_found",
+            Self::ScopeRefused => "scope_refused",
+            Self::PolicyRefused => "policy_refused",
+            Self::SecretRefused => "secret_refused",
+            Self::JudgeRefused => "judge_refused",
+            Self::DataClassRefused => "data_class_refused",
+            Self::TooLarge => "too_large",
+            Self::RateLimited => "rate_limited",
+            Self::LoopGuard => "loop_guard",
+            Self::InboxFull => "inbox_full",
+            Self::Unavailable => "unavailable",
+            Self::Internal => "internal",
+        }
+    }
+
+    /// Returns the audit event, if a guard refused the call.
+    pub(crate) fn audit_event(self) -> Option<&'static str> {
+        match self {
+            Self::InvalidParams
+            | Self::NameTaken
+            | Self::MethodNotFound
+            | Self::NotFound
+            | Self::Unavailable
+            | Self::Internal => None,
+            Self::OutOfScope => Some(Self::ScopeRefused.code()),
+            guard => Some(guard.code()),
+        }
+    }
+
+    pub(crate) fn error(self, message: impl Into<String>) -> Error {
+        let retry_after = (self == Self::Unavailable).then_some(5);
+        Error { kind: self, message: message.into(), retry_after, recipient: None }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(crate) struct Error {
-    /// SCP's code; empty for a fault of ours.
-    pub(crate) code: &'static str,
+    pub(crate) kind: Kind,
     pub(crate) message: String,
-    retry_after: Option<u64>,
+    /// In seconds.
+    pub(crate) retry_after: Option<u64>,
+    /// The recipient of a refused message, for the audit log.
+    pub(crate) recipient: Option<String>,
 }
 
 impl Error {
-    pub(crate) fn new(code: &'static str, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), retry_after: (code == "unavailable").then_some(5) }
-    }
-
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Self::new("invalid_params", message)
+        Kind::InvalidParams.error(message)
     }
 
     pub(crate) fn unauthorized(message: impl Into<String>) -> Self {
-        Self::new("unauthorized", message)
+        Kind::Unauthorized.error(message)
     }
 
-    /// One text for what is missing and for what is out of scope, so that neither can be told from the other.
     pub(crate) fn not_found() -> Self {
-        Self::new("not_found", "no such endpoint, or it cannot be reached")
+        Kind::NotFound.error("no such endpoint, or it cannot be reached")
+    }
+
+    /// Has the text of [`not_found`](Self::not_found), so that a client cannot tell the two apart.
+    pub(crate) fn out_of_scope() -> Self {
+        Self { kind: Kind::OutOfScope, ..Self::not_found() }
+    }
+
+    pub(crate) fn no_message() -> Self {
+        Kind::NotFound.error("no such message")
     }
 
     pub(crate) fn unavailable() -> Self {
-        Self::new(
-            "unavailable",
-            "the messaging daemon is not running or not set up; run `messaging doctor`",
-        )
+        Kind::Unavailable
+            .error("the messaging daemon is not running or not set up; run `messaging doctor`")
     }
 
-    /// Translates a code of the daemon.
-    pub(crate) fn of(code: Code, message: &str) -> Self {
-        let code = match code.as_str() {
-            "refused" | "forbidden" if message.contains("judge") => "judge_refused",
-            "forbidden" if message.contains("does not allow this message") => {
-                return Self::not_found();
-            }
-            "unknown_address" | "unknown_session" | "no_recipients" | "not_found" | "refused"
-            | "declined" | "request_required" => return Self::not_found(),
-            "forbidden" => "scope_refused",
-            "invalid_request" | "ambiguous_address" | "invalid_state" => "invalid_params",
-            "rate_limited" | "too_large" | "queue_full" if message.contains("inbox") => {
-                "inbox_full"
-            }
-            same @ ("secret_refused" | "too_large" | "rate_limited" | "loop_guard") => same,
-            "daemon_unavailable" | "daemon_mismatch" | "no_identity" | "directory_unavailable" => {
-                return Self::unavailable();
-            }
-            _ => "",
-        };
-        Self::new(code, message)
+    pub(crate) fn with_recipient(self, recipient: String) -> Self {
+        Self { recipient: Some(recipient), ..self }
     }
 
-    /// Returns the error object. `frame` is the number for a line that is no request.
-    pub(crate) fn json(&self, frame: Option<i64>) -> Value {
-        let number = match self.code {
-            "" => return json!({"code": -32603, "message": self.message}),
-            "method_not_found" => -32601,
-            "invalid_params" => -32602,
-            _ => -32000,
+    /// Translates the code of a message that `msg.send` rejected at once.
+    pub(crate) fn rejected(code: Code) -> Self {
+        match code {
+            // A refusal by another device comes later, so this one is from this device's judge.
+            Code::Refused => Kind::JudgeRefused.error("this device's judge refused the message"),
+            Code::RateLimited => Kind::InboxFull.error(Reason::InboxFull.message()),
+            code => Self::translate(code, None, code.meaning()),
+        }
+    }
+
+    fn translate(code: Code, reason: Option<Reason>, message: &str) -> Self {
+        let kind = match (code, reason) {
+            (_, Some(Reason::OutOfScope)) => return Self::out_of_scope(),
+            (_, Some(Reason::InboxFull)) => Kind::InboxFull,
+            (_, Some(Reason::NameTaken)) => Kind::NameTaken,
+            (
+                Code::UnknownAddress
+                | Code::UnknownSession
+                | Code::NoRecipients
+                | Code::NotFound
+                | Code::Refused
+                | Code::Declined
+                | Code::RequestRequired,
+                _,
+            ) => return Self::not_found(),
+            (
+                Code::DaemonUnavailable
+                | Code::DaemonMismatch
+                | Code::NoIdentity
+                | Code::NotMember
+                | Code::DirectoryUnavailable,
+                _,
+            ) => return Self::unavailable(),
+            (Code::Forbidden, _) => Kind::ScopeRefused,
+            (Code::InvalidRequest | Code::AmbiguousAddress | Code::InvalidState, _) => {
+                Kind::InvalidParams
+            }
+            (Code::SecretRefused, _) => Kind::SecretRefused,
+            (Code::TooLarge, _) => Kind::TooLarge,
+            (Code::RateLimited, _) => Kind::RateLimited,
+            (Code::LoopGuard, _) => Kind::LoopGuard,
+            _ => Kind::Internal,
         };
-        let mut data = json!({"code": self.code});
-        if let Some(seconds) = self.retry_after {
-            data["retry_after"] = json!(seconds);
-        }
-        if self.code == "judge_refused" {
-            (data["side"], data["categories"], data["reason"]) =
-                (json!("egress"), json!([]), json!(self.message));
-        }
-        json!({"code": frame.unwrap_or(number), "message": self.message, "data": data})
+        kind.error(message)
+    }
+}
+
+/// Turns `not_found` into `None`.
+pub(crate) fn if_found<T>(result: Result<T>) -> Result<Option<T>> {
+    match result {
+        Err(error) if error.kind == Kind::NotFound => Ok(None),
+        result => result.map(Some),
     }
 }
 
 impl From<ClientError> for Error {
     fn from(error: ClientError) -> Self {
-        let mut found = Self::of(error.code(), &error.message());
-        if let ClientError::Refused(refused) = &error {
-            found.retry_after = refused
-                .data
-                .as_ref()
-                .and_then(|data| data.retry_after_ms)
-                .map(|ms| ms.div_ceil(1_000).max(1))
-                .or(found.retry_after);
-        }
-        found
+        let translated = Self::translate(error.code(), error.reason(), &error.message());
+        let retry_after = error.retry_after_ms().map(|ms| ms.div_ceil(1_000).max(1));
+        Self { retry_after: retry_after.or(translated.retry_after), ..translated }
     }
 }
 
 impl From<StoreError> for Error {
     fn from(error: StoreError) -> Self {
-        Self::new("", error.to_string())
+        Kind::Internal.error(error.to_string())
+    }
+}
+
+impl From<serde_json::Error> for Error {
+    fn from(_: serde_json::Error) -> Self {
+        Kind::Internal.error("a value could not be written as JSON")
+    }
+}
+
+/// A value does not fit the daemon's parameter.
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        Self::invalid(failure.words())
+    }
+}
+
+impl From<Rule> for Error {
+    fn from(rule: Rule) -> Self {
+        Self::invalid(format!("expected {rule}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use messaging_ipc::error::Refusal;
+
+    use super::*;
+
+    fn translated(refusal: Refusal) -> Error {
+        ClientError::Refused(Box::new(refusal.into())).into()
+    }
+
+    #[test]
+    fn the_reason_decides_and_the_wording_does_not() {
+        let words = "the judge says that the inbox is in use, which does not allow this message";
+        for (code, reason, plain, explained) in [
+            (Code::Forbidden, Reason::OutOfScope, Kind::ScopeRefused, Kind::OutOfScope),
+            (Code::RateLimited, Reason::InboxFull, Kind::RateLimited, Kind::InboxFull),
+            (Code::InvalidState, Reason::NameTaken, Kind::InvalidParams, Kind::NameTaken),
+        ] {
+            assert_eq!(translated(Refusal::new(code, words)).kind, plain);
+            assert_eq!(translated(Refusal::new(code, "").because(reason)).kind, explained);
+        }
+        assert_eq!(translated(Refusal::rate_limited(1_001)).retry_after, Some(2));
     }
 }

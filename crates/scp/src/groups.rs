@@ -1,100 +1,331 @@
-//! `group`: the daemon has the members. This server adds an owner, and groups that are still empty.
+//! Groups. The daemon has the members. This server adds an owner, and groups that are still empty.
 
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
-use crate::broker::HUMAN;
-use crate::error::{Error, Result};
-use crate::fleet::{self, Address};
+use messaging_core::ids::{GroupName, SessionName};
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::KeyOnly;
+use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction};
+use messaging_ipc::scalars::List;
+use serde::{Deserialize, Serialize};
+
+use crate::address;
+use crate::broker::Broker;
+use crate::error::{Error, Kind, Result};
 use crate::methods::Call;
-use crate::params::{Members as _, items, text};
-use crate::{claim, store};
+use crate::params::Unsupported;
+use crate::store::{self, Endpoint, HUMAN, OwnedGroup};
 
-pub(crate) async fn group(Call { broker, me, params, .. }: &Call<'_>) -> Result {
-    params.refuse(&["rules", "in", "out", "allow", "scope", "pin", "pinned"])?;
-    let action = params
-        .word("action", &["create", "add", "remove", "show", "ls", "drop"])?
-        .ok_or_else(|| Error::invalid("action is required"))?;
-    let mut groups: Vec<Value> = broker.db.docs("SELECT doc FROM groups", &[])?;
-    for native in items(&broker.call_as(me, "group.list", json!({})).await?["groups"]) {
-        match groups.iter_mut().find(|group| group["name"] == native["name"]) {
-            Some(group) => group["members"] = native["members"].clone(),
-            None => groups.push(
-                json!({"name": native["name"], "owner": HUMAN, "members": native["members"]}),
-            ),
+const MAX_GROUPS: usize = 1_000;
+
+pub(crate) type Names = List<GroupName, 0, GROUPS_PER_AGENT>;
+
+struct Group {
+    /// An endpoint's id. The person owns a group that was made with `messaging group`.
+    owner: String,
+    members: Vec<SessionName>,
+}
+
+impl Group {
+    /// Whether an endpoint may join by itself: it is the owner or descends from it. The person's groups need an invitation.
+    fn admits(&self, broker: &Broker, row: &Endpoint) -> bool {
+        row.id == self.owner
+            || (self.owner != HUMAN && broker.is_within(row, &self.owner))
+            || self.members.contains(&row.handle)
+    }
+
+    fn is_visible(&self, broker: &Broker, viewer: &Endpoint) -> bool {
+        broker.controls(viewer, &self.owner) || self.admits(broker, viewer)
+    }
+}
+
+async fn all(broker: &Broker) -> Result<BTreeMap<GroupName, Group>> {
+    let owned = broker.db.groups()?.into_iter();
+    let mut groups: BTreeMap<_, _> = owned
+        .map(|OwnedGroup { name, owner }| (name, Group { owner, members: Vec::new() }))
+        .collect();
+    for native in broker.call::<ipc::GroupList>(&KeyOnly { key: broker.human()?.key }).await?.groups
+    {
+        let unowned = Group { owner: HUMAN.to_owned(), members: Vec::new() };
+        groups.entry(native.name).or_insert(unowned).members = native.members;
+    }
+    Ok(groups)
+}
+
+/// Returns the groups of a session that `viewer` may see.
+pub(crate) async fn of(
+    broker: &Broker,
+    viewer: &Endpoint,
+    member: &SessionName,
+) -> Result<Vec<GroupName>> {
+    let groups = all(broker).await?.into_iter();
+    Ok(groups
+        .filter(|(_, group)| group.members.contains(member) && group.is_visible(broker, viewer))
+        .map(|(name, _)| name)
+        .collect())
+}
+
+/// Returns a group's other members, if the sender is one of them or the person.
+pub(crate) async fn recipients(
+    broker: &Broker,
+    sender: &Endpoint,
+    name: &str,
+) -> Result<Vec<SessionName>> {
+    let group = all(broker).await?.into_iter().find(|(found, _)| found.as_str() == name);
+    let members = group
+        .map(|(_, group)| group.members)
+        .filter(|members| sender.is_human() || members.contains(&sender.handle));
+    Ok(members.into_iter().flatten().filter(|member| *member != sender.handle).collect())
+}
+
+fn check_name(name: &GroupName) -> Result<()> {
+    if name.as_str().len() > 63 || ["self", "all"].contains(&name.as_str()) {
+        return Err(Error::invalid(
+            "a group's name has at most 63 characters, and is not self or all",
+        ));
+    }
+    Ok(())
+}
+
+/// Checks each named group that exists.
+async fn check(
+    broker: &Broker,
+    names: &[GroupName],
+    is_allowed: impl Fn(&Group) -> bool,
+) -> Result<()> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    names.iter().try_for_each(check_name)?;
+    let groups = all(broker).await?;
+    if names.iter().filter_map(|name| groups.get(name)).all(is_allowed) {
+        return Ok(());
+    }
+    Err(Kind::ScopeRefused
+        .error("only its owner and the owner's descendants join a group; ask the owner to add you"))
+}
+
+/// Checks that an endpoint may join groups by itself.
+pub(crate) async fn check_join(broker: &Broker, row: &Endpoint, names: &[GroupName]) -> Result<()> {
+    check(broker, names, |group| group.admits(broker, row)).await
+}
+
+/// Checks that an endpoint may put its descendants into groups.
+pub(crate) async fn check_invite(
+    broker: &Broker,
+    actor: &Endpoint,
+    names: &[GroupName],
+) -> Result<()> {
+    check(broker, names, |group| broker.controls(actor, &group.owner)).await
+}
+
+/// Adds an endpoint to groups, after one of the checks. `owner` gets those that do not exist.
+pub(crate) async fn join(
+    broker: &Broker,
+    row: &Endpoint,
+    owner: &str,
+    names: &[GroupName],
+) -> Result<()> {
+    for name in names {
+        let groups = all(broker).await?;
+        if !groups.contains_key(name) {
+            create(broker, groups.len(), name, owner)?;
         }
+        change(broker, row, GroupAction::Add, name, vec![row.handle.clone()]).await?;
     }
-    let owner = |group: &Value| broker.endpoint(text(&group["owner"])).unwrap_or_default();
-    let is_steward = |group: &Value| {
-        me.id == HUMAN
-            || group["owner"] == me.id
-            || broker.ancestors(&owner(group)).contains(&me.id)
-    };
-    let is_visible = |group: &&Value| {
-        is_steward(group)
-            || items(&group["members"]).contains(&json!(me.handle))
-            || broker.ancestors(me).contains(&owner(group).id)
-    };
-    let summary = |group: &Value| json!({"name": group["name"], "owner": fleet::local(&owner(group).handle), "members": items(&group["members"]).len(), "pinned": false, "policy": false});
-    let view = |group: &Value| {
-        let mut view = summary(group);
-        view["members"] =
-            items(&group["members"]).iter().map(|name| fleet::local(text(name))).collect();
-        (view["tree"], view["rules"]) =
-            (if group["owner"] == HUMAN { Value::Null } else { view["owner"].clone() }, json!({}));
-        view
-    };
-    if action == "ls" {
-        return Ok(groups.iter().filter(is_visible).map(summary).collect());
+    Ok(())
+}
+
+pub(crate) async fn leave_all(broker: &Broker, row: &Endpoint) -> Result<()> {
+    for name in of(broker, row, &row.handle).await? {
+        change(broker, row, GroupAction::Remove, &name, vec![row.handle.clone()]).await?;
     }
-    let name: String = params.need("name")?;
-    let found = groups.iter().find(|group| group["name"] == name);
-    let change = async |action: &str, agents: Value| {
-        broker
-            .call_as(me, "group.change", json!({"action": action, "group": name, "agents": agents}))
-            .await
+    Ok(())
+}
+
+fn create(broker: &Broker, count: usize, name: &GroupName, owner: &str) -> Result<()> {
+    check_name(name)?;
+    if count >= MAX_GROUPS {
+        return Err(
+            Kind::RateLimited.error(format!("there are {MAX_GROUPS} groups, which is the limit"))
+        );
+    }
+    let group = OwnedGroup { name: name.clone(), owner: owner.to_owned() };
+    Ok(broker.db.write(|tx| store::put_group(tx, &group))?)
+}
+
+async fn change(
+    broker: &Broker,
+    actor: &Endpoint,
+    action: GroupAction,
+    group: &GroupName,
+    agents: Vec<SessionName>,
+) -> Result<()> {
+    let change = ChangeGroup {
+        key: actor.key.clone(),
+        action,
+        group: group.clone(),
+        agents: List::new(agents)?,
     };
-    if action == "create" {
-        if found.is_some()
-            || claim::check_handle(&name).is_err()
-            || ["self", "all"].contains(&&*name)
-        {
-            return Err(Error::invalid("this group exists, or its name is not allowed"));
+    broker.call::<ipc::GroupChange>(&change).await.map(drop)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Action {
+    Create,
+    Add,
+    Remove,
+    Show,
+    Ls,
+    Drop,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Params {
+    action: Action,
+    name: Option<GroupName>,
+    endpoint: Option<String>,
+    #[serde(default)]
+    rules: Unsupported,
+    #[serde(default)]
+    scope: Unsupported,
+    #[serde(default)]
+    r#in: Unsupported,
+    #[serde(default)]
+    out: Unsupported,
+    #[serde(default)]
+    allow: Unsupported,
+    #[serde(default, alias = "pinned")]
+    pin: Unsupported,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+pub(crate) enum Outcome {
+    Listing(Vec<Summary<usize>>),
+    Group {
+        #[serde(flatten)]
+        summary: Summary<Vec<String>>,
+        tree: Option<String>,
+        rules: BTreeMap<String, ()>,
+    },
+    Membership {
+        name: GroupName,
+        endpoint: String,
+        member: bool,
+    },
+    Dropped {
+        name: GroupName,
+        dropped: bool,
+    },
+}
+
+#[derive(Serialize)]
+pub(crate) struct Summary<Members> {
+    name: GroupName,
+    owner: String,
+    members: Members,
+    pinned: bool,
+    policy: bool,
+}
+
+fn summary<Members>(
+    broker: &Broker,
+    name: &GroupName,
+    group: &Group,
+    members: Members,
+) -> Summary<Members> {
+    let owner =
+        broker.endpoint(&group.owner).map_or_else(|_| "me/".to_owned(), |row| row.address());
+    Summary { name: name.clone(), owner, members, pinned: false, policy: false }
+}
+
+fn describe(broker: &Broker, name: &GroupName, group: &Group) -> Outcome {
+    let summary = summary(broker, name, group, group.members.iter().map(address::local).collect());
+    Outcome::Group {
+        tree: (group.owner != HUMAN).then(|| summary.owner.clone()),
+        summary,
+        rules: BTreeMap::new(),
+    }
+}
+
+pub(crate) async fn group(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: Params,
+) -> Result<Outcome> {
+    let Params { action, rules, scope, r#in, out, allow, pin, .. } = params;
+    for (name, member) in [
+        ("rules", rules),
+        ("scope", scope),
+        ("in", r#in),
+        ("out", out),
+        ("allow", allow),
+        ("pin", pin),
+    ] {
+        member.refuse(name)?;
+    }
+    let groups = all(broker).await?;
+    let name = params.name.ok_or_else(|| Error::invalid("name is required"));
+    let visible = |name: &GroupName| {
+        groups
+            .get(name)
+            .filter(|group| group.is_visible(broker, me))
+            .ok_or_else(|| Kind::NotFound.error("no such group"))
+    };
+    match action {
+        Action::Ls => {
+            let seen = groups.iter().filter(|(_, group)| group.is_visible(broker, me));
+            Ok(Outcome::Listing(
+                seen.map(|(name, group)| summary(broker, name, group, group.members.len()))
+                    .collect(),
+            ))
         }
-        let group = json!({"name": name, "owner": me.id});
-        return Ok(broker
-            .db
-            .write(|tx| store::put(tx, "groups", &name, &group))
-            .map(|()| view(&group))?);
-    }
-    let group = found.filter(is_visible).ok_or_else(|| Error::new("not_found", "no such group"))?;
-    match &*action {
-        "show" => Ok(view(group)),
-        "drop" if !is_steward(group) => Err(Error::new(
-            "scope_refused",
-            "only its owner, their ancestors and the person drop a group",
-        )),
-        "drop" => {
-            if !items(&group["members"]).is_empty() {
-                change("remove", group["members"].clone()).await?;
+        Action::Create => {
+            let name = name?;
+            if groups.contains_key(&name) {
+                return Err(Error::invalid("this group exists"));
             }
-            broker.db.write(|tx| tx.execute("DELETE FROM groups WHERE id = ?1", [&name]))?;
-            Ok(json!({"name": name, "dropped": true}))
+            create(broker, groups.len(), &name, &me.id)?;
+            Ok(describe(broker, &name, &Group { owner: me.id.clone(), members: Vec::new() }))
         }
-        action => {
-            let address = Address::parse(
-                broker,
-                &params.opt("endpoint")?.unwrap_or_else(|| me.handle.clone()),
-            )?;
+        Action::Show => name.and_then(|name| Ok(describe(broker, &name, visible(&name)?))),
+        Action::Drop => {
+            let name = name?;
+            let group = visible(&name)?;
+            if !broker.controls(me, &group.owner) {
+                return Err(Kind::ScopeRefused
+                    .error("only its owner, their ancestors and the person drop a group"));
+            }
+            if !group.members.is_empty() {
+                change(broker, &broker.human()?, GroupAction::Remove, &name, group.members.clone())
+                    .await?;
+            }
+            broker.db.write(|tx| store::delete_group(tx, &name))?;
+            Ok(Outcome::Dropped { name, dropped: true })
+        }
+        Action::Add | Action::Remove => {
+            let name = name?;
+            let group = visible(&name)?;
+            let agent = call.name_or_own(params.endpoint.as_deref())?;
+            let member = action == Action::Add;
+            let may_add = broker.controls(me, &group.owner)
+                || (agent == me.handle && group.admits(broker, me));
+            if member && !may_add {
+                return Err(Kind::ScopeRefused.error(
+                    "only its owner, their ancestors and the person add others to a group",
+                ));
+            }
+            let endpoint = address::local(&agent);
             change(
-                action,
-                json!([Some(&address.name)
-                    .filter(|_| address.is_local(broker))
-                    .ok_or_else(Error::not_found)?]),
+                broker,
+                me,
+                if member { GroupAction::Add } else { GroupAction::Remove },
+                &name,
+                vec![agent],
             )
             .await?;
-            Ok(
-                json!({"name": name, "endpoint": fleet::local(&address.name), "member": action == "add"}),
-            )
+            Ok(Outcome::Membership { name, endpoint, member })
         }
     }
 }

@@ -1,141 +1,184 @@
 //! `hello`: binds a connection by the first mode that applies.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use messaging_harness::caller::Caller;
-use messaging_runtime::clock::wall;
-use messaging_runtime::family::Family;
-use serde_json::{Value, json};
+use messaging_core::time::Ms;
+use serde::{Deserialize, Serialize};
 
-use crate::broker::{Broker, HUMAN};
+use crate::broker::{About, Broker};
+use crate::claim::{self, Claim};
 use crate::connection::Connection;
 use crate::error::{Error, Result};
-use crate::params::{Members as _, with};
-use crate::protocol::{CAPABILITIES, hash, secret, timestamp};
-use crate::{claim, fleet, grants, link};
+use crate::origin::{self, Origin};
+use crate::params::Unsupported;
+use crate::protocol::{CAPABILITIES, Timestamp, hash, secret};
+use crate::store::HUMAN;
+use crate::view::{self, View};
+use crate::{limits, link};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mode {
-    /// The endpoint itself, its tool shell, the person, or an observer.
+    /// The endpoint itself, its tool shell, or the person.
     Full,
-    /// Something that runs below the endpoint.
+    /// A process below the endpoint. It can only narrow scopes.
     Lineage,
     Hook,
     /// A hook of another process than the one that holds the endpoint. It gets empty results.
     ForeignHook,
+    /// It sees all endpoints, and acts as none.
+    Observer,
 }
 
 #[derive(Clone)]
 pub(crate) struct Binding {
-    pub(crate) endpoint: Option<String>,
+    pub(crate) endpoint: String,
     pub(crate) mode: Mode,
-    /// Whether it keeps its endpoint present.
+    /// Whether the connection keeps its endpoint present.
     pub(crate) is_counted: bool,
 }
 
-pub(crate) async fn hello(broker: &Rc<Broker>, connection: &Connection, params: &Value) -> Result {
-    let protocol = broker.options.protocol;
-    if params["protocol"] != protocol.name() {
-        return Err(Error::invalid(format!("protocol must be {}", protocol.name())));
+impl Binding {
+    fn brief(endpoint: String, mode: Mode) -> Self {
+        Self { endpoint, mode, is_counted: false }
     }
-    params.refuse(&["join", "live"])?;
-    let claiming = broker.claiming.lock().await;
-    let (binding, wants_token) = bind(broker, connection, params).await?;
-    let token = wants_token.then(|| secret("kre_"));
-    if let Some(id) = &binding.endpoint {
-        link::register(broker, id).await?;
-        broker.touch(id);
-        if let Some(token) = &token {
-            broker.update(id, |row| row.token = Some(hash(token)))?;
-        }
-        broker.live(id, |live| {
-            (live.connections, live.grace) =
-                (live.connections + u32::from(binding.is_counted), Default::default())
-        });
-    }
-    *connection.binding.borrow_mut() = Some(binding.clone());
-    drop(claiming);
-    let endpoint = match &binding.endpoint {
-        Some(id) if binding.is_counted || binding.mode == Mode::Hook => {
-            link::settle(broker, id).await.and(fleet::view_of(broker, id).await)?
-        }
-        Some(id) => fleet::view_of(broker, id).await?,
-        None => Value::Null,
-    };
-    let result = json!({
-        "endpoint": endpoint, "capabilities": CAPABILITIES, "server_time": timestamp(wall()), "limits": protocol.limits(),
-        "preamble": protocol.preamble(), "broker": broker.about,
-    });
-    Ok(with(result, json!({"token": token})))
 }
 
-/// Returns the binding, and whether it gets a resume token.
-async fn bind(
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Params {
+    protocol: String,
+    claim: Option<Claim>,
+    resume: Option<String>,
+    human: bool,
+    transient: bool,
+    brief: bool,
+    observe: bool,
+    lineage: Vec<String>,
+    #[serde(rename = "self")]
+    harness_lineage: Vec<String>,
+    grant: Option<String>,
+    cwd: Option<String>,
+    join: Unsupported,
+    live: Unsupported,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Hello {
+    endpoint: Option<View>,
+    capabilities: &'static [&'static str],
+    server_time: Timestamp,
+    limits: BTreeMap<&'static str, Option<u64>>,
+    preamble: String,
+    broker: About,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token: Option<String>,
+}
+
+pub(crate) async fn hello(
     broker: &Rc<Broker>,
     connection: &Connection,
-    params: &Value,
-) -> Result<(Binding, bool)> {
-    let brief = |endpoint, mode| Ok((Binding { endpoint, mode, is_counted: false }, false));
-    let (claim, is_counted) = (params.opt::<Value>("claim")?, !params.flag("brief")?);
-    let bound = |id, wants_token| {
-        Ok((Binding { endpoint: Some(id), mode: Mode::Full, is_counted }, wants_token))
-    };
-    let lands = |member| {
-        Ok::<_, Error>(
-            claim::holder(broker, &params.or_default::<Vec<String>>(member)?).map(|row| row.id),
-        )
-    };
-    if let (true, Some(claim)) = (params.flag("transient")?, &claim) {
-        let claimed = claim::claim(broker, connection, claim, true).await?;
-        return brief(
-            Some(claimed.id),
-            if claimed.is_foreign { Mode::ForeignHook } else { Mode::Hook },
-        );
+    params: Params,
+) -> Result<Hello> {
+    let protocol = broker.options.protocol;
+    if params.protocol != protocol.name() {
+        return Err(Error::invalid(format!("protocol must be {}", protocol.name())));
     }
-    if params.flag("observe")? {
-        return match params.opt::<String>("grant")? {
-            Some(token) => {
-                let spender = grants::find(broker, &hash(&token))?
-                    .filter(|grant| !grant.is_over)
-                    .map(|grant| grant.spender);
-                // A worker whose harness has no integration joins with its first command.
-                let claim =
-                    json!({"grant": token, "lineage": params["lineage"], "cwd": params["cwd"]});
-                match spender
-                    .ok_or_else(|| Error::unauthorized("grant refused: it is unknown or over"))?
-                {
-                    Some(id) => brief(Some(id), Mode::Full),
-                    None => brief(
-                        Some(claim::claim(broker, connection, &claim, false).await?.id),
-                        Mode::Full,
-                    ),
-                }
-            }
-            None => brief(lands("self")?, Mode::Full),
-        };
-    }
-    if let (true, Some(id)) = (params.flag("human")?, lands("lineage")?) {
-        return brief(Some(id), Mode::Lineage);
-    }
-    if let Some(token) = params.opt::<String>("resume")?.map(|token| hash(&token)) {
-        let row = broker.endpoints(|row| row.token.as_ref() == Some(&token)).pop();
-        return bound(
-            row.ok_or_else(|| Error::unauthorized("the resume token is unknown"))?.id,
-            false,
-        );
-    }
-    if params.flag("human")? {
-        let family = connection.pid.and_then(Family::of);
-        if !matches!(Caller::identify(Some(&broker.options.place), family.as_ref()), Caller::Person)
-        {
-            return Err(Error::unauthorized(
-                "this process runs below an agent, or its parent is hidden, so it cannot act as the person",
-            ));
+    params.join.refuse("join")?;
+    params.live.refuse("live")?;
+    let claiming = broker.claiming.lock().await;
+    let (binding, token) = bind(broker, &Origin::of(broker, connection.pid), params).await?;
+    let Binding { endpoint: id, mode, is_counted } = binding.clone();
+    if mode != Mode::Observer {
+        link::register(broker, &id).await?;
+        broker.touch(&id);
+        if let Some(token) = &token {
+            broker.update(&id, |row| row.token = Some(hash(token)))?;
         }
-        broker.link()?;
-        return bound(HUMAN.to_owned(), false);
+        broker.live(&id, |live| {
+            live.connections += u32::from(is_counted);
+            live.grace = Ms(0);
+        });
     }
-    let claim =
-        claim.ok_or_else(|| Error::invalid("hello needs claim, resume, human or observe"))?;
-    bound(claim::claim(broker, connection, &claim, false).await?.id, !claim.flag("exact")?)
+    *connection.binding.borrow_mut() = Some(binding);
+    drop(claiming);
+    let endpoint =
+        if mode == Mode::Observer { None } else { Some(view::fetch(broker, &id).await?) };
+    if is_counted || mode == Mode::Hook {
+        link::settle(broker, &id).await?;
+    }
+    Ok(Hello {
+        endpoint,
+        capabilities: &CAPABILITIES,
+        server_time: Timestamp::now(),
+        limits: limits::table(protocol),
+        preamble: protocol.preamble(),
+        broker: broker.about.clone(),
+        token,
+    })
+}
+
+/// Returns the binding, and the resume token of a new session.
+async fn bind(
+    broker: &Rc<Broker>,
+    origin: &Origin<'_>,
+    params: Params,
+) -> Result<(Binding, Option<String>)> {
+    let is_counted = !params.brief;
+    let session = |endpoint| Binding { endpoint, mode: Mode::Full, is_counted };
+    if let Some(claim) = params.claim.as_ref().filter(|_| params.transient) {
+        let claimed = claim::claim(broker, origin, claim, true).await?;
+        let mode = if claimed.is_foreign { Mode::ForeignHook } else { Mode::Hook };
+        return Ok((Binding::brief(claimed.id, mode), None));
+    }
+    if params.observe {
+        return Ok((observe(broker, origin, params).await?, None));
+    }
+    if params.human
+        && let Some(row) = origin::first_holder(broker, &params.lineage)
+    {
+        origin.check_asserted(&row)?;
+        return Ok((Binding::brief(row.id, Mode::Lineage), None));
+    }
+    if let Some(token) = params.resume.as_deref().map(hash) {
+        let row = broker.endpoints(|row| row.token.as_ref() == Some(&token)).pop();
+        let row = row.ok_or_else(|| Error::unauthorized("the resume token is unknown"))?;
+        origin.check(&row)?;
+        return Ok((session(row.id), None));
+    }
+    if params.human {
+        if !origin.is_person() {
+            let why = "this process runs below an agent, or its parent is hidden, so it cannot act as the person";
+            return Err(Error::unauthorized(why));
+        }
+        origin.check(&broker.human()?)?;
+        return Ok((session(HUMAN.to_owned()), None));
+    }
+    let claim = params
+        .claim
+        .ok_or_else(|| Error::invalid("hello needs claim, resume, human or observe"))?;
+    let claimed = claim::claim(broker, origin, &claim, false).await?;
+    Ok((session(claimed.id), (!claim.exact).then(|| secret("kre_"))))
+}
+
+/// Binds a tool shell by its grant or its harness's process, and anything else as an observer.
+async fn observe(broker: &Rc<Broker>, origin: &Origin<'_>, params: Params) -> Result<Binding> {
+    let Some(token) = params.grant else {
+        let Some(row) = origin::first_holder(broker, &params.harness_lineage) else {
+            return Ok(Binding::brief(HUMAN.to_owned(), Mode::Observer));
+        };
+        origin.check_asserted(&row)?;
+        return Ok(Binding::brief(row.id, Mode::Full));
+    };
+    let grant = broker.db.grant(&hash(&token))?.filter(|grant| !grant.is_over);
+    let grant = grant.ok_or_else(|| Error::unauthorized("grant refused: it is unknown or over"))?;
+    let id = match grant.spender {
+        Some(id) => origin.check(&broker.endpoint(&id)?).map(|()| id)?,
+        None => {
+            // A worker whose harness has no integration joins with its first command.
+            let claim = Claim::of_shell(token, params.lineage, params.cwd);
+            claim::claim(broker, origin, &claim, false).await?.id
+        }
+    };
+    Ok(Binding::brief(id, Mode::Full))
 }

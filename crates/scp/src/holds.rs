@@ -1,107 +1,162 @@
-//! Oversight: the audit log, and mail that waits for the person because of consent or the judge.
+//! Holds: mail and tasks that wait for the person's approval, because of consent or the judge.
 
-use messaging_runtime::clock::wall;
-use serde_json::{Value, json};
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
+use messaging_core::prefilter::Flag;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
+use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::shapes::{HeldAsk, RequestView};
+use serde::{Deserialize, Serialize};
 
-use crate::broker::{Broker, HUMAN};
-use crate::error::{Error, Result};
-use crate::fleet::{self, Address};
-use crate::inbox;
+use crate::address::{self, Address};
+use crate::audit::{Detail, Entry};
+use crate::broker::Broker;
+use crate::error::{Kind, Result};
 use crate::methods::Call;
-use crate::params::{Members as _, items, ms, text, with};
-use crate::protocol::{derived_id, timestamp};
+use crate::params::{ById, Unsupported};
+use crate::protocol::{Timestamp, derived_id};
+use crate::send::{Delivered, Outcome};
+use crate::{delivery, policy};
 
-pub(crate) async fn log(call @ Call { broker, me, params, .. }: &Call<'_>) -> Result {
-    let (since, limit): (i64, usize) =
-        (params.or_default("since")?, params.opt("limit")?.unwrap_or(200));
-    let seen: Vec<Value> = fleet::visible(call)
-        .await?
-        .into_iter()
-        .map(|(node, _)| node.view["address"].clone())
-        .collect();
-    let kinds: Vec<&str> =
-        ["scope", "judge", "peek"].into_iter().filter(|kind| params[kind] == true).collect();
-    let is_shown = |row: &Value| {
-        let named = [&row["endpoint"], &row["detail"]["to"], &row["detail"]["by"]];
-        (me.id == HUMAN || named.iter().all(|address| address.is_null() || seen.contains(address)))
-            && (kinds.is_empty() || kinds.iter().any(|kind| text(&row["event"]).starts_with(kind)))
-    };
-    let newest: Vec<Value> = broker.db.docs(
-        "SELECT json_set(doc, '$.id', id) FROM audit WHERE id > ?1 ORDER BY id DESC LIMIT 10000",
-        &[&since],
-    )?;
-    let mut rows: Vec<Value> = newest.into_iter().filter(is_shown).take(limit.min(1_000)).collect();
-    rows.reverse();
-    Ok(json!({"rows": rows}))
+#[derive(Serialize)]
+pub(crate) struct Hold {
+    id: Ulid,
+    from: String,
+    to: [String; 1],
+    state: &'static str,
+    created_at: Timestamp,
+    expires_at: Timestamp,
+    categories: Vec<Flag>,
+    reason: PeerText,
+    boundary: &'static str,
+    source: &'static str,
+    bytes: usize,
+    by: Option<String>,
+    resolved_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    body: Option<PeerText>,
 }
 
-/// Returns the held mail and tasks, each with its preview.
-async fn held(broker: &Broker) -> Result<Vec<(Value, Value)>> {
-    let found = broker.call("request.list", json!({})).await?;
-    let view = |one: &Value| {
-        let view = json!({
-            "id": one["id"], "from": Address::of(one).shown(broker), "to": [fleet::local(text(&one["to"]))], "state": "held",
-            "created_at": timestamp(ms(&one["heldAt"])), "expires_at": timestamp(ms(&one["exp"])), "categories": items(&one["flags"]),
-            "reason": one["reason"].as_str().unwrap_or("the sender needs your approval"), "boundary": "ingress",
-            "source": if one["reason"].is_string() { "model" } else { "prefilter" }, "bytes": text(&one["preview"]).len(), "by": null, "resolved_at": null,
-        });
-        (view, one["preview"].clone())
-    };
-    Ok(items(&found["requests"]).iter().filter(|one| one["heldAt"].is_number()).map(view).collect())
-}
-
-async fn named(Call { broker, params, .. }: &Call<'_>) -> Result<(Value, Value)> {
-    let id: String = params.need("id")?;
-    held(broker)
-        .await?
-        .into_iter()
-        .find(|(view, _)| view["id"] == id)
-        .ok_or_else(|| Error::new("not_found", "no such hold"))
-}
-
-async fn answer(call: &Call<'_>, answer: &str) -> Result {
-    let (view, _) = named(call).await?;
-    call.broker.call("request.answer", json!({"id": view["id"], "answer": answer})).await?;
-    call.broker.audit("judge_answered", "me/", view["id"].as_str(), &json!({"answer": answer}))?;
-    Ok(view)
-}
-
-pub(crate) async fn list(Call { broker, params, .. }: &Call<'_>) -> Result {
-    let is_wanted =
-        params.opt::<String>("state")?.is_none_or(|state| state == "held" || state == "all");
-    Ok(
-        json!({"holds": held(broker).await?.into_iter().filter(|_| is_wanted).map(|(view, _)| view).collect::<Vec<_>>()}),
-    )
-}
-
-pub(crate) async fn show(call: &Call<'_>) -> Result {
-    let (view, _) = named(call).await?;
-    let whole = call.broker.call("request.get", json!({"id": view["id"]})).await?;
-    Ok(with(view, json!({"body": whole["text"]})))
-}
-
-pub(crate) async fn release(call @ Call { broker, .. }: &Call<'_>) -> Result {
-    call.params.refuse(&["redacted"])?;
-    let view = answer(call, "once").await?;
-    let (to, id) = (Address::parse(broker, text(&view["to"][0]))?, text(&view["id"]));
-    let mut delivery = None;
-    if let Some(row) = to.endpoint(broker)
-        && let Ok(entry) = broker.call_as(&row, "inbox.get", json!({"id": id})).await
-    {
-        inbox::arrived(broker, &row, &entry["item"]).await?;
-        delivery = broker.db.delivery(&row.id, "envelope", &id)?;
+impl Hold {
+    fn of(broker: &Broker, held: HeldAsk) -> Result<Self> {
+        Ok(Self {
+            id: held.id,
+            from: broker.show(&broker.link()?.device.address(held.person, held.label, held.agent)),
+            to: [address::local(&held.to)],
+            state: "held",
+            created_at: Timestamp(held.held_at),
+            expires_at: Timestamp(held.exp),
+            categories: held.flags,
+            source: if held.reason.is_some() { "model" } else { "prefilter" },
+            reason: held.reason.unwrap_or_else(|| "the sender needs your approval".into()),
+            boundary: "ingress",
+            bytes: held.preview.as_untrusted().len(),
+            by: None,
+            resolved_at: None,
+            body: None,
+        })
     }
-    let unnumbered = || (0, json!({"id": derived_id("msg", wall(), id), "thread": "", "hop": 0}));
-    let (seq, head) = delivery.map_or_else(unnumbered, |one| (one.seq, one.head));
-    let delivered = json!({"endpoint": to.id(broker), "address": view["to"][0], "seq": seq, "offline": false, "last_seen": null});
-    Ok(
-        json!({"id": head["id"], "thread": head["thread"], "hop": head["hop"], "deliveries": [delivered]}),
-    )
 }
 
-pub(crate) async fn refuse(call: &Call<'_>) -> Result {
-    Ok(with(
-        answer(call, "decline").await?,
-        json!({"state": "refused", "by": "me/", "resolved_at": timestamp(wall())}),
-    ))
+async fn all(broker: &Broker) -> Result<impl Iterator<Item = HeldAsk>> {
+    let requests = broker.call::<ipc::RequestList>(&Nothing {}).await?.requests;
+    Ok(requests.into_iter().filter_map(|request| match request {
+        RequestView::Message(held) | RequestView::Task(held) => Some(held),
+        RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
+    }))
+}
+
+async fn find(broker: &Broker, id: &str) -> Result<HeldAsk> {
+    all(broker)
+        .await?
+        .find(|held| held.id.as_str() == id)
+        .ok_or_else(|| Kind::NotFound.error("no such hold"))
+}
+
+async fn answer(Call { broker, me, .. }: &Call<'_>, id: &str, answer: Answer) -> Result<HeldAsk> {
+    let held = find(broker, id).await?;
+    broker.call::<ipc::RequestAnswer>(&AnswerRequest { id: held.id, answer, all: false }).await?;
+    broker.audit(
+        &Entry::new(
+            "judge_answered",
+            me.address(),
+            Detail { answer: Some(answer), ..Detail::default() },
+        )
+        .about(id),
+    )?;
+    Ok(held)
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Query {
+    state: Option<String>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Holds {
+    holds: Vec<Hold>,
+}
+
+/// Lists the holds. The daemon keeps none that was answered.
+pub(crate) async fn list(Call { broker, .. }: &Call<'_>, query: Query) -> Result<Holds> {
+    let is_wanted = matches!(query.state.as_deref(), None | Some("held" | "all"));
+    let held = all(broker).await?.filter(|_| is_wanted);
+    Ok(Holds { holds: held.map(|held| Hold::of(broker, held)).collect::<Result<_>>()? })
+}
+
+pub(crate) async fn show(Call { broker, .. }: &Call<'_>, ById { id }: ById) -> Result<Hold> {
+    let hold = Hold::of(broker, find(broker, &id).await?)?;
+    let body = broker.call::<ipc::RequestGet>(&GetRequest { id: hold.id }).await?.text;
+    Ok(Hold { body: Some(body), ..hold })
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Release {
+    id: String,
+    #[serde(default)]
+    redacted: Unsupported,
+}
+
+pub(crate) async fn release(
+    call @ Call { broker, .. }: &Call<'_>,
+    params: Release,
+) -> Result<Outcome> {
+    params.redacted.refuse("redacted")?;
+    policy::check(&broker.options)?;
+    let held = answer(call, &params.id, Answer::Once).await?;
+    let mut delivery = None;
+    if let Some(row) = broker.named(&held.to)
+        && let Ok(entry) = broker
+            .call::<ipc::InboxGet>(&GetItem { key: row.key.clone(), id: held.id, message: false })
+            .await
+    {
+        delivery::arrived(broker, &row, &entry.item).await?;
+        delivery = broker.db.by_envelope(&row.id, &held.id)?;
+    }
+    let to = Address::Local(held.to);
+    let seq = delivery.as_ref().map_or(0, |one| one.seq);
+    let deliveries = vec![Delivered {
+        endpoint: broker.id_of(&to)?,
+        address: broker.show(&to),
+        seq,
+        offline: false,
+        last_seen: None,
+    }];
+    let (id, thread, hop) = match delivery {
+        Some(one) => (one.head.id, one.head.thread, one.head.hop),
+        None => (derived_id("msg", held.held_at, held.id.as_str()), String::new(), 0),
+    };
+    Ok(Outcome { id, thread, hop, deliveries, duplicate: None, warnings: Vec::new() })
+}
+
+pub(crate) async fn refuse(call: &Call<'_>, ById { id }: ById) -> Result<Hold> {
+    let hold = Hold::of(call.broker, answer(call, &id, Answer::Decline).await?)?;
+    Ok(Hold {
+        state: "refused",
+        by: Some(call.me.address()),
+        resolved_at: Some(Timestamp::now()),
+        ..hold
+    })
 }

@@ -1,289 +1,297 @@
-//! What hooks call: offers of fresh mail within a budget, the holds of a stop, and the wait for workers.
+//! What hooks call: offers of fresh mail within a budget, and the holds of a stop.
 
-use messaging_core::json::utf16_cut;
-use messaging_core::output;
+use messaging_ipc::params::inbox::AckStage;
+use messaging_ipc::scalars::True;
+use messaging_ipc::shapes::Kinship;
 use messaging_runtime::clock::wall;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use crate::broker::Broker;
-use crate::error::{Error, Result};
+use crate::envelope::{Envelope, MessageKind};
+use crate::error::Result;
 use crate::hello::Mode;
+use crate::inbox;
+use crate::limits::{
+    DIRECTIVE_HOLDS, INBOX_PAGE, INJECT_HOLD_S, INJECT_MESSAGES, PUSH_BYTES, PUSHES, STOP_BLOCKS,
+};
 use crate::methods::Call;
-use crate::params::{Members as _, text, with};
-use crate::protocol::{PUSH_BYTES, PUSHES, new_id, timestamp};
-use crate::store::{Budgets, Delivery, Endpoint};
-use crate::{fleet, grants, inbox, link};
+use crate::params::{Seqs, Wait};
+use crate::protocol::new_id;
+use crate::push::{self, Workers};
+use crate::store::{Budgets, Delivery, Endpoint, Mark};
 
 /// The bytes of a block's tags and attribute names, and of the line after it.
 const FRAME_BYTES: usize = 200;
+const NUDGES: usize = 5;
+
+pub(crate) fn is_held(broker: &Broker, one: &Delivery) -> bool {
+    broker.offers.borrow().get(&one.seq).is_some_and(|until| *until > wall())
+}
 
 pub(crate) fn is_fresh(broker: &Broker, one: &Delivery) -> bool {
-    one.injected_at.is_none()
-        && broker.offers.borrow().get(&one.seq).is_none_or(|until| *until <= wall())
+    one.injected_at.is_none() && !is_held(broker, one)
 }
 
 /// Keeps other hooks from these deliveries for 10 s. Returns the id of the hold, if there are any.
-pub(crate) fn offer(broker: &Broker, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
-    let held: Vec<_> = seqs.into_iter().map(|seq| (seq, wall().plus(10_000))).collect();
-    let hold = (!held.is_empty()).then(|| new_id("hld"));
+pub(crate) fn hold(broker: &Broker, seqs: impl IntoIterator<Item = i64>) -> Option<String> {
+    let held: Vec<_> =
+        seqs.into_iter().map(|seq| (seq, wall().plus(INJECT_HOLD_S * 1_000))).collect();
+    let id = (!held.is_empty()).then(|| new_id("hld"));
     broker.offers.borrow_mut().extend(held);
-    hold
+    id
 }
 
 /// Estimates the size of an envelope's block, as a client renders it.
-fn block_bytes(envelope: &Value) -> usize {
-    let body = text(&envelope["body"]["text"]);
-    let attributes = [
-        &envelope["id"],
-        &envelope["thread"],
-        &envelope["reply_to"],
-        &envelope["from"]["address"],
-        &envelope["attachments"],
-    ];
+fn block_bytes(envelope: &Envelope) -> usize {
+    let body = envelope.text();
+    let attributes = [&envelope.id, &envelope.thread, &envelope.from.address]
+        .into_iter()
+        .chain(&envelope.reply_to);
+    let paths = envelope.attachments.iter().map(|attachment| &attachment.path);
     FRAME_BYTES
         + body.len()
         + 4 * body.matches(['&', '<']).count()
-        + attributes.iter().map(|value| value.to_string().len()).sum::<usize>()
+        + attributes.chain(paths).map(|text| text.len() + 2).sum::<usize>()
 }
 
-/// Offers the oldest deliveries that fit. One that could never fit is offered, and not shown.
-async fn fill(
+#[derive(Serialize)]
+pub(crate) struct Offer {
+    messages: Vec<Envelope>,
+    /// Also has the messages that are too large to show.
+    offered: Vec<i64>,
+    hold: Option<String>,
+    more: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    brief: Option<True>,
+}
+
+/// Offers at most `most` of the oldest candidates, within `budget` bytes.
+pub(crate) async fn offer(
     Call { broker, me, .. }: &Call<'_>,
     candidates: &[&Delivery],
     most: usize,
     budget: usize,
-) -> Result<(Vec<Value>, Vec<i64>)> {
-    let (mut shown, mut offered, mut left) = (Vec::new(), Vec::new(), budget);
+) -> Result<Offer> {
+    let chosen = &candidates[..candidates.len().min(most)];
     // Held while their text is fetched, so that a hook in parallel gets others.
-    let candidates = &candidates[..candidates.len().min(most)];
-    offer(broker, candidates.iter().map(|one| one.seq));
-    for one in candidates {
-        let Some(envelope) = inbox::envelope(broker, me, one).await? else { continue };
-        match block_bytes(&envelope) {
-            bytes if bytes <= left => {
-                left -= bytes;
-                inbox::received(broker, me, &envelope);
-                shown.push(envelope);
-            }
-            bytes if bytes <= budget => break,
-            _ => {}
+    hold(broker, chosen.iter().map(|one| one.seq));
+    let mut messages = Vec::new();
+    let mut offered = Vec::new();
+    let mut left = budget;
+    for one in chosen {
+        let Some(envelope) = inbox::fetch(broker, me, one).await? else { continue };
+        let bytes = block_bytes(&envelope);
+        if bytes <= left {
+            left -= bytes;
+            inbox::received(broker, me, &envelope);
+            messages.push(envelope);
+        } else if bytes <= budget {
+            break;
         }
         offered.push(one.seq);
     }
-    broker
-        .offers
-        .borrow_mut()
-        .retain(|seq, _| offered.contains(seq) || candidates.iter().all(|one| one.seq != *seq));
-    Ok((shown, offered))
-}
-
-/// Returns the addresses of an endpoint's workers that a stop waits for, and how many have not joined yet.
-fn workers(broker: &Broker, me: &Endpoint) -> Result<(Vec<String>, usize)> {
-    let spawns: Vec<_> = grants::spawns(broker)?
-        .into_iter()
-        .filter(|grant| grant.issuer == me.id && !grant.no_push)
-        .collect();
-    let running = spawns.iter().filter_map(|grant| {
-        Some(fleet::local(&broker.endpoint(grant.spender.as_ref()?).ok()?.handle))
-    });
-    Ok((running.collect(), spawns.iter().filter(|grant| grant.spender.is_none()).count()))
-}
-
-fn is_from_worker(one: &Delivery) -> bool {
-    one.is_handback || one.head["relation"] == "child"
-}
-
-fn unread(call: &Call<'_>) -> Result<Vec<Delivery>> {
-    Ok(if call.mode == Mode::ForeignHook {
-        Vec::new()
-    } else {
-        call.broker.db.unread(&call.me.id)?
+    broker.offers.borrow_mut().retain(|seq, _| chosen.iter().all(|one| one.seq != *seq));
+    Ok(Offer {
+        more: candidates.len() - messages.len(),
+        messages,
+        hold: hold(broker, offered.clone()),
+        offered,
+        brief: True::when(me.budgets.is_briefed),
     })
 }
 
+/// Returns the caller's unread deliveries; none for a hook of another process.
+pub(crate) fn unread(Call { broker, me, mode, .. }: &Call<'_>) -> Result<Vec<Delivery>> {
+    Ok(if *mode == Mode::ForeignHook { Vec::new() } else { broker.db.unread(&me.id)? })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Params {
+    count: bool,
+    stop: bool,
+    directives: bool,
+    hold_unread: bool,
+    wait_s: Wait,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Injection {
+    #[serde(flatten)]
+    offer: Offer,
+    unread: usize,
+    block: bool,
+    #[serde(flatten)]
+    intro: Option<Intro>,
+    #[serde(flatten)]
+    stop: Option<Stop>,
+}
+
+/// A spawned worker's parent and steer key.
+#[derive(Serialize)]
+struct Intro {
+    intro: String,
+    intro_key: String,
+}
+
+#[derive(Serialize)]
+struct Stop {
+    awaiting: usize,
+    forced: bool,
+    nudge: Vec<Nudge>,
+    nudge_more: usize,
+    directives: Vec<Envelope>,
+    directive_seqs: Vec<i64>,
+    workers: usize,
+    worker_unread: usize,
+    pushes_left: u64,
+    prompts: u64,
+}
+
+#[derive(Serialize)]
+struct Nudge {
+    seq: i64,
+    from: String,
+    id: String,
+    unread: bool,
+}
+
 pub(crate) async fn inject(
-    call @ Call { broker, connection, me, params, .. }: &Call<'_>,
-) -> Result {
-    let (until, is_stop, mut all) = (params.deadline(0.0)?, params.flag("stop")?, unread(call)?);
+    call @ Call { broker, connection, me, mode }: &Call<'_>,
+    params: Params,
+) -> Result<Injection> {
+    let until = params.wait_s.deadline();
+    let mut all = unread(call)?;
     while !all.iter().any(|one| is_fresh(broker, one)) && broker.wait(connection, until).await {
         all = unread(call)?;
     }
     let fresh: Vec<&Delivery> = all.iter().filter(|one| is_fresh(broker, one)).collect();
-    let most = if is_stop || params.flag("count")? { 0 } else { 5 };
-    let (messages, offered) =
-        fill(call, &fresh, most, broker.options.protocol.inject_bytes()).await?;
-    let mut result = json!({
-        "more": fresh.len() - messages.len(), "messages": messages, "hold": offer(broker, offered.clone()), "offered": offered, "unread": all.len(), "block": false,
-    });
-    let grant = me
-        .grant
-        .as_ref()
-        .filter(|_| !me.budgets.is_introduced)
-        .map(|id| grants::find(broker, id))
-        .transpose()?
-        .flatten();
-    let (issuer, key) = grant
-        .and_then(|grant| {
-            Some((fleet::local(&broker.endpoint(&grant.issuer).ok()?.handle), grant.steer_key?))
-        })
-        .unzip();
-    result = with(
-        result,
-        json!({"brief": me.budgets.is_briefed.then_some(true), "intro": issuer, "intro_key": key}),
-    );
-    Ok(if is_stop && call.mode != Mode::ForeignHook {
-        with(result, stop(call, &all).await?)
-    } else {
-        result
-    })
+    let most = if params.stop || params.count { 0 } else { INJECT_MESSAGES };
+    let offer = offer(call, &fresh, most, broker.options.protocol.inject_bytes()).await?;
+    let mut injection =
+        Injection { offer, unread: all.len(), block: false, intro: None, stop: None };
+    if *mode == Mode::ForeignHook {
+        return Ok(injection);
+    }
+    injection.intro = intro(broker, me)?;
+    if params.stop {
+        let stop = stop(call, &params, &all).await?;
+        injection.block = stop.forced || !stop.nudge.is_empty() || !stop.directives.is_empty();
+        injection.offer.hold = hold(broker, stop.directive_seqs.clone());
+        injection.stop = Some(stop);
+    }
+    Ok(injection)
 }
 
-/// Decides whether a stop is held: for a required reply, a question that was never pointed out, or a late steer.
-async fn stop(call @ Call { broker, me, params, .. }: &Call<'_>, unread: &[Delivery]) -> Result {
-    let open = "endpoint = ?1 AND expires > ?2 AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
-    let open = broker.db.deliveries(open, &[&me.id, &wall().as_i64()])?;
-    let requests = || open.iter().filter(|one| one.head["kind"] == "request" && !one.is_answered);
-    let awaiting = requests().filter(|one| one.head["require_reply"] == true).count();
-    let forced = me.budgets.stops < 3
-        && (awaiting > 0 || (params.flag("hold_unread")? && !unread.is_empty()));
-    let nudges: Vec<Value> = requests()
-        .filter(|one| one.head["require_reply"] != true && !one.is_nudged)
-        .map(|one| json!({"seq": one.seq, "from": one.head["from"]["address"], "id": one.head["id"], "unread": !one.is_acked}))
-        .collect();
-    let tool_at = broker.live(&me.id, |live| live.tool_at);
-    let is_late = |one: &&Delivery| {
-        one.head["relation"] == "parent"
-            && !one.is_restated
-            && (!one.is_acked || one.injected_at.is_some_and(|at| at >= tool_at))
-    };
-    let most = if params.flag("directives")? && me.budgets.directives < 5 { 100 } else { 0 };
-    let (directives, seqs) =
-        fill(call, &open.iter().filter(is_late).collect::<Vec<_>>(), most, PUSH_BYTES).await?;
-    let (running, starting) = workers(broker, me)?;
-    Ok(json!({
-        "block": forced || !nudges.is_empty() || !directives.is_empty(), "awaiting": awaiting, "forced": forced, "nudge": nudges[..nudges.len().min(5)],
-        "nudge_more": nudges.len().saturating_sub(5), "directives": directives, "hold": offer(broker, seqs.clone()), "directive_seqs": seqs,
-        "workers": running.len() + starting, "worker_unread": unread.iter().filter(|one| is_from_worker(one)).count(),
-        "pushes_left": PUSHES.saturating_sub(me.budgets.pushes), "prompts": me.budgets.prompts,
+fn intro(broker: &Broker, row: &Endpoint) -> Result<Option<Intro>> {
+    let id = row.grant.as_ref().filter(|_| !row.budgets.is_introduced);
+    let grant = id.map(|id| broker.db.grant(id)).transpose()?.flatten();
+    Ok(grant.and_then(|grant| {
+        Some(Intro {
+            intro: broker.endpoint(&grant.issuer).ok()?.address(),
+            intro_key: grant.steer_key?,
+        })
     }))
 }
 
-pub(crate) async fn injected(Call { broker, me, params, mode, .. }: &Call<'_>) -> Result {
-    params.need::<Value>("seqs")?;
-    let (seqs, restated) = (params.seqs("seqs")?, params.seqs("restated")?);
+/// Finds what holds a stop: a required reply, a question that was never pointed out, or a parent's late instruction.
+async fn stop(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: &Params,
+    unread: &[Delivery],
+) -> Result<Stop> {
+    let candidates = broker.db.stop_candidates(&me.id)?;
+    let requests =
+        candidates.iter().filter(|one| one.head.kind == MessageKind::Request && !one.is_answered);
+    let (required, optional): (Vec<_>, Vec<_>) =
+        requests.partition(|one| one.head.require_reply.is_some());
+    let nudge = |one: &Delivery| Nudge {
+        seq: one.seq,
+        from: one.head.from.address.clone(),
+        id: one.head.id.clone(),
+        unread: !one.is_acked,
+    };
+    let mut nudges = optional.into_iter().filter(|one| !one.is_nudged).map(nudge);
+
+    let tool_at = broker.live(&me.id, |live| live.tool_at);
+    let is_late = |one: &&Delivery| {
+        one.head.relation == Some(Kinship::Parent)
+            && !one.is_restated
+            && (!one.is_acked || one.injected_at.is_some_and(|at| at >= tool_at))
+    };
+    let most =
+        if params.directives && me.budgets.directives < DIRECTIVE_HOLDS { INBOX_PAGE } else { 0 };
+    let directives =
+        offer(call, &candidates.iter().filter(is_late).collect::<Vec<_>>(), most, PUSH_BYTES)
+            .await?;
+
+    let workers = Workers::of(broker, me)?;
+    Ok(Stop {
+        awaiting: required.len(),
+        forced: me.budgets.stops < STOP_BLOCKS
+            && (!required.is_empty() || (params.hold_unread && !unread.is_empty())),
+        nudge: nudges.by_ref().take(NUDGES).collect(),
+        nudge_more: nudges.count(),
+        directives: directives.messages,
+        directive_seqs: directives.offered,
+        workers: workers.live().count(),
+        worker_unread: unread.iter().filter(|one| workers.wrote(one)).count(),
+        pushes_left: PUSHES.saturating_sub(me.budgets.pushes),
+        prompts: me.budgets.prompts,
+    })
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Confirmation {
+    seqs: Seqs,
+    #[serde(default)]
+    read: Seqs,
+    #[serde(default)]
+    nudged: Seqs,
+    #[serde(default)]
+    restated: Seqs,
+    #[serde(default)]
+    stop: bool,
+    #[serde(default)]
+    push: bool,
+    #[serde(default)]
+    preamble: bool,
+    #[serde(default)]
+    intro: bool,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Confirmed {
+    injected: usize,
+}
+
+pub(crate) async fn injected(
+    Call { broker, me, mode, .. }: &Call<'_>,
+    params: Confirmation,
+) -> Result<Confirmed> {
     if *mode == Mode::ForeignHook {
-        return Ok(json!({"injected": 0}));
+        return Ok(Confirmed { injected: 0 });
     }
-    inbox::report(broker, me, &seqs, "handed_to_agent").await?;
-    let injected = inbox::mark(broker, me, &seqs, "injected_at", &json!(wall()))?;
-    inbox::acknowledge(broker, me, &[params.seqs("read")?, restated.clone()].concat()).await?;
-    inbox::mark(broker, me, &params.seqs("nudged")?, "is_nudged", &json!(true))?;
-    let restated = inbox::mark(broker, me, &restated, "is_restated", &json!(true))?;
+    inbox::report(broker, me, &params.seqs, AckStage::HandedToAgent).await?;
+    let injected = inbox::mark(broker, me, &params.seqs, Mark::Injected(wall()))?;
+    inbox::acknowledge(broker, me, &[&params.read[..], &params.restated[..]].concat()).await?;
+    inbox::mark(broker, me, &params.nudged, Mark::Nudged)?;
+    let restated = inbox::mark(broker, me, &params.restated, Mark::Restated)?;
+    broker.offers.borrow_mut().retain(|seq, _| injected == 0 || !params.seqs.contains(seq));
+    if params.push {
+        push::shown(broker, me, &params.seqs)?;
+    }
     let before = broker.endpoint(&me.id)?.budgets;
     let budgets = Budgets {
-        stops: before.stops + u64::from(params.flag("stop")?),
+        stops: before.stops + u64::from(params.stop),
         directives: before.directives + u64::from(restated > 0),
-        pushes: before.pushes + u64::from(params.flag("push")?),
-        is_briefed: before.is_briefed || params.flag("preamble")?,
-        is_introduced: before.is_introduced || params.flag("intro")?,
+        pushes: before.pushes + u64::from(params.push),
+        is_briefed: before.is_briefed || params.preamble,
+        is_introduced: before.is_introduced || params.intro,
         ..before
     };
     if budgets != before {
         broker.update(&me.id, |row| row.budgets = budgets)?;
     }
-    Ok(json!({"injected": injected}))
-}
-
-pub(crate) async fn prompted(Call { broker, me, mode, .. }: &Call<'_>) -> Result {
-    if *mode != Mode::ForeignHook {
-        // For the daemon this is the person's act, unless the session has a parent.
-        broker.call_as(me, "session.update", json!({})).await?;
-        broker.update(&me.id, |row| {
-            (row.budgets.prompts, row.budgets.pushes) = (row.budgets.prompts + 1, 0)
-        })?;
-        broker.stir();
-    }
-    Ok(json!({"prompted": *mode != Mode::ForeignHook}))
-}
-
-pub(crate) async fn stop_wait(
-    call @ Call { broker, connection, me, params, mode }: &Call<'_>,
-) -> Result {
-    let (until, prompts) =
-        (params.deadline(0.0)?, params.opt("prompts")?.unwrap_or(me.budgets.prompts));
-    loop {
-        let (budgets, all, (running, starting)) =
-            (broker.endpoint(&me.id)?.budgets, unread(call)?, workers(broker, me)?);
-        let (is_prompted, left) =
-            (budgets.prompts != prompts, PUSHES.saturating_sub(budgets.pushes));
-        // Also what an injection offered and could not show.
-        let news: Vec<&Delivery> = all
-            .iter()
-            .filter(|one| {
-                is_from_worker(one)
-                    && is_fresh(broker, &Delivery { injected_at: None, ..(*one).clone() })
-            })
-            .collect();
-        let is_over = is_prompted || left == 0 || *mode == Mode::ForeignHook;
-        if is_over
-            || !news.is_empty()
-            || running.len() + starting == 0
-            || !broker.wait(connection, until).await
-        {
-            let (messages, offered) =
-                fill(call, &news, if is_over { 0 } else { 100 }, PUSH_BYTES).await?;
-            let result = json!({
-                "more": news.len() - messages.len(), "messages": messages, "hold": offer(broker, offered.clone()), "offered": offered, "workers": running,
-                "starting": starting, "others": all.iter().filter(|one| !is_from_worker(one)).count(), "pushes_left": left,
-            });
-            return Ok(with(
-                result,
-                json!({"prompted": is_prompted.then_some(true), "brief": budgets.is_briefed.then_some(true)}),
-            ));
-        }
-    }
-}
-
-pub(crate) async fn event(Call { broker, me, params, mode, .. }: &Call<'_>) -> Result {
-    let kind = params
-        .word("kind", &["session_start", "tool", "stop", "note", "session_end"])?
-        .ok_or_else(|| Error::invalid("kind is required"))?;
-    let short = |name| {
-        Ok::<_, Error>(
-            params
-                .opt::<String>(name)?
-                .map(|words| utf16_cut(&output::clean(&words), 200).to_owned()),
-        )
-    };
-    let number =
-        broker.activity.borrow().back().and_then(|last| last["id"].as_u64()).unwrap_or(0) + 1;
-    let row = json!({
-        "id": number, "at": timestamp(wall()), "endpoint": fleet::local(&me.handle), "kind": kind, "tool": short("tool")?, "summary": short("summary")?, "agent": short("agent")?,
-    });
-    if *mode == Mode::ForeignHook {
-        return Ok(row);
-    }
-    broker.activity.borrow_mut().push_back(row.clone());
-    if number > 5_000 {
-        broker.activity.borrow_mut().pop_front();
-    }
-    fleet::notify(broker, me, with(row.clone(), json!({"type": "activity"})));
-    match &*kind {
-        "tool" if row["agent"].is_null() => broker.live(&me.id, |live| live.tool_at = wall()),
-        "session_start" | "session_end" => {
-            let is_start = kind == "session_start";
-            broker.live(&me.id, |live| live.ended_at = (!is_start).then(wall));
-            let fresh = Budgets {
-                is_introduced: me.budgets.is_introduced,
-                prompts: me.budgets.prompts,
-                ..Budgets::default()
-            };
-            broker.update(&me.id, |row| {
-                (row.hook_at, row.budgets) = ((is_start && *mode == Mode::Hook).then(wall), fresh)
-            })?;
-            link::settle(broker, &me.id).await?;
-        }
-        _ => {}
-    }
-    Ok(row)
+    Ok(Confirmed { injected })
 }

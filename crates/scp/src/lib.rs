@@ -4,25 +4,45 @@
 //! endpoints, tokens, sequence numbers, offers and grants. Everything runs on one thread.
 #![forbid(unsafe_code)]
 
+mod activity;
+mod address;
+mod ask;
+mod audit;
 mod broker;
 mod claim;
 mod connection;
+mod delivery;
+mod envelope;
 mod error;
 mod fleet;
+mod frame;
 mod grants;
 mod groups;
 mod hello;
 mod holds;
 mod inbox;
 mod inject;
+mod limits;
 mod link;
+mod lock;
 mod methods;
+mod origin;
 mod params;
 mod peek;
+mod policy;
 mod program;
 mod protocol;
+mod push;
+mod reach;
+mod rules;
 mod send;
+mod status;
 mod store;
+mod titles;
+mod view;
+mod workers;
 
-pub use program::{Failure, Options, main, servers};
+pub use frame::check_line;
+pub use program::{Failure, Options, main};
 pub use protocol::Protocol;
+pub use status::servers;

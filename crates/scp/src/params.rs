@@ -1,116 +1,141 @@
-//! Reads the members of a request, and of the daemon's answers. A member of the wrong type is `invalid_params`.
+//! Reads and checks the parameters of a request.
 
-use messaging_core::secrets;
-use messaging_core::time::Ms;
-use serde::Deserialize as _;
+use std::collections::BTreeMap;
+
+use messaging_core::ids::SessionName;
+use messaging_core::{json, secrets};
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use tokio::time::{Duration, Instant};
 
-use crate::error::{Error, Result};
+use crate::error::{Error, Kind, Result};
+use crate::limits::{INBOX_PAGE, WAIT_MAX_S};
 
-pub(crate) trait Members {
-    /// Reads an optional member; `null` counts as absent.
-    fn opt<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>>;
+const LABELS: usize = 16;
+const FIELD_BYTES: usize = 4_096;
 
-    fn need<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
-        self.opt(name)?.ok_or_else(|| Error::invalid(format!("{name} is required")))
+pub(crate) type Labels = BTreeMap<String, String>;
+pub(crate) type Seqs = messaging_core::bounded::List<i64, 0, INBOX_PAGE>;
+
+/// Reads `params`. Unknown members are ignored, and `null` counts as absent.
+pub(crate) fn decode<T: DeserializeOwned>(params: Value) -> Result<T> {
+    let mut members = match params {
+        Value::Null => Map::new(),
+        Value::Object(members) => members,
+        _ => return Err(Error::invalid("params must be an object")),
+    };
+    remove_nulls(&mut members);
+    json::decode(&Value::Object(members)).map_err(|misshape| match misshape.path.as_str() {
+        "" => Error::invalid("a parameter is repeated or not valid"),
+        path => Error::invalid(format!("{path} is missing, or has the wrong type or value")),
+    })
+}
+
+fn remove_nulls(members: &mut Map<String, Value>) {
+    // `title` clears the title for a `text` of null.
+    members.retain(|name, value| !value.is_null() || name == "text");
+    members.values_mut().filter_map(Value::as_object_mut).for_each(remove_nulls);
+}
+
+/// Reads one of an enum's words, for a member whose error has its place in the order of checks.
+pub(crate) fn word<T: DeserializeOwned>(name: &str, word: Option<&str>) -> Result<Option<T>> {
+    let read = |word: &str| {
+        json::decode(&word.into())
+            .map_err(|_| Error::invalid(format!("{name} has an unknown value")))
+    };
+    word.map(read).transpose()
+}
+
+/// The parameters of a method that has none.
+#[derive(Deserialize)]
+pub(crate) struct Nothing {}
+
+/// The parameters of a method that names one message or hold.
+#[derive(Deserialize)]
+pub(crate) struct ById {
+    pub(crate) id: String,
+}
+
+/// The parameters of a method about one endpoint, by default the caller.
+#[derive(Deserialize)]
+pub(crate) struct ByEndpoint {
+    pub(crate) endpoint: Option<String>,
+}
+
+/// A `wait_s`.
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Wait(f64);
+
+impl Wait {
+    pub(crate) fn longest() -> Self {
+        Self(WAIT_MAX_S.into())
     }
 
-    fn or_default<T: DeserializeOwned + Default>(&self, name: &str) -> Result<T> {
-        Ok(self.opt(name)?.unwrap_or_default())
+    pub(crate) fn deadline(self) -> Instant {
+        Instant::now() + Duration::from_secs_f64(self.0.clamp(0.0, WAIT_MAX_S.into()))
     }
+}
 
-    fn flag(&self, name: &str) -> Result<bool> {
-        self.or_default(name)
-    }
+/// A member that asks for something that this server cannot do. It is refused, so that no restriction is dropped silently.
+#[derive(Default, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Unsupported(Value);
 
-    fn word(&self, name: &str, words: &[&str]) -> Result<Option<String>> {
-        match self.opt::<String>(name)? {
-            Some(word) if !words.contains(&&*word) => {
-                Err(Error::invalid(format!("{name} must be one of {}", words.join(", "))))
+impl Unsupported {
+    pub(crate) fn refuse(&self, name: &str) -> Result<()> {
+        match &self.0 {
+            Value::Null | Value::Bool(false) => Ok(()),
+            Value::Array(items) if items.is_empty() => Ok(()),
+            _ => {
+                Err(Error::invalid(format!("{name} is not supported; see `messaging scp status`")))
             }
-            word => Ok(word),
         }
     }
-
-    /// Returns when `wait_s` is over; it is at most 50 s.
-    fn deadline(&self, default: f64) -> Result<Instant> {
-        Ok(Instant::now()
-            + Duration::from_secs_f64(self.opt("wait_s")?.unwrap_or(default).clamp(0.0, 50.0)))
-    }
-
-    fn seqs(&self, name: &str) -> Result<Vec<i64>> {
-        Some(self.or_default::<Vec<i64>>(name)?)
-            .filter(|seqs| seqs.len() <= 100)
-            .ok_or_else(|| Error::invalid(format!("{name} holds at most 100")))
-    }
-
-    /// Refuses members that ask for what this server cannot do. A restriction is never dropped silently.
-    fn refuse(&self, names: &[&str]) -> Result<()> {
-        for name in names {
-            let is_empty =
-                |value: &Value| *value == false || value.as_array().is_some_and(Vec::is_empty);
-            if self.opt::<Value>(name)?.is_some_and(|value| !is_empty(&value)) {
-                return Err(Error::invalid(format!(
-                    "{name} is not supported; see `messaging scp status`"
-                )));
-            }
-        }
-        Ok(())
-    }
-}
-
-impl Members for Value {
-    fn opt<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
-        Option::deserialize(&self[name])
-            .map_err(|_| Error::invalid(format!("{name} has the wrong type")))
-    }
-}
-
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-pub(crate) fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
-pub(crate) fn ms(value: &Value) -> Ms {
-    Ms(value.as_u64().unwrap_or(0))
-}
-
-/// Removes the members that are `null`: optional ones have to be absent.
-pub(crate) fn present(mut value: Value) -> Value {
-    value
-        .as_object_mut()
-        .into_iter()
-        .for_each(|members| members.retain(|_, member| !member.is_null()));
-    value
-}
-
-/// Adds the members of `more` that are not `null`.
-pub(crate) fn with(mut value: Value, more: Value) -> Value {
-    if let (Some(members), Value::Object(more)) = (value.as_object_mut(), present(more)) {
-        members.extend(more);
-    }
-    value
 }
 
 pub(crate) fn refuse_secret(text: &str) -> Result<()> {
-    secrets::find(text).map_or(Ok(()), |kind| {
-        Err(Error::new(
-            "secret_refused",
-            format!("this looks like a credential ({})", kind.as_str()),
-        ))
-    })
+    let Some(kind) = secrets::find(text) else { return Ok(()) };
+    Err(Kind::SecretRefused.error(format!("this looks like a credential ({})", kind.as_str())))
+}
+
+/// Checks the size of texts that are stored.
+pub(crate) fn check_sizes<'a>(texts: impl IntoIterator<Item = &'a String>) -> Result<()> {
+    if texts.into_iter().any(|text| text.len() > FIELD_BYTES) {
+        return Err(
+            Kind::TooLarge.error(format!("a label or field has at most {FIELD_BYTES} bytes"))
+        );
+    }
+    Ok(())
+}
+
+pub(crate) fn check_labels(labels: &Labels) -> Result<()> {
+    if labels.len() > LABELS {
+        return Err(Kind::TooLarge.error(format!("an endpoint has at most {LABELS} labels")));
+    }
+    let texts = || labels.iter().flat_map(|(name, value)| [name, value]);
+    check_sizes(texts())?;
+    texts().try_for_each(|text| refuse_secret(text))
+}
+
+pub(crate) fn handle(text: &str) -> Result<SessionName> {
+    refuse_secret(text)?;
+    let is_allowed = text.len() <= 63 && !["user", "me", "relay"].contains(&text);
+    let rule = "a handle has 1 to 63 lowercase letters, digits, `.`, `_` or `-`, and is not user, me or relay";
+    SessionName::parse(text).ok().filter(|_| is_allowed).ok_or_else(|| Error::invalid(rule))
+}
+
+/// Returns a text as one line, without control characters.
+pub(crate) fn collapse(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ").replace(char::is_control, "")
 }
 
 /// Returns a text as one line of at most `most` characters.
 pub(crate) fn one_line(name: &str, text: &str, most: usize) -> Result<String> {
-    let line = text.split_whitespace().collect::<Vec<_>>().join(" ").replace(char::is_control, "");
+    let line = collapse(text);
     if line.chars().count() > most {
-        return Err(Error::new("too_large", format!("{name} has at most {most} characters")));
+        return Err(Kind::TooLarge.error(format!("{name} has at most {most} characters")));
     }
     refuse_secret(&line).map(|()| line)
 }

@@ -1,4 +1,4 @@
-//! The two names of the protocol, its numbers, and the forms of its ids.
+//! The two names of the protocol, and the forms of its ids and times.
 
 use std::path::PathBuf;
 
@@ -7,17 +7,10 @@ use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::variables::variable;
-use serde_json::{Value, json};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha2::{Digest as _, Sha256};
 
-pub(crate) const CAPABILITIES: [&str; 4] = ["inbox.wait", "ask", "groups", "peek"];
-/// The member of a message's metadata that holds what SCP adds.
-pub(crate) const EXTENSION: &str = "urn:messaging:ext:scp:v1";
-pub(crate) const BODY_BYTES: usize = 65_536;
-pub(crate) const WEEK_S: u64 = 604_800;
-pub(crate) const HOP_MAX: u64 = 64;
-pub(crate) const PUSH_BYTES: usize = 20_480;
-pub(crate) const PUSHES: u64 = 20;
+pub(crate) const CAPABILITIES: [&str; 5] = ["inbox.wait", "ask", "scopes", "groups", "peek"];
 
 /// The revision of SCP that a server speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,18 +67,6 @@ impl Protocol {
             self.pick("the kyora relay", "SCP")
         )
     }
-
-    pub(crate) fn limits(self) -> Value {
-        json!({
-            "bodyBytes": BODY_BYTES, "recipients": 16, "attachments": 16, "fanOutMax": 32, "fanOutTotal": 64, "ttlDefaultS": WEEK_S,
-            "ttlMaxS": 30 * 86_400, "grantTtlS": WEEK_S, "purgeAfterS": WEEK_S, "auditKeepS": 30 * 86_400, "inboxMax": 1_000, "inboxPage": 100,
-            "waitMaxS": 50, "hopMax": HOP_MAX, "threadMax": 200, "causalWindowS": 120, "injectMessages": 5, "injectBytes": self.inject_bytes(),
-            "injectHoldS": 10, "stopBlocks": 3, "directiveHolds": 5, "pushes": PUSHES, "pushBytes": PUSH_BYTES, "handbackBytes": 16_384,
-            "noteChars": 280, "depthMax": 4, "restartGraceS": 60, "hookIdleS": 1_800, "hookEndedGraceS": 30, "listOfflineWithinS": 86_400,
-            "activitySummaryChars": 200, "activityKeep": 5_000, "onlineWithinS": 60, "hookOnlineS": 300,
-            "stderrBytes": messaging_core::output::STDERR_BYTES,
-        })
-    }
 }
 
 impl std::str::FromStr for Protocol {
@@ -125,6 +106,28 @@ pub(crate) fn is_message_id(text: &str) -> bool {
         .is_some_and(|rest| rest.len() == 25 && rest.char_indices().all(is_digit))
 }
 
-pub(crate) fn timestamp(at: Ms) -> String {
-    format!("{:.3}", jiff::Timestamp::from_millisecond(at.as_i64()).unwrap_or(jiff::Timestamp::MAX))
+/// A time, written as ISO 8601 in UTC.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Timestamp(pub(crate) Ms);
+
+impl Timestamp {
+    pub(crate) fn now() -> Self {
+        Self(wall())
+    }
+}
+
+impl Serialize for Timestamp {
+    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        let time =
+            jiff::Timestamp::from_millisecond(self.0.as_i64()).unwrap_or(jiff::Timestamp::MAX);
+        to.collect_str(&format_args!("{time:.3}"))
+    }
+}
+
+impl<'de> Deserialize<'de> for Timestamp {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let time: jiff::Timestamp =
+            String::deserialize(from)?.parse().map_err(de::Error::custom)?;
+        Ok(Self(Ms::from_i64(time.as_millisecond())))
+    }
 }

@@ -1,481 +1,373 @@
-//! `send` and `ask`: checks a message in SCP's order, and hands one copy for each recipient to the daemon.
+//! `send`: checks a message for all its recipients, and then hands one copy for each to the daemon.
 
-use std::path::Path;
+mod draft;
+mod recipients;
 
-use messaging_core::code::Code;
+use messaging_core::ids::{self, Ulid};
+use messaging_core::stage::Stage;
+use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::shapes::REPLY_EXTENSION;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::{msg, task};
+use messaging_ipc::scalars::{List, Metadata, Printable, Target, True};
+use messaging_ipc::shapes::{Kinship, Part, REPLY_EXTENSION, SendResult};
 use messaging_runtime::clock::wall;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::{Map, to_value};
 
-use crate::broker::{Broker, HUMAN};
-use crate::error::{Error, Result};
-use crate::fleet::{self, Address, Node};
-use crate::inbox;
+use self::draft::Draft;
+use crate::address::Address;
+use crate::audit::{Detail, Entry};
+use crate::broker::Broker;
+use crate::delivery::{self, Mail};
+use crate::envelope::{EXTENSION, MessageKind};
+use crate::error::{Error, Kind, Result};
+use crate::limits::{HOP_MAX, THREAD_MAX, WEEK_S};
 use crate::methods::Call;
-use crate::params::{Members as _, items, ms, present, refuse_secret, text, with};
-use crate::protocol::{
-    BODY_BYTES, EXTENSION, HOP_MAX, WEEK_S, derived_id, hash, new_id, timestamp,
-};
-use crate::store::{self, Delivery, Endpoint, Sent};
+use crate::protocol::{Timestamp, derived_id, hash, new_id};
+use crate::store::{self, Delivery, Endpoint, Mark, Sent};
+use crate::{inbox, policy};
 
-const SERVER_ONLY: [&str; 8] =
-    ["from", "id", "seq", "hop", "created_at", "auth", "expires_at", "relation"];
+pub(crate) use draft::Params;
 
-/// A message that has passed the checks that need no other endpoint.
-struct Draft {
-    body: String,
-    client_id: Option<String>,
-    is_required: bool,
-    /// What travels in the metadata.
-    extension: Value,
+/// The bytes that the daemon stores around a message's text, at most.
+const OVERHEAD_BYTES: usize = 2_048;
+
+struct Recipient {
+    address: Address,
+    is_offline: bool,
+    last_seen: Option<Timestamp>,
 }
 
-fn draft(me: &Endpoint, params: &Value, is_ask: bool) -> Result<Draft> {
-    if let Some(name) = SERVER_ONLY.iter().find(|name| params.get(name).is_some()) {
-        return Err(Error::invalid(format!("{name} is set by the server")));
-    }
-    params.refuse(&["live"])?;
-    let attachments = params.or_default::<Vec<Value>>("attachments")?;
-    let paths: Vec<&str> = attachments
-        .iter()
-        .map(|one| one["path"].as_str().or(one.as_str()).unwrap_or_default())
-        .collect();
-    let folder = me.cwd.as_ref().and_then(|cwd| Path::new(cwd).canonicalize().ok());
-    let is_below = |path: &&str| {
-        path.starts_with('/')
-            && Path::new(path).canonicalize().is_ok_and(|real| {
-                me.id == HUMAN || folder.as_ref().is_some_and(|folder| real.starts_with(folder))
-            })
-    };
-    if paths.len() > 16 || !paths.iter().all(is_below) {
-        return Err(Error::invalid(
-            "attachments are at most 16 absolute paths that exist below the sender's cwd",
-        ));
-    }
-    let client_id = params.opt::<String>("client_id")?;
-    if client_id.as_ref().is_some_and(|id| id.is_empty() || id.chars().count() > 128) {
-        return Err(Error::invalid("client_id has 1 to 128 characters"));
-    }
-    let body: String = params.need("body")?;
-    if body.len() > BODY_BYTES {
-        return Err(Error::new("too_large", "body has at most 65536 bytes"));
-    }
-    let kind = params
-        .word("kind", &["message", "request", "reply", "status"])?
-        .unwrap_or_else(|| "message".to_owned());
-    let (kind, data_class) = (
-        if is_ask { "request" } else { &kind },
-        params.word("data_class", &["public", "private"])?,
-    );
-    let (is_required, mime) = (params.flag("require_reply")?, params.opt::<String>("mime")?);
-    let ttl_s = params.opt::<u64>("ttl_s")?;
-    for (is_wrong, rule) in [
-        (body.is_empty(), "body must not be empty"),
-        (is_required && kind != "request", "require_reply is only for requests"),
-        (mime.as_ref().is_some_and(|mime| mime.len() > 64), "mime has at most 64 characters"),
-        (
-            ttl_s.is_some_and(|ttl| !(1..=30 * 86_400).contains(&ttl)),
-            "ttl_s is from 1 second to 30 days",
-        ),
-    ] {
-        if is_wrong {
-            return Err(Error::invalid(rule));
-        }
-    }
-    paths.iter().chain([&&*body]).try_for_each(|text| refuse_secret(text))?;
-    let harness = Some(&me.harness).filter(|harness| !harness.is_empty());
-    let extension = json!({"kind": kind, "mime": mime, "data_class": data_class, "ttl_s": ttl_s, "attachments": paths, "harness": harness, "model": me.model});
-    Ok(Draft { body, client_id, is_required, extension: present(extension) })
+#[derive(Serialize)]
+pub(crate) struct Outcome {
+    pub(crate) id: String,
+    pub(crate) thread: String,
+    pub(crate) hop: u64,
+    pub(crate) deliveries: Vec<Delivered>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) duplicate: Option<True>,
+    /// The recipients that were refused after another had the message.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
 }
 
-/// Reads `to`, without looking anybody up.
-fn addresses(broker: &Broker, params: &Value) -> Result<Vec<String>> {
-    let to: Vec<String> =
-        if params["to"].is_string() { vec![params.need("to")?] } else { params.need("to")? };
-    let remote = to
-        .iter()
-        .filter(|to| Address::parse(broker, to).is_ok_and(|address| !address.is_local(broker)))
-        .count();
-    if !(1..=16).contains(&to.len()) || (remote != 0 && remote != to.len()) {
-        return Err(Error::invalid(
-            "to names 1 to 16 recipients, all on this machine or all on others",
-        ));
-    }
-    Ok(to)
+#[derive(Serialize)]
+pub(crate) struct Delivered {
+    pub(crate) endpoint: String,
+    pub(crate) address: String,
+    /// 0 for a recipient that is no endpoint of this server.
+    pub(crate) seq: i64,
+    pub(crate) offline: bool,
+    pub(crate) last_seen: Option<Timestamp>,
 }
 
-/// Resolves every recipient, and checks that the sender reaches each. The sender of `parent` may always be answered.
-async fn recipients(
+/// A message on its way.
+struct Outgoing<'a> {
+    broker: &'a Broker,
+    sender: &'a Endpoint,
+    draft: Draft,
+    /// The delivery that it answers.
+    parent: Option<Delivery>,
+    /// A new id. A repeat keeps the id of the first call instead.
+    new_id: String,
+    thread: String,
+    digest: String,
+}
+
+pub(crate) async fn send(call: &Call<'_>, params: Params) -> Result<Outcome> {
+    post(call, params, false).await
+}
+
+pub(crate) async fn post(
     Call { broker, me, .. }: &Call<'_>,
-    to: &[String],
-    parent: Option<&Delivery>,
-) -> Result<Vec<Node>> {
-    let is_answer = |node: &Node| {
-        parent.is_some_and(|parent| parent.head["from"]["address"] == node.address.shown(broker))
+    params: Params,
+    is_ask: bool,
+) -> Result<Outcome> {
+    let mut draft = Draft::new(me, params, is_ask)?;
+    policy::check(&broker.options)?;
+    recipients::check_list(broker, &draft.to)?;
+    let parent = draft
+        .reply_to
+        .as_ref()
+        .map(|reference| inbox::resolve(broker, me, reference))
+        .transpose()?
+        .flatten();
+    let inherited =
+        draft.reply_to.as_ref().map(|id| inherited(broker, me, id, parent.as_ref())).transpose()?;
+    let recipients = recipients::resolve(broker, me, &draft.to, parent.as_ref()).await?;
+    if draft.must_stay_local() && recipients.iter().any(|to| !to.address.is_local()) {
+        return Err(
+            Kind::DataClassRefused.error("private data and attachments never leave this machine")
+        );
+    }
+    let (thread, parent_hop) = match inherited {
+        Some((thread, hop)) => (thread, Some(hop)),
+        None => (thread(broker, me, &draft)?, None),
     };
-    // The common case needs no list from the daemon, which checks the scopes itself.
-    if let [only] = to
-        && let Ok(row) = fleet::endpoint_at(broker, only)
-    {
-        let view = json!({"presence": broker.presence(&row), "last_seen": (row.last_seen > Ms(0)).then(|| timestamp(row.last_seen))});
-        return Ok(vec![Node::of(broker, &row).with_view(view)]);
+    let link = broker.link()?;
+    let addresses: Vec<_> = recipients.iter().map(|to| link.device.full(&to.address)).collect();
+    let asked = to_value((&draft.extension, &draft.body, &thread, &draft.reply_to, &addresses))?;
+    // Keyed, so that a stored hash says nothing of a short body.
+    let digest = draft.client_id.as_ref().map(|_| hash(&format!("{} {asked}", me.key.as_str())));
+    let earlier = if digest.is_some() { broker.db.sent_in(&me.id, &thread)? } else { Vec::new() };
+    let first = earlier.into_iter().find(|sent| Some(&sent.digest) == digest.as_ref());
+    let causal_hop = broker.live(&me.id, |live| live.causal_hop(wall()));
+    let hop = causal_hop.max(parent_hop).filter(|_| !me.is_human()).map_or(0, |hop| hop + 1);
+    if first.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= THREAD_MAX) {
+        return Err(Kind::LoopGuard.error(format!(
+            "a chain has at most {HOP_MAX} hops, and a thread {THREAD_MAX} messages"
+        )));
     }
-    let (nodes, mut found) = (fleet::nodes(broker).await?, Vec::<Node>::new());
-    let sender = nodes.iter().find(|node| node.view["id"] == me.id).ok_or_else(Error::not_found)?;
-    let reached = |address: Address| {
-        // An agent of another device may be unknown here; its daemon answers for it.
-        let unlisted = || (!address.is_local(broker)).then(|| Node::at(address.clone()));
-        nodes
-            .iter()
-            .find(|node| node.address == address)
-            .cloned()
-            .or_else(unlisted)
-            .filter(|node| is_answer(node) || sender.reaches(broker, node).is_ok())
+    // With a `client_id` too, because the daemon would answer each retry with the first rejection.
+    if first.is_none() && (recipients.len() > 1 || digest.is_some()) {
+        let bytes = (draft.body.len() + OVERHEAD_BYTES) as u64;
+        let check = msg::Check {
+            key: me.key.clone(),
+            to: List::new(addresses)?,
+            bytes,
+            reply_to: parent.as_ref().and_then(Delivery::mail),
+        };
+        broker.call::<ipc::MsgCheck>(&check).await.map_err(|error| match &recipients[..] {
+            [only] => error.with_recipient(broker.show(&only.address)),
+            _ => error,
+        })?;
+    }
+    draft.extension.hop = Some(first.map_or(hop, |sent| sent.hop));
+    let outgoing = Outgoing {
+        broker,
+        sender: me,
+        draft,
+        parent,
+        new_id: new_id("msg"),
+        thread,
+        digest: digest.unwrap_or_default(),
     };
-    for to in to {
-        let mut members = Vec::new();
-        if let Some(group) = to.strip_prefix("group:") {
-            let groups = broker.call_as(me, "group.list", json!({})).await?;
-            let group = items(&groups["groups"])
-                .iter()
-                .find(|one| one["name"] == group)
-                .map_or(&[][..], |one| items(&one["members"]));
-            if me.id == HUMAN || group.contains(&json!(me.handle)) {
-                members.extend(
-                    group
-                        .iter()
-                        .filter(|name| **name != me.handle)
-                        .filter_map(|name| reached(Address::parse(broker, text(name)).ok()?)),
-                );
-            }
-        } else if to == "tree:children" {
-            members.extend(
-                nodes
-                    .iter()
-                    .filter(|node| node.view["parent"] == fleet::local(&me.handle))
-                    .cloned(),
-            );
-        } else {
-            members.extend(reached(Address::parse(broker, to)?));
-        }
-        if members.is_empty() || members.len() > 32 {
-            return Err(if members.is_empty() {
-                Error::not_found()
-            } else {
-                Error::new("too_large", "a group reaches at most 32 endpoints")
-            });
-        }
-        found.extend(members);
-    }
-    found.sort_by(|one, two| one.address.cmp(&two.address));
-    found.dedup_by(|one, two| one.address == two.address);
-    if found.len() > 64 {
-        Err(Error::new("too_large", "a message reaches at most 64 endpoints"))
-    } else {
-        Ok(found)
-    }
+    broker.sending.borrow_mut().insert(outgoing.new_id.clone());
+    let outcome = outgoing.send_all(&recipients).await;
+    broker.sending.borrow_mut().remove(&outgoing.new_id);
+    let outcome = outcome?;
+    outgoing.close_parent().await?;
+    Ok(outcome)
 }
 
-fn thread(
+/// Returns the thread and the hop of the message that `reply_to` names: a received one, or one of the sender's own.
+fn inherited(
     broker: &Broker,
     me: &Endpoint,
-    params: &Value,
-    client_id: Option<&str>,
-) -> Result<String> {
-    // A repeat has to name the same thread, also after a crash.
-    let Some(name) = params.opt::<String>("thread")? else {
-        return Ok(client_id.map_or_else(
+    id: &str,
+    received: Option<&Delivery>,
+) -> Result<(String, u64)> {
+    if let Some(Delivery { head, .. }) = received {
+        return Ok((head.thread.clone(), head.hop));
+    }
+    broker
+        .db
+        .copies(&me.id, id)?
+        .pop()
+        .map(|sent| (sent.thread, sent.hop))
+        .ok_or_else(Error::no_message)
+}
+
+/// Returns the thread of a message that answers none.
+fn thread(broker: &Broker, me: &Endpoint, draft: &Draft) -> Result<String> {
+    let Some(name) = &draft.thread else {
+        // A repeat has to name the same thread, also after a crash.
+        return Ok(draft.client_id.as_ref().map_or_else(
             || new_id("thr"),
             |id| derived_id("thr", Ms(0), &format!("{} {id}", me.id)),
         ));
     };
-    if broker.db.thread_length(&name)? > 0 {
-        return Ok(name);
+    if broker.db.thread_length(name)? > 0 {
+        return Ok(name.clone());
     }
-    let received = if name == "last" || name.parse::<i64>().is_ok() {
-        None
-    } else {
-        inbox::resolve(broker, me, &name)?
-    };
-    match received.map(|one| text(&one.head["thread"]).to_owned()).or(broker
-        .db
-        .sent(&me.id, "id", &name)?
-        .pop()
-        .map(|sent| sent.thread))
-    {
-        Some(thread) => Ok(thread),
-        None if name.starts_with("msg_") => Err(Error::new("not_found", "no such message")),
-        None if name.is_empty() || name.len() > 64 => {
-            Err(Error::invalid("thread has 1 to 64 characters"))
+    let is_plain_name = name == "last" || name.parse::<i64>().is_ok();
+    let received = if is_plain_name { None } else { inbox::resolve(broker, me, name)? };
+    match inherited(broker, me, name, received.as_ref()) {
+        Err(error) if error.kind == Kind::NotFound && !name.starts_with("msg_") => {
+            Printable::<1, 64>::parse(name)
+                .map(|_| name.clone())
+                .map_err(|_| Error::invalid("thread has 1 to 64 printable ASCII characters"))
         }
-        None => Ok(name),
+        found => found.map(|(thread, _)| thread),
     }
 }
 
-async fn post(call @ Call { broker, me, params, .. }: &Call<'_>, is_ask: bool) -> Result {
-    let (mut draft, to) = (draft(me, params, is_ask)?, addresses(broker, params)?);
-    let (mut parent, mut inherited) = (None, None);
-    if let Some(reference) = params.opt::<String>("reply_to")? {
-        parent = inbox::resolve(broker, me, &reference)?;
-        let of_parent = parent.as_ref().map(|one| {
-            (text(&one.head["thread"]).to_owned(), one.head["hop"].as_u64().unwrap_or(0))
-        });
-        let own =
-            broker.db.sent(&me.id, "id", &reference)?.pop().map(|sent| (sent.thread, sent.hop));
-        inherited =
-            Some(of_parent.or(own).ok_or_else(|| Error::new("not_found", "no such message"))?);
-    }
-    let recipients = recipients(call, &to, parent.as_ref()).await?;
-    let is_local = recipients.iter().all(|node| node.address.is_local(broker));
-    if !is_local
-        && (draft.extension["data_class"] == "private"
-            || !items(&draft.extension["attachments"]).is_empty())
-    {
-        return Err(Error::new(
-            "data_class_refused",
-            "private data and attachments never leave this machine",
-        ));
-    }
-    let thread = inherited.as_ref().map_or_else(
-        || thread(broker, me, params, draft.client_id.as_deref()),
-        |(thread, _)| Ok(thread.clone()),
-    )?;
-    let asked = json!([
-        draft.extension,
-        draft.body,
-        thread,
-        params["reply_to"],
-        recipients.iter().map(|node| node.address.ours()).collect::<Vec<_>>()
-    ]);
-    // Keyed, so that a stored hash says nothing of a short body.
-    let digest =
-        draft.client_id.as_ref().map(|_| hash(&format!("{} {asked}", me.key))).unwrap_or_default();
-    let repeated = broker
-        .db
-        .sent(&me.id, "thread", &thread)?
-        .into_iter()
-        .find(|sent| !digest.is_empty() && sent.digest == digest);
-    let causal = broker
-        .live(&me.id, |live| live.received)
-        .filter(|(_, at)| wall().since(*at) <= 120_000)
-        .map(|(hop, _)| hop);
-    let hop = if me.id == HUMAN {
-        0
-    } else {
-        causal.max(inherited.map(|(_, hop)| hop)).map_or(0, |hop| hop + 1)
-    };
-    if repeated.is_none() && (hop > HOP_MAX || broker.db.thread_length(&thread)? >= 200) {
-        return Err(Error::new(
-            "loop_guard",
-            "a chain has at most 64 hops, and a thread 200 messages",
-        ));
-    }
-    draft.extension["hop"] = json!(repeated.map_or(hop, |sent| sent.hop));
-    let id = new_id("msg");
-    broker.sending.borrow_mut().insert(id.clone());
-    let result = hand_over(
-        call,
-        &draft,
-        Sent { endpoint: me.id.clone(), id: id.clone(), thread, hop, digest, ..Sent::default() },
-        &recipients,
-        parent.as_ref(),
-    )
-    .await;
-    broker.sending.borrow_mut().remove(&id);
-    if let (Ok(_), Some(parent)) = (&result, parent) {
-        if let Some(task) = parent.task.filter(|_| !parent.is_answered) {
-            // The requester may have cancelled it; the reply is sent all the same.
-            let _ = broker.call_as(me, "task.update", json!({"taskId": task, "state": "TASK_STATE_COMPLETED", "message": [{"text": draft.body}]})).await;
-        }
-        inbox::acknowledge(broker, me, &[parent.seq]).await?;
-        inbox::mark(broker, me, &[parent.seq], "is_answered", &json!(true))?;
-    }
-    result
-}
-
-/// Sends each copy, and records it. `sent` has what all copies share.
-async fn hand_over(
-    Call { broker, me, .. }: &Call<'_>,
-    draft: &Draft,
-    mut sent: Sent,
-    recipients: &[Node],
-    parent: Option<&Delivery>,
-) -> Result {
-    let (fresh, mut deliveries) = (sent.id.clone(), Vec::new());
-    let reply =
-        (draft.extension["kind"] == "request").then(|| json!({"required": draft.is_required}));
-    let metadata = present(json!({EXTENSION: draft.extension, REPLY_EXTENSION: reply}));
-    for (number, Node { address, view, .. }) in recipients.iter().enumerate() {
-        let shown = address.shown(broker);
-        let answered = parent
-            .filter(|parent| parent.notice.is_none() && parent.head["from"]["address"] == shown);
-        let send = json!({
-            "to": address.ours(), "parts": [{"text": draft.body}], "messageId": sent.id, "contextId": sent.thread, "metadata": metadata,
-            "replyTo": answered.map(|parent| &parent.envelope), "idempotencyKey": draft.client_id.as_ref().map(|id| hash(&format!("{number} {id}"))),
-        });
-        let result = broker.call_as(me, "msg.send", send).await?["results"][0].take();
-        if let Some(code) = result.opt::<Code>("code")?.filter(|_| result["stage"] == "rejected") {
-            return Err(Error::of(
-                code,
-                if code == Code::RateLimited {
-                    "the recipient's inbox is full"
-                } else {
-                    code.as_str()
-                },
-            ));
-        }
-        (sent.id, sent.envelope, sent.address) =
-            (text(&result["messageId"]).to_owned(), text(&result["envelopeId"]).to_owned(), shown);
-        sent.expires =
-            wall().plus(draft.extension["ttl_s"].as_u64().unwrap_or(WEEK_S).min(WEEK_S) * 1_000);
-        sent.is_pending = !address.is_local(broker);
-        let first = broker.db.sent(&me.id, "envelope", &sent.envelope)?.pop();
-        if first.as_ref().is_some_and(|first| first.digest != sent.digest) {
-            return Err(Error::invalid("this client_id was used for another message"));
-        }
-        sent = first.unwrap_or(sent);
-        let mut delivery = None;
-        if let Some(row) = address.endpoint(broker) {
-            let (person, label) = broker.me.borrow().clone();
-            // What the daemon says of its own item, without asking it.
-            let relation = match () {
-                () if row.keeper.is_some() && row.parent.as_ref() == Some(&me.id) => Some("parent"),
-                () if me.id != HUMAN && broker.ancestors(&row).contains(&me.id) => Some("ancestor"),
-                () => {
-                    (row.id != HUMAN && broker.ancestors(me).contains(&row.id)).then_some("child")
+impl Outgoing<'_> {
+    async fn send_all(&self, recipients: &[Recipient]) -> Result<Outcome> {
+        let mut outcome = Outcome {
+            id: self.new_id.clone(),
+            thread: self.thread.clone(),
+            hop: self.draft.extension.hop.unwrap_or(0),
+            deliveries: Vec::new(),
+            duplicate: None,
+            warnings: Vec::new(),
+        };
+        for (number, Recipient { address, is_offline, last_seen }) in recipients.iter().enumerate()
+        {
+            let shown = self.broker.show(address);
+            let copied = self
+                .send_copy(number, address, &outcome.id)
+                .await
+                .and_then(|result| self.record(address, result));
+            let (id, seq) = match copied {
+                Ok(copied) => copied,
+                // Once one recipient has it, an error would make the client send it again. Only a `client_id` makes that safe.
+                Err(error)
+                    if number == 0
+                        || (self.draft.client_id.is_some() && error.kind == Kind::Unavailable) =>
+                {
+                    return Err(error.with_recipient(shown));
+                }
+                Err(error) => {
+                    outcome
+                        .warnings
+                        .push(format!("not delivered to {shown}: {}", error.kind.code()));
+                    continue;
                 }
             };
-            let item = json!({
-                "id": sent.envelope, "from": {"person": person, "label": label, "agent": me.handle}, "messageId": sent.id, "contextId": sent.thread,
-                "replyTo": answered.map(|parent| &parent.envelope), "requireReply": draft.is_required, "relation": relation, "sentAt": wall(), "exp": sent.expires,
+            outcome.id = id;
+            outcome.deliveries.push(Delivered {
+                endpoint: self.broker.id_of(address)?,
+                address: shown,
+                seq,
+                offline: *is_offline,
+                last_seen: *last_seen,
             });
-            delivery = Some(inbox::describe(broker, &row, &item, &draft.extension)?);
         }
+        outcome.duplicate = True::when(outcome.id != self.new_id);
+        Ok(outcome)
+    }
+
+    /// Returns the daemon's id of the mail that the copy for `to` answers.
+    fn answered(&self, to: &Address) -> Option<Ulid> {
+        self.parent
+            .as_ref()
+            .filter(|parent| parent.head.from.address == self.broker.show(to))?
+            .mail()
+    }
+
+    async fn send_copy(&self, number: usize, to: &Address, id: &str) -> Result<SendResult> {
+        #[derive(Serialize)]
+        struct ReplyExtension {
+            required: bool,
+        }
+        let Draft { body, client_id, extension, requires_reply, .. } = &self.draft;
+        let mut metadata = Map::from_iter([(EXTENSION.to_owned(), to_value(extension)?)]);
+        if extension.kind == Some(MessageKind::Request) {
+            metadata.insert(
+                REPLY_EXTENSION.to_owned(),
+                to_value(ReplyExtension { required: *requires_reply })?,
+            );
+        }
+        let target =
+            Target::Agent(ids::Address::parse(self.broker.link()?.device.full(to).as_str())?);
+        let send = msg::Send {
+            message_id: Some(id.parse()?),
+            context_id: Some(self.thread.parse()?),
+            metadata: Some(Metadata::parse(metadata)?),
+            reply_to: self.answered(to),
+            idempotency_key: client_id
+                .as_ref()
+                .map(|id| hash(&format!("{number} {id}")).parse())
+                .transpose()?,
+            ..msg::Send::new(self.sender.key.clone(), target, List::new(vec![Part::text(body)])?)
+        };
+        let result = self
+            .broker
+            .call::<ipc::MsgSend>(&send)
+            .await?
+            .results
+            .pop()
+            .ok_or_else(Error::unavailable)?;
+        match result.code.filter(|_| result.stage == Stage::Rejected) {
+            Some(code) => Err(Error::rejected(code)),
+            None => Ok(result),
+        }
+    }
+
+    /// Stores a copy that the daemon has accepted, and its delivery if the recipient is an endpoint. Returns its id and `seq`.
+    fn record(&self, to: &Address, result: SendResult) -> Result<(String, i64)> {
+        let Self { broker, sender, draft, .. } = self;
+        let sent = broker.db.copy(&sender.id, &result.envelope_id)?.unwrap_or_else(|| Sent {
+            envelope: result.envelope_id,
+            endpoint: sender.id.clone(),
+            id: result.message_id,
+            thread: self.thread.clone(),
+            address: broker.show(to),
+            hop: draft.extension.hop.unwrap_or(0),
+            digest: self.digest.clone(),
+            expires: wall().plus(draft.extension.ttl_s.unwrap_or(WEEK_S).min(WEEK_S) * 1_000),
+            is_pending: !to.is_local(),
+        });
+        if sent.digest != self.digest {
+            return Err(Error::invalid("this client_id was used for another message"));
+        }
+        let describe = |row: Endpoint| {
+            let mail = Mail {
+                envelope: sent.envelope,
+                from: Address::Local(sender.handle.clone()),
+                message_id: &sent.id,
+                context: &sent.thread,
+                reply_to: self.answered(to),
+                kind: MessageKind::Message,
+                requires_reply: draft.requires_reply,
+                relation: kinship(broker, sender, &row),
+                task: None,
+                sent_at: wall(),
+                expires: sent.expires,
+            };
+            delivery::describe(broker, &row, &mail, &draft.extension)
+        };
+        let delivery = broker.at(to).map(describe).transpose()?;
+        let detail = Detail {
+            to: Some(sent.address.clone()),
+            kind: draft.extension.kind,
+            hop: Some(sent.hop),
+            ..Detail::default()
+        };
         let numbered = broker.db.write(|tx| {
             store::put_sent(tx, &sent)?;
-            if sent.id == fresh {
-                store::audit(
-                    tx,
-                    "send",
-                    &fleet::local(&me.handle),
-                    Some(&sent.id),
-                    &json!({"to": sent.address, "kind": draft.extension["kind"], "hop": sent.hop}),
-                )?;
+            if sent.id == self.new_id {
+                store::audit(tx, &Entry::new("send", sender.address(), detail).about(&sent.id))?;
             }
             delivery.as_ref().map(|one| store::deliver(tx, one)).transpose()
         })?;
         if let (Some(one), Some((_, true))) = (&delivery, numbered) {
-            inbox::announce(broker, one);
+            delivery::announce(broker, one);
         }
-        deliveries.push(json!({
-            "endpoint": address.id(broker), "address": sent.address, "seq": numbered.map_or(0, |(seq, _)| seq),
-            "offline": view["presence"].as_str().is_none_or(|presence| presence == "offline"), "last_seen": view["last_seen"],
-        }));
+        Ok((sent.id, numbered.map_or(0, |(seq, _)| seq)))
     }
-    Ok(with(
-        json!({"id": sent.id, "thread": sent.thread, "hop": sent.hop, "deliveries": deliveries}),
-        json!({"duplicate": (sent.id != fresh).then_some(true)}),
-    ))
-}
 
-pub(crate) async fn send(call: &Call<'_>) -> Result {
-    post(call, false).await
-}
-
-pub(crate) async fn ask(call: &Call<'_>) -> Result {
-    let until = call.params.deadline(50.0)?;
-    let sent = post(call, true).await?;
-    let outcome = outcome(call, text(&sent["id"]), until, true).await?;
-    Ok(with(sent, outcome))
-}
-
-pub(crate) async fn ask_wait(call: &Call<'_>) -> Result {
-    let id: String = call.params.need("id")?;
-    Ok(with(json!({"id": id}), outcome(call, &id, call.params.deadline(50.0)?, false).await?))
-}
-
-fn copies(Call { broker, me, .. }: &Call<'_>, id: &str) -> Result<Vec<Sent>> {
-    Some(broker.db.sent(&me.id, "id", id)?)
-        .filter(|copies| !copies.is_empty())
-        .ok_or_else(|| Error::new("not_found", "no such message"))
-}
-
-/// Waits for what becomes of a request. With `returns_held`, a request that waits for the other person ends the wait.
-async fn outcome(
-    call @ Call { broker, connection, me, .. }: &Call<'_>,
-    id: &str,
-    until: tokio::time::Instant,
-    returns_held: bool,
-) -> Result {
-    loop {
-        let (copies, mut held) = (copies(call, id)?, None);
-        for sent in copies.iter().filter(|sent| sent.is_pending) {
-            let item = broker.call_as(me, "item.read", json!({"id": sent.envelope})).await?;
-            held = held.or((item["stage"] == "held")
-                .then(|| json!({"held": {"hold_id": sent.envelope, "side": "ingress"}})));
-            if ["rejected", "expired"].contains(&text(&item["stage"])) {
-                inbox::advanced(broker, sent.clone(), &item)?;
-            }
+    /// Acknowledges the message that this one answers, and completes its task.
+    async fn close_parent(&self) -> Result<()> {
+        let Self { broker, sender, parent: Some(parent), .. } = self else { return Ok(()) };
+        if let Some(task_id) = parent.task.filter(|_| !parent.is_answered) {
+            let update = task::Update {
+                key: sender.key.clone(),
+                task_id,
+                state: Some(TaskState::Completed),
+                message: Some(List::new(vec![Part::text(&self.draft.body)])?),
+                artifact: None,
+                append: false,
+                last_chunk: None,
+                metadata: None,
+            };
+            // The requester may have cancelled it; the reply is sent all the same.
+            let _ = broker.call::<ipc::TaskUpdate>(&update).await;
         }
-        let answers = "endpoint = ?1 AND thread = ?2 AND doc ->> '$.head.reply_to' = ?3 AND expires > ?4 ORDER BY seq";
-        let answers = broker.db.deliveries(
-            answers,
-            &[&me.id, &copies.first().map(|sent| &sent.thread), &id, &wall().as_i64()],
-        )?;
-        let refusals = answers.iter().filter(|one| one.notice.is_some()).count();
-        let reply = answers
-            .into_iter()
-            .filter(|one| {
-                one.head["kind"] == "reply"
-                    && copies.iter().any(|sent| one.head["from"]["address"] == sent.address)
-            })
-            .take(1);
-        if let Some(reply) = inbox::envelopes(broker, me, reply.collect()).await?.pop() {
-            inbox::acknowledge(broker, me, &inbox::seqs(std::slice::from_ref(&reply))).await?;
-            return Ok(json!({"reply": reply}));
-        }
-        if refusals == copies.len() || copies.iter().all(|sent| sent.expires <= wall()) {
-            return Ok(json!({"expired": true}));
-        }
-        let ended = |sent: &Sent| {
-            let row = broker
-                .endpoint(
-                    &broker
-                        .db
-                        .deliveries("id = ?1 AND envelope = ?2", &[&id, &sent.envelope])
-                        .ok()?
-                        .pop()?
-                        .endpoint,
-                )
-                .ok()?;
-            let has_left = row.is_gone
-                || (broker.presence(&row) == "offline" && wall().since(row.last_seen) >= 10_000);
-            has_left
-                .then(|| json!({"address": sent.address, "state": row.is_gone.then_some("done")}))
-        };
-        if let Some(ended) = copies.iter().map(ended).collect::<Option<Vec<_>>>() {
-            return Ok(json!({"pending": true, "ended": ended}));
-        }
-        if (returns_held && held.is_some()) || !broker.wait(connection, until).await {
-            return Ok(held.unwrap_or(json!({"pending": true})));
-        }
+        inbox::acknowledge(broker, sender, &[parent.seq]).await?;
+        inbox::mark(broker, sender, &[parent.seq], Mark::Answered).map(drop)
     }
 }
 
-pub(crate) async fn receipts(call @ Call { broker, me, params, .. }: &Call<'_>) -> Result {
-    let (copies, mut recipients) = (copies(call, &params.need::<String>("id")?)?, Vec::new());
-    for sent in &copies {
-        let item = broker.call_as(me, "item.read", json!({"id": sent.envelope})).await?;
-        let at = |stages: &[&str]| {
-            items(&item["history"])
-                .iter()
-                .find(|step| stages.contains(&text(&step["stage"])))
-                .map(|step| timestamp(ms(&step["at"])))
-        };
-        recipients.push(json!({"address": sent.address, "read_at": at(&["read", "replied"]), "shown_at": at(&["handed_to_agent"])}));
+/// Returns the relation that the daemon gives a message between two endpoints, without asking it.
+fn kinship(broker: &Broker, from: &Endpoint, to: &Endpoint) -> Option<Kinship> {
+    if to.keeper.is_some() && to.parent.as_ref() == Some(&from.id) {
+        Some(Kinship::Parent)
+    } else if broker.ancestors(to).contains(&from.id) {
+        Some(Kinship::Ancestor)
+    } else {
+        broker.ancestors(from).contains(&to.id).then_some(Kinship::Child)
     }
-    Ok(
-        json!({"id": params["id"], "thread": copies.first().map(|sent| &sent.thread), "recipients": recipients}),
-    )
 }

@@ -1,19 +1,28 @@
-//! What survives a restart. Tokens are stored as hashes, and no body is stored.
+//! The database: what survives a restart. Tokens are stored as hashes, and no body is stored.
 
-use std::collections::BTreeMap;
+mod records;
+#[cfg(test)]
+mod released;
+
 use std::path::Path;
 
+use messaging_core::ids::{GroupName, Ulid};
 use messaging_core::time::Ms;
 use messaging_runtime::clock::wall;
 use messaging_store::types::ToSql;
 use messaging_store::{Layout, OpenError, Pages, SchemaAt, Store, StoreError, Tx, params};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
 
-use crate::protocol::{WEEK_S, timestamp};
+use crate::audit::Entry;
+use crate::limits::{MONTH_S, WEEK_S};
+
+pub(crate) use records::{Budgets, Delivery, Endpoint, Grant, HUMAN, OwnedGroup, SYSTEM, Sent};
 
 type Stored<T> = Result<T, StoreError>;
+
+/// The most rows of the audit log, so that refused calls cannot fill the disk.
+const AUDIT_ROWS: i64 = 200_000;
 
 const LAYOUT: Layout = Layout {
     records: "meta",
@@ -41,119 +50,6 @@ const LAYOUT: Layout = Layout {
     pages: Pages::SMALL,
 };
 
-/// An agent that has claimed a handle, or the person. Each is a session of the daemon.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Endpoint {
-    pub(crate) id: String,
-    /// The key of its session.
-    pub(crate) key: String,
-    pub(crate) handle: String,
-    /// Empty for the person.
-    pub(crate) harness: String,
-    pub(crate) model: Option<String>,
-    pub(crate) cwd: Option<String>,
-    pub(crate) labels: BTreeMap<String, String>,
-    pub(crate) session: Option<String>,
-    pub(crate) harness_session: Option<String>,
-    pub(crate) process: Option<String>,
-    /// The process for which the server holds a seat.
-    pub(crate) seat: Option<messaging_runtime::family::Process>,
-    pub(crate) parent: Option<String>,
-    pub(crate) scope: Option<messaging_ipc::shapes::WorkerScope>,
-    /// The hash of its resume token.
-    pub(crate) token: Option<String>,
-    /// The hash of the grant that it spent.
-    pub(crate) grant: Option<String>,
-    /// The keeper's secret, if it is a worker.
-    pub(crate) keeper: Option<String>,
-    /// A worker that has ended, or an endpoint whose name went to another.
-    pub(crate) is_gone: bool,
-    /// Whether the daemon is to have its session registered.
-    pub(crate) is_present: bool,
-    pub(crate) last_seen: Ms,
-    pub(crate) hook_at: Option<Ms>,
-    pub(crate) budgets: Budgets,
-}
-
-/// What hooks have shown since the session or the prompt began.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Budgets {
-    pub(crate) stops: u64,
-    pub(crate) directives: u64,
-    pub(crate) pushes: u64,
-    pub(crate) prompts: u64,
-    pub(crate) is_briefed: bool,
-    pub(crate) is_introduced: bool,
-}
-
-/// A token that places a new endpoint.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Grant {
-    /// The token's hash.
-    pub(crate) id: String,
-    pub(crate) issuer: String,
-    pub(crate) under: String,
-    pub(crate) name: Option<String>,
-    pub(crate) title: Option<String>,
-    pub(crate) labels: BTreeMap<String, String>,
-    pub(crate) scope: Option<messaging_ipc::shapes::WorkerScope>,
-    pub(crate) groups: Vec<String>,
-    pub(crate) expires: Ms,
-    pub(crate) bind_process: Option<String>,
-    /// Set for a spawn.
-    pub(crate) steer_key: Option<String>,
-    pub(crate) no_push: bool,
-    pub(crate) peek: bool,
-    pub(crate) spender: Option<String>,
-    /// The worker's task.
-    pub(crate) task: Option<String>,
-    pub(crate) is_over: bool,
-}
-
-/// A message in an endpoint's inbox. The daemon has its text.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Delivery {
-    pub(crate) seq: i64,
-    pub(crate) endpoint: String,
-    /// The daemon's id of the mail, or of the task that a hand-back ends.
-    pub(crate) envelope: String,
-    /// SCP's envelope without `seq` and the body's text.
-    pub(crate) head: Value,
-    /// The server's own words: a notice, or the first line of a hand-back.
-    pub(crate) notice: Option<String>,
-    pub(crate) is_handback: bool,
-    /// The task that the first reply completes.
-    pub(crate) task: Option<String>,
-    pub(crate) expires: Ms,
-    pub(crate) injected_at: Option<Ms>,
-    pub(crate) is_acked: bool,
-    pub(crate) is_answered: bool,
-    pub(crate) is_nudged: bool,
-    pub(crate) is_restated: bool,
-}
-
-/// One recipient's copy of a message that an endpoint sent.
-#[derive(Clone, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Sent {
-    pub(crate) envelope: String,
-    pub(crate) endpoint: String,
-    pub(crate) id: String,
-    pub(crate) thread: String,
-    /// The recipient, as SCP writes it.
-    pub(crate) address: String,
-    pub(crate) hop: u64,
-    /// A hash of what a repeat under the same `client_id` has to agree with.
-    pub(crate) digest: String,
-    pub(crate) expires: Ms,
-    /// Whether another device may still refuse it.
-    pub(crate) is_pending: bool,
-}
-
 pub(crate) struct Db(Store);
 
 impl Db {
@@ -166,11 +62,7 @@ impl Db {
     }
 
     /// Reads the documents that a query selects.
-    pub(crate) fn docs<T: DeserializeOwned>(
-        &self,
-        sql: &str,
-        params: &[&dyn ToSql],
-    ) -> Stored<Vec<T>> {
+    fn docs<T: DeserializeOwned>(&self, sql: &str, params: &[&dyn ToSql]) -> Stored<Vec<T>> {
         let texts: Vec<String> = self.0.view().rows(sql, params, |row| row.get(0))?;
         texts
             .iter()
@@ -178,11 +70,38 @@ impl Db {
             .collect()
     }
 
-    pub(crate) fn deliveries(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Delivery>> {
+    pub(crate) fn endpoints(&self) -> Stored<Vec<Endpoint>> {
+        self.docs("SELECT doc FROM endpoints", &[])
+    }
+
+    pub(crate) fn groups(&self) -> Stored<Vec<OwnedGroup>> {
+        self.docs("SELECT doc FROM groups ORDER BY id", &[])
+    }
+
+    pub(crate) fn grant(&self, id: &str) -> Stored<Option<Grant>> {
+        Ok(self.docs("SELECT doc FROM grants WHERE id = ?1", &[&id])?.pop())
+    }
+
+    /// Returns the grants that are not over, the oldest first.
+    pub(crate) fn open_grants(&self) -> Stored<Vec<Grant>> {
+        self.docs("SELECT doc FROM grants WHERE NOT doc ->> 'is_over' ORDER BY rowid", &[])
+    }
+
+    /// Returns an endpoint's spawns, also those that have ended.
+    pub(crate) fn spawns_of(&self, issuer: &str) -> Stored<Vec<Grant>> {
+        let sql = "SELECT doc FROM grants WHERE doc ->> 'issuer' = ?1 AND doc ->> 'steer_key' IS NOT NULL";
+        self.docs(sql, &[&issuer])
+    }
+
+    fn deliveries(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Delivery>> {
         self.docs(
             &format!("SELECT json_set(doc, '$.seq', seq) FROM deliveries WHERE {filter}"),
             params,
         )
+    }
+
+    fn delivery(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Option<Delivery>> {
+        Ok(self.deliveries(&format!("{filter} ORDER BY seq DESC LIMIT 1"), params)?.pop())
     }
 
     pub(crate) fn unread(&self, endpoint: &str) -> Stored<Vec<Delivery>> {
@@ -192,110 +111,221 @@ impl Db {
         )
     }
 
-    pub(crate) fn delivery(
-        &self,
-        endpoint: &str,
-        column: &str,
-        value: &dyn ToSql,
-    ) -> Stored<Option<Delivery>> {
-        Ok(self.deliveries(&format!("endpoint = ?1 AND {column} = ?2"), &[&endpoint, value])?.pop())
+    pub(crate) fn by_seq(&self, endpoint: &str, seq: i64) -> Stored<Option<Delivery>> {
+        self.delivery("endpoint = ?1 AND seq = ?2", params![endpoint, seq])
     }
 
-    pub(crate) fn sent(&self, endpoint: &str, column: &str, value: &str) -> Stored<Vec<Sent>> {
-        self.docs(
-            &format!("SELECT doc FROM sent WHERE endpoint = ?1 AND {column} = ?2"),
-            params![endpoint, value],
+    pub(crate) fn by_id(&self, endpoint: &str, id: &str) -> Stored<Option<Delivery>> {
+        // The `+` keeps SQLite from scanning the endpoint's whole inbox.
+        self.delivery("+endpoint = ?1 AND id = ?2", params![endpoint, id])
+    }
+
+    pub(crate) fn by_envelope(&self, endpoint: &str, envelope: &Ulid) -> Stored<Option<Delivery>> {
+        self.delivery("endpoint = ?1 AND envelope = ?2", params![endpoint, envelope.as_str()])
+    }
+
+    /// Returns up to five deliveries whose id ends with `suffix`, which has only letters and digits.
+    pub(crate) fn by_suffix(&self, endpoint: &str, suffix: &str) -> Stored<Vec<Delivery>> {
+        self.deliveries("endpoint = ?1 AND id LIKE '%' || ?2 LIMIT 5", params![endpoint, suffix])
+    }
+
+    pub(crate) fn newest(&self, endpoint: &str) -> Stored<Option<Delivery>> {
+        self.delivery("endpoint = ?1 AND expires > ?2", params![endpoint, wall().as_i64()])
+    }
+
+    pub(crate) fn newest_from(&self, endpoint: &str, sender: &str) -> Stored<Option<Delivery>> {
+        self.delivery(
+            "endpoint = ?1 AND doc ->> '$.head.from.endpoint' = ?2",
+            params![endpoint, sender],
         )
     }
 
-    pub(crate) fn thread_length(&self, thread: &str) -> Stored<i64> {
+    /// Returns the delivery of a sent copy, if its recipient is an endpoint.
+    pub(crate) fn delivered(&self, sent: &Sent) -> Stored<Option<Delivery>> {
+        self.delivery("id = ?1 AND envelope = ?2", params![sent.id, sent.envelope.as_str()])
+    }
+
+    /// Returns the replies and notices that answer a sent message.
+    pub(crate) fn answers(&self, sent: &Sent) -> Stored<Vec<Delivery>> {
+        let filter = "endpoint = ?1 AND thread = ?2 AND doc ->> '$.head.reply_to' = ?3 AND expires > ?4 ORDER BY seq";
+        self.deliveries(filter, params![sent.endpoint, sent.thread, sent.id, wall().as_i64()])
+    }
+
+    /// Returns the requests and the parent's messages, which can hold a stop.
+    pub(crate) fn stop_candidates(&self, endpoint: &str) -> Stored<Vec<Delivery>> {
+        let filter = "endpoint = ?1 AND expires > ?2
+            AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
+        self.deliveries(filter, params![endpoint, wall().as_i64()])
+    }
+
+    /// Finds any endpoint's message in a thread of which `member` is a member.
+    pub(crate) fn in_threads_of(&self, member: &str, id: &str) -> Stored<Option<Delivery>> {
+        let filter = "id = ?2 AND (thread IN (SELECT thread FROM deliveries WHERE endpoint = ?1)
+            OR thread IN (SELECT thread FROM sent WHERE endpoint = ?1))";
+        self.delivery(filter, params![member, id])
+    }
+
+    fn sent(&self, filter: &str, params: &[&dyn ToSql]) -> Stored<Vec<Sent>> {
+        self.docs(&format!("SELECT doc FROM sent WHERE {filter}"), params)
+    }
+
+    /// Returns each recipient's copy of a message.
+    pub(crate) fn copies(&self, endpoint: &str, id: &str) -> Stored<Vec<Sent>> {
+        self.sent("endpoint = ?1 AND id = ?2", params![endpoint, id])
+    }
+
+    pub(crate) fn copy(&self, endpoint: &str, envelope: &Ulid) -> Stored<Option<Sent>> {
+        Ok(self
+            .sent("endpoint = ?1 AND envelope = ?2", params![endpoint, envelope.as_str()])?
+            .pop())
+    }
+
+    pub(crate) fn sent_in(&self, endpoint: &str, thread: &str) -> Stored<Vec<Sent>> {
+        self.sent("endpoint = ?1 AND thread = ?2", params![endpoint, thread])
+    }
+
+    pub(crate) fn pending(&self, endpoint: &str) -> Stored<Vec<Sent>> {
+        self.sent("endpoint = ?1 AND doc ->> 'is_pending'", params![endpoint])
+    }
+
+    pub(crate) fn thread_length(&self, thread: &str) -> Stored<u64> {
         let sql = "SELECT count(*) FROM (SELECT id FROM sent WHERE thread = ?1 UNION SELECT id FROM deliveries WHERE thread = ?1)";
-        Ok(self.0.view().row(sql, [thread], |row| row.get(0))?.unwrap_or(0))
+        let count: Option<i64> = self.0.view().row(sql, [thread], |row| row.get(0))?;
+        Ok(count.map_or(0, i64::unsigned_abs))
+    }
+
+    /// Returns up to 1,000 rows of the audit log that follow `cursor`, forwards or backwards.
+    pub(crate) fn audit_page(&self, cursor: i64, is_forward: bool) -> Stored<Vec<Entry>> {
+        let range = if is_forward { "id > ?1 ORDER BY id" } else { "id < ?1 ORDER BY id DESC" };
+        self.docs(
+            &format!("SELECT json_set(doc, '$.id', id) FROM audit WHERE {range} LIMIT 1000"),
+            &[&cursor],
+        )
+    }
+
+    /// Returns the last 50 peeks at an address, the newest first.
+    pub(crate) fn peeks(&self, address: &str) -> Stored<Vec<Entry>> {
+        let sql = "SELECT doc FROM audit WHERE doc ->> 'event' = 'peek' AND doc ->> 'endpoint' = ?1 ORDER BY id DESC LIMIT 50";
+        self.docs(sql, &[&address])
     }
 
     pub(crate) fn sweep(&self) -> Stored<()> {
+        let unused_grant = "(doc ->> 'is_over' OR doc ->> 'steer_key' IS NULL AND doc ->> 'spender' IS NULL) AND doc ->> 'expires'";
         self.write(|tx| {
-            for (table, column, seconds) in [
+            for (table, time, seconds) in [
                 ("deliveries", "expires", WEEK_S),
                 ("sent", "expires", WEEK_S),
-                ("audit", "at", 30 * 86_400),
-                ("grants", "doc ->> 'is_over' AND doc ->> 'expires'", WEEK_S),
+                ("audit", "at", MONTH_S),
+                ("grants", unused_grant, WEEK_S),
             ] {
                 tx.execute(
-                    &format!("DELETE FROM {table} WHERE {column} < ?1"),
+                    &format!("DELETE FROM {table} WHERE {time} < ?1"),
                     [wall().minus(seconds * 1_000).as_i64()],
                 )?;
             }
-            Ok(())
+            tx.execute(
+                "DELETE FROM audit WHERE id <= (SELECT max(id) FROM audit) - ?1",
+                [AUDIT_ROWS],
+            )
+            .map(drop)
         })
     }
 }
 
-/// Writes a row of `endpoints`, `grants` or `groups`.
-pub(crate) fn put(tx: &mut Tx<'_>, table: &str, id: &str, doc: &impl Serialize) -> Stored<()> {
+fn text(doc: &impl Serialize) -> Stored<String> {
+    serde_json::to_string(doc).map_err(|_| StoreError::Other)
+}
+
+fn put(tx: &mut Tx<'_>, table: &str, id: &str, doc: &impl Serialize) -> Stored<()> {
+    let sql = format!("INSERT INTO {table} VALUES (?1, ?2) ON CONFLICT DO UPDATE SET doc = ?2");
+    tx.execute(&sql, [id, &text(doc)?]).map(drop)
+}
+
+pub(crate) fn put_endpoint(tx: &mut Tx<'_>, row: &Endpoint) -> Stored<()> {
+    put(tx, "endpoints", &row.id, row)
+}
+
+pub(crate) fn put_grant(tx: &mut Tx<'_>, grant: &Grant) -> Stored<()> {
+    put(tx, "grants", &grant.id, grant)
+}
+
+pub(crate) fn put_group(tx: &mut Tx<'_>, group: &OwnedGroup) -> Stored<()> {
+    put(tx, "groups", group.name.as_str(), group)
+}
+
+pub(crate) fn delete_group(tx: &mut Tx<'_>, name: &GroupName) -> Stored<()> {
+    tx.execute("DELETE FROM groups WHERE id = ?1", [name.as_str()]).map(drop)
+}
+
+/// Deletes an endpoint, and the grant that it spent unless that is a spawn.
+pub(crate) fn delete_endpoint(tx: &mut Tx<'_>, id: &str) -> Stored<()> {
     tx.execute(
-        &format!("INSERT OR REPLACE INTO {table} VALUES (?1, ?2)"),
-        [id, &json!(doc).to_string()],
+        "DELETE FROM grants WHERE doc ->> 'spender' = ?1 AND doc ->> 'steer_key' IS NULL",
+        [id],
+    )?;
+    tx.execute("DELETE FROM endpoints WHERE id = ?1", [id]).map(drop)
+}
+
+pub(crate) fn put_sent(tx: &mut Tx<'_>, sent: &Sent) -> Stored<()> {
+    let doc = text(sent)?;
+    let Sent { envelope, endpoint, id, thread, expires, .. } = sent;
+    let row = params![envelope.as_str(), endpoint, id, thread, expires.as_i64(), doc];
+    tx.execute("INSERT OR REPLACE INTO sent VALUES (?1, ?2, ?3, ?4, ?5, ?6)", row).map(drop)
+}
+
+pub(crate) fn audit(tx: &mut Tx<'_>, entry: &Entry) -> Stored<()> {
+    tx.execute(
+        "INSERT INTO audit(at, doc) VALUES (?1, ?2)",
+        params![entry.at.0.as_i64(), text(entry)?],
     )
     .map(drop)
 }
 
 /// Adds a delivery, unless the endpoint has its envelope. Returns its `seq`, and whether it is new.
-pub(crate) fn deliver(tx: &mut Tx<'_>, one: &Delivery) -> Stored<(i64, bool)> {
-    let key = [&one.endpoint, &one.envelope];
-    if let Some(seq) =
-        tx.row("SELECT seq FROM deliveries WHERE endpoint = ?1 AND envelope = ?2", key, |row| {
-            row.get(0)
-        })?
-    {
+pub(crate) fn deliver(tx: &mut Tx<'_>, delivery: &Delivery) -> Stored<(i64, bool)> {
+    let Delivery { endpoint, envelope, head, expires, .. } = delivery;
+    let known = "SELECT seq FROM deliveries WHERE endpoint = ?1 AND envelope = ?2";
+    if let Some(seq) = tx.row(known, [endpoint, envelope.as_str()], |row| row.get(0))? {
         return Ok((seq, false));
     }
+    let sql = "INSERT INTO deliveries(endpoint, envelope, id, thread, acked, expires, doc) VALUES (?1, ?2, ?3, ?4, 0, ?5, ?6)";
     tx.execute(
-        "INSERT INTO deliveries(endpoint, envelope, id, thread, acked, expires, doc) VALUES (?1, ?2, ?3, ?4, 0, ?5, ?6)",
-        params![one.endpoint, one.envelope, one.head["id"].as_str(), one.head["thread"].as_str(), one.expires.as_i64(), json!(one).to_string()],
+        sql,
+        params![
+            endpoint,
+            envelope.as_str(),
+            head.id,
+            head.thread,
+            expires.as_i64(),
+            text(delivery)?
+        ],
     )?;
     Ok((tx.last_insert_rowid(), true))
 }
 
-/// Sets one member of a delivery, unless it is set. Returns whether it was not.
-pub(crate) fn mark(
-    tx: &mut Tx<'_>,
-    endpoint: &str,
-    seq: i64,
-    member: &str,
-    value: &Value,
-) -> Stored<bool> {
+/// A step in a delivery's life.
+#[derive(Clone, Copy)]
+pub(crate) enum Mark {
+    Injected(Ms),
+    Acked,
+    Answered,
+    Nudged,
+    Restated,
+}
+
+/// Records a step for some of an endpoint's deliveries. Returns for how many it is new.
+pub(crate) fn mark(tx: &mut Tx<'_>, endpoint: &str, seqs: &[i64], mark: Mark) -> Stored<usize> {
+    let member = match mark {
+        Mark::Injected(_) => "$.injected_at",
+        Mark::Acked => "$.is_acked",
+        Mark::Answered => "$.is_answered",
+        Mark::Nudged => "$.is_nudged",
+        Mark::Restated => "$.is_restated",
+    };
+    let value = if let Mark::Injected(at) = mark { text(&at)? } else { text(&true)? };
     let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = '$.is_acked'
         WHERE endpoint = ?1 AND seq = ?2 AND NOT coalesce(doc ->> ?3, 0)";
-    Ok(tx.execute(sql, params![endpoint, seq, format!("$.{member}"), value.to_string()])? > 0)
+    seqs.iter()
+        .map(|seq| Ok(usize::from(tx.execute(sql, params![endpoint, seq, member, value])? > 0)))
+        .sum()
 }
-
-pub(crate) fn put_sent(tx: &mut Tx<'_>, one: &Sent) -> Stored<()> {
-    let row = params![
-        one.envelope,
-        one.endpoint,
-        one.id,
-        one.thread,
-        one.expires.as_i64(),
-        json!(one).to_string()
-    ];
-    tx.execute("INSERT OR REPLACE INTO sent VALUES (?1, ?2, ?3, ?4, ?5, ?6)", row).map(drop)
-}
-
-pub(crate) fn audit(
-    tx: &mut Tx<'_>,
-    event: &str,
-    endpoint: &str,
-    about: Option<&str>,
-    detail: &Value,
-) -> Stored<()> {
-    let doc = json!({"at": timestamp(wall()), "event": event, "endpoint": endpoint, "ref": about, "detail": detail});
-    tx.execute(
-        "INSERT INTO audit(at, doc) VALUES (?1, ?2)",
-        params![wall().as_i64(), doc.to_string()],
-    )
-    .map(drop)
-}
-
-#[cfg(test)]
-mod released;

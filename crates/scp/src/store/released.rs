@@ -25,15 +25,18 @@ fn a_store_of_797eb4b6_opens_whole() {
     old.check_rows("scp.db", &LAYOUT, db.0.view());
 
     let endpoints = read::<Endpoint>(&db, "endpoints");
-    let id = |handle: &str| &endpoints.iter().find(|one| one.handle == handle).unwrap().id;
+    let id = |handle: &str| &endpoints.iter().find(|one| one.handle.as_str() == handle).unwrap().id;
     let grant = read::<Grant>(&db, "grants").remove(0);
-    assert_eq!((&grant.issuer, grant.name.as_deref()), (id("api"), Some("tests")));
+    assert_eq!(
+        (&grant.issuer, grant.name.as_ref().map(|name| name.as_str())),
+        (id("api"), Some("tests"))
+    );
     assert_eq!(read::<Delivery>(&db, "deliveries").len(), 2);
     assert_eq!(read::<Sent>(&db, "sent").len(), 2);
     for (seq, is_acked) in [(1, true), (2, false)] {
-        let delivery = db.delivery(id("web"), "seq", &seq).unwrap().unwrap();
+        let delivery = db.by_seq(id("web"), seq).unwrap().unwrap();
         assert_eq!(delivery.is_acked, is_acked);
-        let sent = db.sent(id("api"), "envelope", &delivery.envelope).unwrap();
-        assert_eq!(sent[0].address, "me/web");
+        let sent = db.copy(id("api"), &delivery.envelope).unwrap().unwrap();
+        assert_eq!(sent.address, "me/web");
     }
 }

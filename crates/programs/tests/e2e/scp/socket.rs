@@ -31,11 +31,29 @@ fn the_socket_is_private_and_has_one_server() {
     assert!(server.process.stop().unwrap().success() && !server.socket.exists());
 
     // Another broker's lock is only a line with its process id.
-    fs::write(folder.join("broker.lock"), format!("{}:1", std::process::id())).unwrap();
+    let now = messaging_runtime::clock::wall().seconds();
+    fs::write(folder.join("broker.lock"), format!("{}:{now}", std::process::id())).unwrap();
     assert_eq!(alice.fails(&serve).1, "invalid_state");
     fs::create_dir_all(alice.home().join(".config/scp")).unwrap();
     fs::write(alice.home().join(".config/scp/policy.json"), "{}").unwrap();
     assert!(alice.run(&serve).stderr.contains("--ignore-policy"));
+}
+
+#[test]
+fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
+    let (_house, alice, mut server) = alone();
+    let shared = server.socket.with_file_name("broker.lock");
+    let own = alice.home().join("scp/kyora-relay.lock");
+    // Process 1 is older than any line, and this process is younger than the first.
+    for (line, files) in [
+        (format!("{}:1", std::process::id()), &[&shared][..]),
+        ("1:9999999999".to_owned(), &[&shared, &own]),
+    ] {
+        server.process.kill().unwrap();
+        files.iter().for_each(|file| fs::write(file, &line).unwrap());
+        server = super::Server::start(&alice, "kyora-relay/1");
+        server.hello(json!({"human": true}));
+    }
 }
 
 #[test]

@@ -1,0 +1,141 @@
+//! Finds a handle for a new endpoint, or the offline endpoint that a claim restarts.
+
+use std::rc::Rc;
+
+use messaging_core::ids::GroupName;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::KeyOnly;
+use messaging_runtime::clock::wall;
+
+use crate::audit::{Detail, Entry};
+use crate::broker::{Broker, Presence};
+use crate::error::{Error, Kind, Result};
+use crate::limits::DEPTH_MAX;
+use crate::origin::Origin;
+use crate::rules::{self, Cap};
+use crate::store::{Endpoint, Grant, HUMAN};
+use crate::{groups, link, peek, workers};
+
+#[derive(Default)]
+pub(super) struct Wanted<'a> {
+    pub(super) grant: Option<&'a Grant>,
+    /// The groups that the endpoint must be allowed to join.
+    pub(super) groups: &'a [GroupName],
+    /// Only this handle will do.
+    pub(super) is_exact: bool,
+}
+
+/// Takes the first handle that is free, or whose offline endpoint this claim restarts in place. Returns the endpoint's id.
+pub(super) async fn place(
+    broker: &Rc<Broker>,
+    origin: &Origin<'_>,
+    mut wish: Endpoint,
+    wanted: &Wanted<'_>,
+) -> Result<String> {
+    if broker.ancestors(&wish).iter().filter(|id| *id != HUMAN).count() > DEPTH_MAX {
+        return Err(
+            Kind::ScopeRefused.error(format!("endpoints can be nested at most {DEPTH_MAX} deep"))
+        );
+    }
+    let spawn = wanted.grant.filter(|grant| grant.is_spawn());
+    let base = wish.handle.clone();
+    for number in 1..=if wanted.is_exact { 1 } else { 999 } {
+        if number > 1 {
+            wish.handle = format!("{:.58}-{number}", base.as_str()).parse()?;
+        }
+        let Some(old) = broker.named(&wish.handle) else {
+            groups::check_join(broker, &wish, wanted.groups).await?;
+            match create(broker, &wish, spawn, wanted.is_exact).await {
+                Err(error) if error.kind == Kind::NameTaken && !wanted.is_exact => continue,
+                created => return created.map(|()| wish.id),
+            }
+        };
+        let is_in_place = old.harness == wish.harness
+            && old.parent == wish.parent
+            && old.keeper.is_none()
+            && spawn.is_none();
+        let is_vacant = is_vacant(broker, &old);
+        let is_unheld = old.process.is_none() && old.session.is_none();
+        let is_joinable = wanted.is_exact && (is_unheld || old.process == wish.process);
+        if !is_in_place || !(is_vacant || is_joinable) {
+            continue;
+        }
+        groups::check_join(broker, &old, wanted.groups).await?;
+        let id = old.id.clone();
+        if is_vacant {
+            take_over(broker, old, wish).await?;
+        } else {
+            origin.check_asserted(&old)?;
+            super::join(broker, old, &Endpoint { process: None, session: None, ..wish }).await?;
+        }
+        return Ok(id);
+    }
+    let why = "this handle is held by another session, harness or tree; act as it from that session's own shell";
+    Err(Error::unauthorized(why))
+}
+
+/// Whether an endpoint is offline, or present only because the server has just restarted.
+fn is_vacant(broker: &Broker, row: &Endpoint) -> bool {
+    broker.presence(row) == Presence::Offline
+        || broker.live(&row.id, |live| {
+            live.connections == 0 && row.hook_at.is_none() && live.grace > wall()
+        })
+}
+
+/// Gives an offline endpoint, with its mail and the caps on it, to a new claim.
+async fn take_over(broker: &Broker, old: Endpoint, wish: Endpoint) -> Result<()> {
+    let is_incarnation = old.process != wish.process;
+    let mut row = Endpoint {
+        id: old.id,
+        key: old.key,
+        is_present: old.is_present,
+        scope: old.scope,
+        caps: old.caps,
+        ..wish.clone()
+    };
+    if !is_incarnation {
+        row.budgets = old.budgets;
+        row.token = old.token;
+    }
+    broker.save(&row)?;
+    link::register(broker, &row.id).await?;
+    link::take_seat(broker, &row);
+    if wish.scope != row.scope || (is_incarnation && row.scope.is_some()) {
+        let id = &row.id;
+        let recap = |row: &mut Endpoint| {
+            // The endpoint's own rules come with each claim.
+            row.remove_cap(id);
+            for cap in wish.caps {
+                row.set_cap(if cap.by == wish.id { Cap { by: id.clone(), ..cap } } else { cap });
+            }
+        };
+        rules::change(broker, id, recap).await?;
+    }
+    if is_incarnation {
+        groups::leave_all(broker, &row).await?;
+        peek::switch(broker, &row, row.handle.clone(), Some(false)).await?;
+        broker.audit(&Entry::new("scope_reset", row.address(), Detail::default()))?;
+    }
+    Ok(())
+}
+
+async fn create(
+    broker: &Rc<Broker>,
+    wish: &Endpoint,
+    spawn: Option<&Grant>,
+    is_exact: bool,
+) -> Result<()> {
+    if let Some(grant) = spawn {
+        return workers::spawn(broker, wish.clone(), grant.clone()).await.map(drop);
+    }
+    broker.save(wish)?;
+    let error = match link::register(broker, &wish.id).await {
+        Ok(row) if is_exact && row.handle != wish.handle => {
+            broker.call::<ipc::SessionUnregister>(&KeyOnly { key: row.key }).await?;
+            Error::unauthorized("another agent of this device has this handle")
+        }
+        Ok(_) => return Ok(()),
+        Err(error) => error,
+    };
+    broker.forget(&wish.id).and(Err(error))
+}

@@ -1,0 +1,110 @@
+//! Gives an endpoint to a subagent that runs in its root's process.
+
+use std::rc::Rc;
+
+use messaging_core::ids::SessionName;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::shapes::WorkState;
+use serde::Deserialize;
+
+use super::Claimed;
+use super::place::{Wanted, place};
+use crate::broker::Broker;
+use crate::error::{Error, Result};
+use crate::origin::Origin;
+use crate::store::Endpoint;
+use crate::{link, rules};
+
+#[derive(Deserialize)]
+pub(super) struct Subagent {
+    id: String,
+    #[serde(default)]
+    r#type: String,
+    #[serde(default)]
+    stop: bool,
+}
+
+impl Subagent {
+    /// Returns `<root>-<type>-<start of the id>`, with the root shortened to fit.
+    fn handle(&self, root: &SessionName) -> Result<SessionName> {
+        let letters: String = self.id.chars().filter(char::is_ascii_alphanumeric).take(6).collect();
+        let has_odd_character =
+            self.id.contains(|c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c));
+        if letters.is_empty()
+            || has_odd_character
+            || self.id.len() > 64
+            || self.r#type.chars().count() > 64
+        {
+            let rule = "a subagent's id has 1 to 64 letters, digits, `_` or `-`, and its type at most 64 characters";
+            return Err(Error::invalid(rule));
+        }
+        let words: Vec<&str> = self
+            .r#type
+            .split(|c: char| !c.is_ascii_alphanumeric())
+            .filter(|word| !word.is_empty())
+            .collect();
+        let slug = if words.is_empty() { "agent".to_owned() } else { words.join("-") };
+        let tail = format!("-{slug:.16}-{letters}").to_ascii_lowercase();
+        Ok(format!("{:.*}{tail}", 63 - tail.len(), root.as_str()).parse()?)
+    }
+}
+
+pub(crate) fn session_key(root: &Endpoint, id: &str) -> String {
+    format!("sub:{id}:{}", root.session.as_deref().unwrap_or(&root.id))
+}
+
+pub(super) async fn claim(
+    broker: &Rc<Broker>,
+    origin: &Origin<'_>,
+    root: &Endpoint,
+    subagent: &Subagent,
+    wish: Endpoint,
+) -> Result<Claimed> {
+    let handle = subagent.handle(&root.handle)?;
+    let session = Some(session_key(root, &subagent.id));
+    // It shares the root's process, but the seat is the root's.
+    let wish = Endpoint { seat: None, client: root.verified_process(), ..wish };
+    let Some(row) = broker.endpoints(|row| row.session == session).pop() else {
+        if subagent.stop {
+            return Err(Error::not_found());
+        }
+        let mut wish = Endpoint { handle, session, parent: Some(root.id.clone()), ..wish };
+        rules::inherit(broker, &mut wish).await?;
+        return Ok(Claimed {
+            id: place(broker, origin, wish, &Wanted::default()).await?,
+            is_foreign: false,
+        });
+    };
+    let was_done = row.hook_at.is_none();
+    let claimed = super::join(broker, row, &wish).await?;
+    if subagent.stop || was_done {
+        let key = link::register(broker, &claimed.id).await?.key;
+        let state = if subagent.stop { WorkState::Done } else { WorkState::Working };
+        broker
+            .call::<ipc::SessionNote>(&SetNote { key, title: None, state: Some(state), now: None })
+            .await?;
+    }
+    if subagent.stop {
+        // It goes offline, which releases its session.
+        broker.update(&claimed.id, |row| row.hook_at = None)?;
+    }
+    Ok(claimed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_handle_has_the_root_the_type_and_the_start_of_the_id_in_63_characters() {
+        let handle = |root: &str, r#type: &str, id: &str| {
+            let subagent = Subagent { id: id.into(), r#type: r#type.into(), stop: false };
+            subagent.handle(&root.parse().unwrap()).map(|handle| handle.to_string()).ok()
+        };
+        assert_eq!(handle("api", "Code Review", "A_1-b2c3d4").unwrap(), "api-code-review-a1b2c3");
+        assert_eq!(handle("api", "ü", "7").unwrap(), "api-agent-7");
+        assert_eq!(handle(&"r".repeat(63), &"t".repeat(64), "abcdefg").unwrap().len(), 63);
+        assert_eq!([handle("api", "", "--"), handle("api", "", "a/b")], [None, None]);
+    }
+}

@@ -1,0 +1,241 @@
+//! Turns the daemon's mail into numbered deliveries, and adds the server's own notices.
+
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
+use messaging_core::json::utf16_cut;
+use messaging_core::stage::Stage;
+use messaging_core::time::Ms;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::scalars::True;
+use messaging_ipc::shapes::{ConsentClass, InboxItem, Kinship, TaskOrMessage};
+use messaging_runtime::clock::wall;
+
+use crate::address::{Address, MAILBOX};
+use crate::broker::Broker;
+use crate::envelope::{
+    Attachment, Body, Claims, DataClass, Envelope, Extension, MessageKind, PLAIN_TEXT, Sender,
+};
+use crate::error::{Result, if_found};
+use crate::fleet::{self, Event};
+use crate::limits::{ATTACHMENTS, HOP_MAX, WEEK_S};
+use crate::protocol::{Timestamp, derived_id, is_message_id, new_id};
+use crate::store::{self, Delivery, Endpoint, SYSTEM, Sent};
+
+/// What the daemon says of a message. Unlike its [`Extension`], the sender cannot forge `from` and `relation`.
+pub(crate) struct Mail<'a> {
+    pub(crate) envelope: Ulid,
+    pub(crate) from: Address,
+    pub(crate) message_id: &'a str,
+    pub(crate) context: &'a str,
+    pub(crate) reply_to: Option<Ulid>,
+    /// Its kind, unless the extension has one.
+    pub(crate) kind: MessageKind,
+    pub(crate) requires_reply: bool,
+    pub(crate) relation: Option<Kinship>,
+    pub(crate) task: Option<Ulid>,
+    pub(crate) sent_at: Ms,
+    pub(crate) expires: Ms,
+}
+
+/// Numbers an item that has reached an endpoint's session.
+pub(crate) async fn arrived(broker: &Broker, row: &Endpoint, item: &InboxItem) -> Result<()> {
+    let agent = item.from.agent.clone().map_or_else(|| MAILBOX.parse(), Ok)?;
+    let from =
+        broker.link()?.device.address(item.from.person.clone(), item.from.label.clone(), agent);
+    let message_id = item.message_id.as_untrusted();
+    let is_being_sent = from.is_local() && broker.sending.borrow().contains(message_id);
+    if is_being_sent || broker.db.by_envelope(&row.id, &item.id)?.is_some() {
+        return Ok(());
+    }
+    let get = GetItem { key: row.key.clone(), id: item.id, message: true };
+    let Some(entry) = if_found(broker.call::<ipc::InboxGet>(&get).await)? else { return Ok(()) };
+    let is_task = item.kind == TaskOrMessage::Task;
+    let kind = if item.reply_to.is_some() {
+        MessageKind::Reply
+    } else if is_task || item.require_reply.is_some() {
+        MessageKind::Request
+    } else {
+        MessageKind::Message
+    };
+    let mail = Mail {
+        envelope: item.id,
+        from,
+        message_id,
+        context: item.context_id.as_untrusted(),
+        reply_to: item.reply_to,
+        kind,
+        requires_reply: item.require_reply == Some(true)
+            && item.consent != Some(ConsentClass::Guarded),
+        relation: item.relation,
+        task: item.task_id.filter(|_| is_task),
+        sent_at: item.sent_at,
+        expires: item.exp,
+    };
+    let delivery = describe(
+        broker,
+        row,
+        &mail,
+        &entry.message.as_ref().map(Extension::of).unwrap_or_default(),
+    )?;
+    let (_, is_new) = broker.db.write(|tx| store::deliver(tx, &delivery))?;
+    if is_new {
+        announce(broker, &delivery);
+    }
+    Ok(())
+}
+
+pub(crate) fn describe(
+    broker: &Broker,
+    to: &Endpoint,
+    mail: &Mail<'_>,
+    extension: &Extension,
+) -> Result<Delivery> {
+    let Mail { envelope, message_id, context, sent_at, .. } = *mail;
+    let is_taken =
+        broker.db.by_id(&to.id, message_id)?.is_some_and(|other| other.envelope != envelope)
+            || !broker.db.copies(&to.id, message_id)?.is_empty();
+    let answered = mail.reply_to.map(|id| broker.db.copy(&to.id, &id)).transpose()?.flatten();
+    // A path means nothing on another machine, and a stranger must not point a model at a local file.
+    let paths = extension.attachments.iter().filter(|_| mail.from.is_local()).take(ATTACHMENTS);
+    let lifetime = extension.ttl_s.unwrap_or(WEEK_S).saturating_mul(1_000);
+    let relation = relation(mail, to);
+    let grant = to
+        .grant
+        .as_ref()
+        .filter(|_| relation == Some(Kinship::Parent))
+        .map(|id| broker.db.grant(id))
+        .transpose()?
+        .flatten();
+    let head = Envelope {
+        seq: None,
+        id: if is_message_id(message_id) && !is_taken {
+            message_id.to_owned()
+        } else {
+            derived_id("msg", sent_at, envelope.as_str())
+        },
+        thread: if context.len() <= 64 {
+            context.to_owned()
+        } else {
+            derived_id("thr", Ms(0), context)
+        },
+        reply_to: answered.map(|sent| sent.id),
+        kind: extension.kind.unwrap_or(mail.kind),
+        from: sender(broker, &mail.from, extension)?,
+        to: to.address(),
+        body: Body {
+            text: None,
+            mime: short(&extension.mime).unwrap_or_else(|| PLAIN_TEXT.to_owned()),
+        },
+        data_class: extension.data_class.unwrap_or_default(),
+        attachments: paths.map(|path| Attachment { path: path.clone() }).collect(),
+        hop: extension.hop.unwrap_or(0).min(HOP_MAX),
+        created_at: Timestamp(sent_at),
+        expires_at: Timestamp(mail.expires.min(sent_at.plus(lifetime))),
+        require_reply: True::when(mail.requires_reply),
+        relation,
+        parent_key: grant.and_then(|grant| grant.steer_key),
+    };
+    Ok(Delivery { task: mail.task, ..Delivery::new(to, envelope, head) })
+}
+
+/// Translates the daemon's relation. In SCP every ancestor is a parent, except above a spawned worker, whose parent is its spawner.
+fn relation(mail: &Mail<'_>, to: &Endpoint) -> Option<Kinship> {
+    match mail.relation? {
+        _ if mail.from.is_human() || to.is_human() => None,
+        Kinship::Ancestor if to.keeper.is_none() => Some(Kinship::Parent),
+        relation => Some(relation),
+    }
+}
+
+fn short(word: &Option<String>) -> Option<String> {
+    word.as_deref().map(|word| utf16_cut(word, 64).to_owned())
+}
+
+fn sender(broker: &Broker, from: &Address, extension: &Extension) -> Result<Sender> {
+    if let Some(row) = broker.at(from) {
+        return Ok(row.sender());
+    }
+    let claims = Claims { harness: short(&extension.harness), model: short(&extension.model) };
+    let sender = Sender {
+        human: True::when(from.is_human()),
+        ..Sender::local(broker.show(from), broker.id_of(from)?, claims)
+    };
+    let auth = |name: &str| format!("{}{name}", broker.options.protocol.pick("kyora-", ""));
+    Ok(match from {
+        Address::Local(_) => sender,
+        Address::Own(label, _) => {
+            Sender { auth: auth("account+bridge"), machine: Some(label.to_string()), ..sender }
+        }
+        Address::Other(person, label, _) => Sender {
+            auth: auth("contact"),
+            machine: Some(label.to_string()),
+            user: person.to_string(),
+            account: Some(person.to_string()),
+            ..sender
+        },
+    })
+}
+
+/// Builds a message of the server's own. An endpoint gets at most one for each `about`.
+pub(crate) fn notice(to: &Endpoint, about: Ulid, thread: String, words: String) -> Delivery {
+    let head = Envelope {
+        seq: None,
+        id: new_id("msg"),
+        thread,
+        reply_to: None,
+        kind: MessageKind::Status,
+        from: Sender::local("me/relay".to_owned(), SYSTEM.to_owned(), Claims::default()),
+        to: to.address(),
+        body: Body { text: None, mime: PLAIN_TEXT.to_owned() },
+        data_class: DataClass::Public,
+        attachments: Vec::new(),
+        hop: 0,
+        created_at: Timestamp::now(),
+        expires_at: Timestamp(wall().plus(WEEK_S * 1_000)),
+        require_reply: None,
+        relation: None,
+        parent_key: None,
+    };
+    Delivery { notice: Some(words), ..Delivery::new(to, about, head) }
+}
+
+/// Wakes the calls that wait for mail, and tells the watchers.
+pub(crate) fn announce(broker: &Broker, Delivery { head, endpoint, .. }: &Delivery) {
+    broker.wake();
+    if let Ok(recipient) = broker.endpoint(endpoint) {
+        let event = Event::Message {
+            id: &head.id,
+            thread: &head.thread,
+            kind: head.kind,
+            from: &head.from.address,
+            to: [&head.to],
+            hop: head.hop,
+        };
+        fleet::notify(broker, &recipient, &event);
+    }
+}
+
+/// Records the stage of a message to another device. A refusal or an expiry becomes a notice to its sender.
+pub(crate) fn advanced(
+    broker: &Broker,
+    sent: Sent,
+    stage: Stage,
+    code: Option<Code>,
+) -> Result<()> {
+    broker.wake();
+    if !sent.is_pending || matches!(stage, Stage::Accepted | Stage::Relayed | Stage::Held) {
+        return Ok(());
+    }
+    let why = code.map_or(stage.as_str(), Code::as_str);
+    let words = format!("your message {} to {} was not delivered: {why}", sent.id, sent.address);
+    let mut notice =
+        notice(&broker.endpoint(&sent.endpoint)?, sent.envelope, sent.thread.clone(), words);
+    notice.head.reply_to = Some(sent.id.clone());
+    Ok(broker.db.write(|tx| {
+        if matches!(stage, Stage::Rejected | Stage::Expired) {
+            store::deliver(tx, &notice)?;
+        }
+        store::put_sent(tx, &Sent { is_pending: false, ..sent })
+    })?)
+}

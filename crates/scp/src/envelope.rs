@@ -1,0 +1,139 @@
+//! SCP's envelope, and the part of it that travels in a message's metadata.
+
+use messaging_ipc::scalars::True;
+use messaging_ipc::shapes::{A2aObject, Kinship};
+use serde::{Deserialize, Serialize};
+
+use crate::protocol::Timestamp;
+
+/// The member of a message's metadata that holds an [`Extension`].
+pub(crate) const EXTENSION: &str = "urn:messaging:ext:scp:v1";
+pub(crate) const PLAIN_TEXT: &str = "text/plain";
+pub(crate) const LOCAL_AUTH: &str = "local-uid";
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum MessageKind {
+    #[default]
+    Message,
+    Request,
+    Reply,
+    Status,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DataClass {
+    #[default]
+    Public,
+    Private,
+}
+
+/// A message as its recipient gets it. It is stored without `seq` and the body's text.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Envelope {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) seq: Option<i64>,
+    pub(crate) id: String,
+    pub(crate) thread: String,
+    pub(crate) reply_to: Option<String>,
+    pub(crate) kind: MessageKind,
+    pub(crate) from: Sender,
+    pub(crate) to: String,
+    pub(crate) body: Body,
+    pub(crate) data_class: DataClass,
+    pub(crate) attachments: Vec<Attachment>,
+    pub(crate) hop: u64,
+    pub(crate) created_at: Timestamp,
+    pub(crate) expires_at: Timestamp,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) require_reply: Option<True>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) relation: Option<Kinship>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) parent_key: Option<String>,
+}
+
+impl Envelope {
+    pub(crate) fn text(&self) -> &str {
+        self.body.text.as_deref().unwrap_or_default()
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Sender {
+    pub(crate) address: String,
+    pub(crate) endpoint: String,
+    pub(crate) user: String,
+    pub(crate) auth: String,
+    pub(crate) claims: Claims,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) machine: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) account: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) human: Option<True>,
+}
+
+impl Sender {
+    pub(crate) fn local(address: String, endpoint: String, claims: Claims) -> Self {
+        Self {
+            address,
+            endpoint,
+            user: "me".to_owned(),
+            auth: LOCAL_AUTH.to_owned(),
+            claims,
+            machine: None,
+            account: None,
+            human: None,
+        }
+    }
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct Claims {
+    pub(crate) harness: Option<String>,
+    pub(crate) model: Option<String>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Body {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) text: Option<String>,
+    pub(crate) mime: String,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(tag = "kind", rename = "path")]
+pub(crate) struct Attachment {
+    pub(crate) path: String,
+}
+
+/// What SCP adds to a message. The sender writes it, so it proves nothing.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Extension {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) kind: Option<MessageKind>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) mime: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) data_class: Option<DataClass>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ttl_s: Option<u64>,
+    pub(crate) attachments: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) harness: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) model: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) hop: Option<u64>,
+}
+
+impl Extension {
+    /// Returns a message's extension; the default if it has none, or a malformed one.
+    pub(crate) fn of(message: &A2aObject) -> Self {
+        let found = message.members().get("metadata").and_then(|metadata| metadata.get(EXTENSION));
+        found.and_then(|value| Self::deserialize(value).ok()).unwrap_or_default()
+    }
+}

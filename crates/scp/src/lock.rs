@@ -1,0 +1,93 @@
+//! The lock file of a broker's folder.
+
+use std::fs::{self, TryLockError};
+use std::io::{self, Read as _, Seek as _, Write as _};
+use std::path::Path;
+
+use messaging_core::time::Ms;
+use messaging_runtime::clock::wall;
+use messaging_runtime::family::{Family, Process};
+use messaging_runtime::lock::Locked;
+
+/// Allows for the line's whole seconds, and for a holder that is slow to write it, in ms.
+const SLACK_MS: u64 = 1_500;
+
+/// Both locks of a server, held until it is dropped.
+pub(crate) struct Locks {
+    shared: Locked,
+    _own: Locked,
+}
+
+impl Locks {
+    /// Takes the lock in the socket's folder, and the lock on this home's database. Writes `<pid>:<seconds>` into both.
+    ///
+    /// Another broker may rely on that line alone, so a line that names a live holder counts as a lock. One that is
+    /// in both files is ours, from before a crash.
+    pub(crate) fn take(shared_path: &Path, own_path: &Path) -> Result<Self, TryLockError> {
+        let mut shared = Locked::open(shared_path)?;
+        let mut own = Locked::open(own_path)?;
+        let line = read(shared_path);
+        if line != read(own_path) && names_holder(&line, started) {
+            return Err(TryLockError::WouldBlock);
+        }
+        let line = format!("{}:{}", std::process::id(), wall().seconds());
+        write(&mut own, &line)
+            .and_then(|()| write(&mut shared, &line))
+            .map_err(TryLockError::Error)?;
+        Ok(Self { shared, _own: own })
+    }
+}
+
+impl Drop for Locks {
+    fn drop(&mut self) {
+        let _ = self.shared.file().set_len(0);
+    }
+}
+
+fn read(path: &Path) -> String {
+    let mut line = String::new();
+    let _ = fs::File::open(path).and_then(|file| file.take(64).read_to_string(&mut line));
+    line
+}
+
+fn write(lock: &mut Locked, line: &str) -> io::Result<()> {
+    let file = lock.file();
+    file.set_len(0)?;
+    file.rewind()?;
+    file.write_all(line.as_bytes())
+}
+
+/// Returns when another live process started. This process has only just started, so it serves as the clock.
+fn started(pid: u32) -> Option<Ms> {
+    let own = Process::own().filter(|own| own.pid != pid)?;
+    let other = Family::of(pid)?.me;
+    other.lives().then(|| wall().minus(other.started_before(&own)))
+}
+
+/// Whether a lock's line names a process that can have written it. One that started later only has the same id.
+fn names_holder(line: &str, started: impl Fn(u32) -> Option<Ms>) -> bool {
+    let (pid, seconds) = line.trim().split_once(':').unwrap_or((line.trim(), ""));
+    let written = seconds.parse::<u64>().ok().map(|seconds| Ms(seconds.saturating_mul(1_000)));
+    let start = pid.parse().ok().and_then(started);
+    start.is_some_and(|start| written.is_none_or(|written| start <= written.plus(SLACK_MS)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_counts_only_while_the_process_that_wrote_it_lives() {
+        let started = |pid| (pid == 7).then_some(Ms(100_000));
+        for (line, is_held) in [
+            ("7:100", true),
+            ("7:500\n", true),
+            ("7", true),
+            ("7:98", false),
+            ("8:500", false),
+            ("", false),
+        ] {
+            assert_eq!(names_holder(line, started), is_held, "{line}");
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Checks a client's process keys against the kernel, so that one agent cannot act as another by naming its process.
+
+use messaging_harness::caller::Caller;
+use messaging_harness::seat;
+use messaging_runtime::family::{Family, Process};
+
+use crate::broker::Broker;
+use crate::error::{Error, Result};
+use crate::store::Endpoint;
+
+/// The process behind a connection, with its ancestors.
+pub(crate) struct Origin<'a> {
+    broker: &'a Broker,
+    family: Option<Family>,
+}
+
+impl<'a> Origin<'a> {
+    pub(crate) fn of(broker: &'a Broker, pid: Option<u32>) -> Self {
+        Self { broker, family: pid.and_then(Family::of) }
+    }
+
+    pub(crate) fn is_person(&self) -> bool {
+        matches!(
+            Caller::identify(Some(&self.broker.options.place), self.family.as_ref()),
+            Caller::Person
+        )
+    }
+
+    /// Returns the client's process and its ancestors, the nearest first.
+    fn processes(&self) -> impl Iterator<Item = Process> {
+        let ancestors = self.family.iter().flat_map(|family| &family.ancestors);
+        self.family.iter().map(|family| family.me).chain(ancestors.map(|(process, _)| *process))
+    }
+
+    /// Records which of the client's processes the endpoint's key names, if any.
+    pub(crate) fn verify(&self, row: &mut Endpoint) {
+        let claimed = row.process.as_deref().and_then(pid).filter(|pid| *pid > 1);
+        let is_claimed = |process: &Process| Some(process.pid) == claimed;
+        row.client = self.processes().next().filter(is_claimed);
+        row.seat = self.processes().skip(1).find(is_claimed);
+    }
+
+    /// Returns the worker or scoped endpoint in whose process the client runs. The client cannot leave that endpoint's tree.
+    pub(crate) fn confinement(&self) -> Option<Endpoint> {
+        let holder =
+            |process| shallowest(self.broker, |row| row.verified_process() == Some(process));
+        self.processes().find_map(holder).filter(|row| row.scope.is_some() || row.keeper.is_some())
+    }
+
+    /// Checks that the client may act as a new endpoint, or as one for which it has a token.
+    pub(crate) fn check(&self, row: &Endpoint) -> Result<()> {
+        let mut seats =
+            self.family.iter().flat_map(|family| seat::above(&self.broker.options.place, family));
+        if seats.any(|seat| seat.is_worker) {
+            return Err(Error::unauthorized(
+                "a worker of `messaging spawn` uses its own tools, not this socket",
+            ));
+        }
+        if self.confinement().is_some_and(|root| !self.broker.is_within(row, &root.id)) {
+            return Err(Error::unauthorized(
+                "this process runs below a scoped endpoint, and cannot act outside its tree",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Checks that the client may act as an endpoint whose process key or session key it names.
+    pub(crate) fn check_asserted(&self, row: &Endpoint) -> Result<()> {
+        if let Some(holder) = row.verified_process().filter(Process::lives)
+            && !self.processes().any(|process| process == holder)
+        {
+            return Err(Error::unauthorized(
+                "another process holds this endpoint; act as it from that session's own shell",
+            ));
+        }
+        self.check(row)
+    }
+}
+
+/// Returns the process id in a key of the form `pid:<pid>[:<start time>]`.
+pub(crate) fn pid(key: &str) -> Option<u32> {
+    key.strip_prefix("pid:")?.split(':').next()?.parse().ok()
+}
+
+pub(crate) fn is_alive(key: &str) -> bool {
+    pid(key).and_then(Family::of).is_some_and(|family| family.me.lives())
+}
+
+/// Returns the keys of a lineage that can place a client: the first 64 that have a start time.
+pub(crate) fn placing(lineage: &[String]) -> impl Iterator<Item = &String> {
+    lineage.iter().filter(|key| key.matches(':').count() >= 2).take(64)
+}
+
+/// Returns the agent that holds a process key.
+pub(crate) fn holder(broker: &Broker, key: &String) -> Option<Endpoint> {
+    shallowest(broker, |row| row.process.as_ref() == Some(key))
+}
+
+/// Returns the agent that holds the first key of a lineage that any agent holds.
+pub(crate) fn first_holder(broker: &Broker, lineage: &[String]) -> Option<Endpoint> {
+    placing(lineage).find_map(|key| holder(broker, key))
+}
+
+fn shallowest(broker: &Broker, test: impl Fn(&Endpoint) -> bool) -> Option<Endpoint> {
+    broker.endpoints(test).into_iter().min_by_key(|row| broker.ancestors(row).len())
+}

@@ -1,0 +1,163 @@
+//! The stop push: a spawner waits at its stop for its workers' messages.
+
+use messaging_core::time::Ms;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::session::Update;
+use messaging_ipc::scalars::{Nullable, True};
+use messaging_runtime::clock::wall;
+use serde::{Deserialize, Serialize};
+
+use crate::broker::Broker;
+use crate::error::Result;
+use crate::hello::Mode;
+use crate::inject::{self, Offer};
+use crate::limits::{INBOX_PAGE, PUSH_BYTES, PUSH_GAP_S, PUSHES};
+use crate::methods::Call;
+use crate::params::{Nothing, Wait};
+use crate::store::{Delivery, Endpoint, Grant};
+
+/// An endpoint's spawns that its stop waits for: those without `no_push`.
+pub(crate) struct Workers(Vec<Grant>);
+
+impl Workers {
+    pub(crate) fn of(broker: &Broker, spawner: &Endpoint) -> Result<Self> {
+        Ok(Self(
+            broker.db.spawns_of(&spawner.id)?.into_iter().filter(|grant| !grant.no_push).collect(),
+        ))
+    }
+
+    /// Returns those that are starting or running.
+    pub(crate) fn live(&self) -> impl Iterator<Item = &Grant> {
+        self.0.iter().filter(|grant| !grant.is_over)
+    }
+
+    /// Whether a delivery is a message or the hand-back of one of them.
+    pub(crate) fn wrote(&self, one: &Delivery) -> bool {
+        self.0.iter().any(|grant| {
+            grant.spender.as_ref() == Some(&one.head.from.endpoint)
+                || (one.is_handback && grant.task == Some(one.envelope))
+        })
+    }
+
+    /// Whether a push may show a delivery now. After a push, a live worker's next message waits, so that it cannot use up the budget.
+    fn is_due(&self, broker: &Broker, one: &Delivery) -> bool {
+        let sender = &one.head.from.endpoint;
+        let is_live = self.live().any(|grant| grant.spender.as_ref() == Some(sender));
+        self.wrote(one)
+            && !(is_live && is_in_gap(broker.live(sender, |live| live.pushed_at), wall()))
+    }
+}
+
+fn is_in_gap(pushed_at: Option<Ms>, now: Ms) -> bool {
+    pushed_at.is_some_and(|at| now.since(at) < PUSH_GAP_S * 1_000)
+}
+
+/// Starts the gap for the senders of the deliveries that a push has shown.
+pub(crate) fn shown(broker: &Broker, row: &Endpoint, seqs: &[i64]) -> Result<()> {
+    for seq in seqs {
+        if let Some(one) = broker.db.by_seq(&row.id, *seq)? {
+            broker.live(&one.head.from.endpoint, |live| live.pushed_at = Some(wall()));
+        }
+    }
+    Ok(())
+}
+
+#[derive(Serialize)]
+pub(crate) struct Prompted {
+    prompted: bool,
+}
+
+pub(crate) async fn prompted(
+    Call { broker, me, mode, .. }: &Call<'_>,
+    _: Nothing,
+) -> Result<Prompted> {
+    if *mode == Mode::ForeignHook {
+        return Ok(Prompted { prompted: false });
+    }
+    // For the daemon an update is the person's act, unless the session has a parent.
+    let update = Update {
+        key: me.key.clone(),
+        state: None,
+        tier: None,
+        repo: Nullable::Absent,
+        branch: Nullable::Absent,
+        doing: Nullable::Absent,
+    };
+    broker.call::<ipc::SessionUpdate>(&update).await?;
+    broker.update(&me.id, |row| {
+        row.budgets.prompts += 1;
+        row.budgets.pushes = 0;
+    })?;
+    broker.wake();
+    Ok(Prompted { prompted: true })
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Params {
+    wait_s: Wait,
+    prompts: Option<u64>,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Push {
+    #[serde(flatten)]
+    offer: Offer,
+    workers: Vec<String>,
+    starting: usize,
+    others: usize,
+    pushes_left: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    prompted: Option<True>,
+}
+
+pub(crate) async fn stop_wait(
+    call @ Call { broker, connection, me, mode }: &Call<'_>,
+    params: Params,
+) -> Result<Push> {
+    let until = params.wait_s.deadline();
+    let prompts = params.prompts.unwrap_or(me.budgets.prompts);
+    loop {
+        let budgets = broker.endpoint(&me.id)?.budgets;
+        let is_prompted = budgets.prompts != prompts;
+        let pushes_left = PUSHES.saturating_sub(budgets.pushes);
+        let is_over = is_prompted || pushes_left == 0 || *mode == Mode::ForeignHook;
+        let workers = Workers::of(broker, me)?;
+        let unread = inject::unread(call)?;
+        // This includes a message that was too large for an injection.
+        let due: Vec<&Delivery> = unread
+            .iter()
+            .filter(|one| workers.is_due(broker, one) && !inject::is_held(broker, one))
+            .collect();
+        if !is_over
+            && due.is_empty()
+            && workers.live().count() > 0
+            && broker.wait(connection, until).await
+        {
+            continue;
+        }
+        let address =
+            |grant: &Grant| Some(broker.endpoint(grant.spender.as_ref()?).ok()?.address());
+        return Ok(Push {
+            offer: inject::offer(call, &due, if is_over { 0 } else { INBOX_PAGE }, PUSH_BYTES)
+                .await?,
+            workers: workers.live().filter_map(address).collect(),
+            starting: workers.live().filter(|grant| grant.spender.is_none()).count(),
+            others: unread.iter().filter(|one| !workers.wrote(one)).count(),
+            pushes_left,
+            prompted: True::when(is_prompted),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gap_after_a_push_lasts_30_seconds() {
+        assert!(!is_in_gap(None, Ms(0)));
+        assert!(is_in_gap(Some(Ms(5_000)), Ms(34_999)));
+        assert!(!is_in_gap(Some(Ms(5_000)), Ms(35_000)));
+    }
+}

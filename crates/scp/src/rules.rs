@@ -1,0 +1,263 @@
+//! SCP's rules, as the daemon can enforce them: presets, and one list of further local agents.
+//!
+//! An endpoint's scope is the narrowest of its caps. The daemon has that scope and the list; this server has who set each cap.
+
+mod caps;
+mod view;
+
+use messaging_core::ids::SessionName;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::scope::Allow;
+use messaging_ipc::scalars::List;
+use serde::{Deserialize, Serialize};
+
+use crate::address::{self, Address};
+use crate::audit::{Detail, Entry};
+use crate::broker::Broker;
+use crate::error::{Error, Kind, Result, if_found};
+use crate::hello::Mode;
+use crate::link;
+use crate::methods::Call;
+use crate::params::{ByEndpoint, Unsupported};
+use crate::store::Endpoint;
+use crate::view::Fleet;
+
+pub(crate) use caps::{Cap, Preset, Selectors, change, inherit, limiting};
+pub(crate) use view::preset_name;
+use view::{Direction, ScopeView};
+
+/// Puts agents on an endpoint's allow list, skipping those that do not exist or that `actor` does not reach.
+pub(crate) async fn allow_reachable(
+    broker: &Broker,
+    actor: &Endpoint,
+    row: &Endpoint,
+    others: Vec<SessionName>,
+) -> Result<()> {
+    for other in others {
+        allow(broker, actor, &row.handle, other).await?;
+    }
+    Ok(())
+}
+
+/// Puts one agent on another's allow list. Returns `false` if the daemon finds that `actor` may not.
+async fn allow(
+    broker: &Broker,
+    actor: &Endpoint,
+    agent: &SessionName,
+    other: SessionName,
+) -> Result<bool> {
+    if *agent == other {
+        return Ok(false);
+    }
+    let key = link::register(broker, &actor.id).await?.key;
+    let allow = Allow {
+        key,
+        agent: agent.clone(),
+        others: List::new(vec![other])?,
+        mutual: false,
+        remove: false,
+    };
+    Ok(if_found(broker.call::<ipc::ScopeAllow>(&allow).await)?.is_some())
+}
+
+fn refused(why: &str) -> Error {
+    Kind::ScopeRefused.error(why)
+}
+
+pub(crate) async fn show(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: ByEndpoint,
+) -> Result<ScopeView> {
+    let _claiming = broker.claiming.lock().await;
+    caps::adopt_daemons(broker).await?;
+    ScopeView::fetch(broker, me, call.name_or_own(params.endpoint.as_deref())?).await
+}
+
+/// Finds the endpoint whose rules the caller changes: itself or a descendant. The caller holds `claiming`.
+async fn target(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    address: Option<&str>,
+) -> Result<(Endpoint, Fleet)> {
+    let name = call.name_or_own(address)?;
+    caps::adopt_daemons(broker).await?;
+    let fleet = Fleet::fetch(broker).await?;
+    fleet.find(me, &Address::Local(name.clone()))?;
+    match broker.named(&name).filter(|row| !row.is_human()) {
+        Some(row) if broker.controls(me, &row.id) => Ok((row, fleet)),
+        Some(_) => Err(refused("only the person and an endpoint's ancestors change its rules")),
+        None => Err(Error::invalid(
+            "only an agent of this server has rules; for a native worker, use `messaging workers scope`",
+        )),
+    }
+}
+
+/// Errors: `scope_refused` unless the caller may widen `row`.
+fn check_widener(Call { me, mode, .. }: &Call<'_>, row: &Endpoint) -> Result<()> {
+    if row.id == me.id || *mode == Mode::Lineage {
+        return Err(refused(
+            "only the person, or an ancestor's own session, widens an endpoint's rules",
+        ));
+    }
+    Ok(())
+}
+
+/// Whether a cap from above forbids `actor` to add to the endpoint's allow list.
+fn is_capped_above(broker: &Broker, actor: &Endpoint, row: &Endpoint) -> bool {
+    row.caps.iter().any(|cap| !cap.is_inherited() && !broker.controls(actor, &cap.by))
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Set {
+    endpoint: Option<String>,
+    scope: Option<Preset>,
+    allow: Selectors,
+    r#in: Unsupported,
+    out: Unsupported,
+}
+
+/// Sets the caller's own rules, or its cap on a descendant.
+pub(crate) async fn set(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: Set,
+) -> Result<ScopeView> {
+    params.r#in.refuse("in")?;
+    params.out.refuse("out")?;
+    let preset = Preset::with_allow(params.scope, &params.allow)?
+        .ok_or_else(|| Error::invalid("scope or allow is required"))?;
+    let others = params.allow.names()?;
+    let _claiming = broker.claiming.lock().await;
+    let (row, fleet) = target(call, params.endpoint.as_deref()).await?;
+    let cap = Cap::of(&me.id, preset);
+    let old = row.caps.iter().find(|old| old.by == me.id);
+    if old.is_some_and(|old| cap.as_ref().is_none_or(|new| new.scope > old.scope)) {
+        check_widener(call, &row)?;
+    }
+    for other in &others {
+        let other = fleet.find(me, &Address::Local(other.clone()))?;
+        if !fleet.node(&row.handle)?.admits(other) {
+            check_widener(call, &row)?;
+            if is_capped_above(broker, me, &row) {
+                return Err(refused("a cap from further up excludes an agent in allow"));
+            }
+        }
+    }
+    change(broker, &row.id, |row| match cap {
+        Some(cap) => row.set_cap(cap),
+        None => row.remove_cap(&me.id),
+    })
+    .await?;
+    // Checked above. An endpoint cannot change its own list in the daemon.
+    allow_reachable(broker, &broker.human()?, &row, others).await?;
+    broker.audit(&Entry::new("scope_set", row.address(), Detail::by(me)))?;
+    ScopeView::fetch(broker, me, row.handle).await
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Lift {
+    endpoint: String,
+    cap: String,
+}
+
+pub(crate) async fn lift(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: Lift,
+) -> Result<ScopeView> {
+    let _claiming = broker.claiming.lock().await;
+    let (row, _) = target(call, Some(&params.endpoint)).await?;
+    check_widener(call, &row)?;
+    let is_named = |cap: &&Cap| {
+        cap.by != row.id
+            && Direction::BOTH.iter().any(|direction| direction.cap_id(cap) == params.cap)
+    };
+    let cap = row.caps.iter().find(is_named).ok_or_else(|| Kind::NotFound.error("no such cap"))?;
+    if cap.is_inherited() {
+        return Err(refused("an inherited cap follows the parent's scope; widen the parent"));
+    }
+    if !broker.controls(me, &cap.by) {
+        return Err(refused("this cap was set from further up"));
+    }
+    change(broker, &row.id, |row| row.remove_cap(&cap.by)).await?;
+    broker.audit(&Entry::new("scope_lift", row.address(), Detail::by(me)))?;
+    ScopeView::fetch(broker, me, row.handle).await
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Widen {
+    endpoint: String,
+    #[serde(default)]
+    r#in: Selectors,
+    #[serde(default)]
+    out: Selectors,
+}
+
+#[derive(Default, Serialize)]
+pub(crate) struct Widened {
+    added: Vec<String>,
+    clipped: Vec<String>,
+    mirrored: Vec<Mirrored>,
+    refused: Vec<Unmirrored>,
+}
+
+#[derive(Serialize)]
+struct Mirrored {
+    endpoint: String,
+    dir: Direction,
+    added: [String; 1],
+}
+
+#[derive(Serialize)]
+struct Unmirrored {
+    endpoint: String,
+    dir: Direction,
+    fix: String,
+}
+
+/// Adds agents to an endpoint's allow list, and the endpoint to theirs where the caller controls them.
+pub(crate) async fn widen(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: Widen,
+) -> Result<Widened> {
+    let outgoing = params.out.names()?;
+    let mut others = [params.r#in.names()?, outgoing.clone()].concat();
+    others.sort();
+    others.dedup();
+    let _claiming = broker.claiming.lock().await;
+    let (row, fleet) = target(call, Some(&params.endpoint)).await?;
+    check_widener(call, &row)?;
+    if is_capped_above(broker, me, &row) {
+        return Err(refused("nothing to widen: the cap was set from further up"));
+    }
+    let node = fleet.node(&row.handle)?;
+    let mut result = Widened::default();
+    for name in others {
+        if row.scope.is_none() || !allow(broker, me, &row.handle, name.clone()).await? {
+            result.clipped.push(view::selector(&name));
+            continue;
+        }
+        result.added.push(view::selector(&name));
+        if fleet.node(&name)?.admits(node) {
+            continue;
+        }
+        let endpoint = address::local(&name);
+        let dir = if outgoing.contains(&name) { Direction::In } else { Direction::Out };
+        let is_capped =
+            broker.named(&name).is_some_and(|other| is_capped_above(broker, me, &other));
+        if !is_capped && allow(broker, me, &name, row.handle.clone()).await? {
+            result.mirrored.push(Mirrored { endpoint, dir, added: [view::selector(&row.handle)] });
+        } else {
+            result.refused.push(Unmirrored {
+                endpoint,
+                dir,
+                fix: format!("messaging workers allow {name} {}", row.handle),
+            });
+        }
+    }
+    if result.added.is_empty() {
+        return Err(refused(
+            "nothing to widen: the endpoint is open, or you reach none of these agents",
+        ));
+    }
+    broker.audit(&Entry::new("scope_widen", row.address(), Detail::by(me)))?;
+    Ok(result)
+}

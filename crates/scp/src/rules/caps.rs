@@ -1,0 +1,239 @@
+//! Caps: who has limited an endpoint to which scope. Keeps the daemon's scope at the narrowest of them.
+
+use messaging_core::ids::SessionName;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::scope::{ALLOWED_AGENTS, SetAgentScope};
+use messaging_ipc::scalars::List;
+use messaging_ipc::shapes::WorkerScope;
+use serde::{Deserialize, Serialize};
+
+use crate::broker::Broker;
+use crate::error::{Error, Result, if_found};
+use crate::store::{Endpoint, Grant, HUMAN};
+use crate::view;
+
+const INHERITED: &str = "inherited";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Preset {
+    None,
+    Parent,
+    Tree,
+    Open,
+}
+
+impl Preset {
+    /// Returns the daemon's scope. Its `parent` is SCP's `tree`: the parent and the descendants.
+    pub(crate) fn scope(self) -> Option<WorkerScope> {
+        match self {
+            Self::None => Some(WorkerScope::None),
+            Self::Parent | Self::Tree => Some(WorkerScope::Parent),
+            Self::Open => None,
+        }
+    }
+
+    /// Returns the preset to which `allow` adds: `scope`, or `none` if `allow` is given alone.
+    pub(crate) fn with_allow(scope: Option<Self>, allow: &Selectors) -> Result<Option<Self>> {
+        match scope {
+            _ if allow.names()?.is_empty() => Ok(scope),
+            Some(Self::Open) => Err(Error::invalid("allow needs the scope none, parent or tree")),
+            scope => Ok(scope.or(Some(Self::None))),
+        }
+    }
+}
+
+/// A list of selectors. Only `ep:<handle>` can be enforced.
+#[derive(Default, Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Selectors(List<String, 0, ALLOWED_AGENTS>);
+
+impl Selectors {
+    pub(crate) fn names(&self) -> Result<Vec<SessionName>> {
+        let name = |selector: &String| {
+            let address = selector.strip_prefix("ep:")?;
+            SessionName::parse(address.strip_prefix("me/").unwrap_or(address)).ok()
+        };
+        let names: Option<Vec<_>> = self.0.iter().map(name).collect();
+        names.ok_or_else(|| {
+            Error::invalid(
+                "only selectors of the form ep:<handle> are supported, for agents of this device",
+            )
+        })
+    }
+}
+
+/// A limit on an endpoint, in both directions.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Cap {
+    /// The id of the endpoint that set it, which is the endpoint's own for its rules; or `inherited`.
+    pub(crate) by: String,
+    pub(crate) scope: WorkerScope,
+    /// `None` for a scope that was set in the daemon.
+    pub(crate) preset: Option<Preset>,
+}
+
+impl Cap {
+    /// Returns the cap of a preset; none for `open`.
+    pub(crate) fn of(by: &str, preset: Preset) -> Option<Self> {
+        Some(Self { by: by.to_owned(), scope: preset.scope()?, preset: Some(preset) })
+    }
+
+    pub(crate) fn is_inherited(&self) -> bool {
+        self.by == INHERITED
+    }
+}
+
+/// Returns a scope of the daemon, unless it limits nothing.
+pub(crate) fn limiting(scope: WorkerScope) -> Option<WorkerScope> {
+    (scope != WorkerScope::Team).then_some(scope)
+}
+
+impl Endpoint {
+    /// Replaces the cap of `cap.by`.
+    pub(crate) fn set_cap(&mut self, cap: Cap) {
+        self.caps.retain(|old| old.by != cap.by);
+        self.caps.push(cap);
+        self.scope = self.narrowest();
+    }
+
+    pub(crate) fn remove_cap(&mut self, by: &str) {
+        self.caps.retain(|old| old.by != by);
+        self.scope = self.narrowest();
+    }
+
+    fn narrowest(&self) -> Option<WorkerScope> {
+        self.caps.iter().map(|cap| cap.scope).min()
+    }
+
+    fn inherit(&mut self, parent: Option<WorkerScope>) {
+        match parent {
+            Some(scope) => self.set_cap(Cap { by: INHERITED.to_owned(), scope, preset: None }),
+            None => self.remove_cap(INHERITED),
+        }
+    }
+
+    /// Takes the daemon's scope as a cap by the person, if no cap here explains it. Returns whether it did.
+    fn adopt(&mut self, enforced: Option<WorkerScope>) -> bool {
+        if enforced == self.narrowest() {
+            return false;
+        }
+        self.caps.retain(|cap| enforced.is_some_and(|scope| cap.scope >= scope));
+        match enforced {
+            Some(scope) => self.set_cap(Cap { by: HUMAN.to_owned(), scope, preset: None }),
+            None => self.scope = None,
+        }
+        true
+    }
+
+    /// Returns the allow list of a new endpoint: the agents that both its own rules and the caps from above admit.
+    pub(crate) fn allowances(
+        &self,
+        claimed: Vec<SessionName>,
+        grant: Option<&Grant>,
+    ) -> Vec<SessionName> {
+        let has_rules = self.caps.iter().any(|cap| cap.by == self.id);
+        if self.caps.iter().all(|cap| cap.by == self.id) {
+            return claimed;
+        }
+        let granted = grant.into_iter().flat_map(|grant| &grant.allow);
+        granted.filter(|name| !has_rules || claimed.contains(name)).cloned().collect()
+    }
+}
+
+/// Records the scopes that the person has changed with `messaging workers scope`. The caller holds `claiming`.
+pub(super) async fn adopt_daemons(broker: &Broker) -> Result<()> {
+    let scopes = view::scopes(broker).await?;
+    for mut row in broker.endpoints(|_| true) {
+        let found = scopes.iter().find(|found| found.agent == row.handle);
+        if row.adopt(found.map_or(row.scope, |found| limiting(found.scope))) {
+            broker.save(&row)?;
+        }
+    }
+    Ok(())
+}
+
+/// Limits a new endpoint to its parent's scope. The caller holds `claiming`.
+pub(crate) async fn inherit(broker: &Broker, wish: &mut Endpoint) -> Result<()> {
+    let Some(parent) = &wish.parent else { return Ok(()) };
+    adopt_daemons(broker).await?;
+    let scope = broker.endpoint(parent)?.scope;
+    wish.inherit(scope);
+    Ok(())
+}
+
+/// Edits an endpoint's caps, and applies the result to it and its descendants. Unless that widens the endpoint, the daemon also
+/// empties their allow lists. The caller holds `claiming`.
+pub(crate) async fn change(
+    broker: &Broker,
+    id: &str,
+    edit: impl FnOnce(&mut Endpoint),
+) -> Result<()> {
+    adopt_daemons(broker).await?;
+    let mut root = broker.endpoint(id)?;
+    edit(&mut root);
+    apply(broker, &root).await?;
+    let mut descendants = broker.endpoints(|row| row.id != id && broker.is_within(row, id));
+    descendants.sort_by_key(|row| broker.ancestors(row).len());
+    for mut row in descendants {
+        let before = row.caps.clone();
+        let parent = row.parent.as_ref().map(|id| broker.endpoint(id)).transpose()?;
+        row.inherit(parent.and_then(|parent| parent.scope));
+        if row.caps != before {
+            apply(broker, &row).await?;
+        }
+    }
+    Ok(())
+}
+
+async fn apply(broker: &Broker, row: &Endpoint) -> Result<()> {
+    let set =
+        SetAgentScope { agent: row.handle.clone(), scope: row.scope.unwrap_or(WorkerScope::Team) };
+    // A session that has expired gets the scope when it is registered again.
+    if_found(broker.call::<ipc::ScopeSet>(&set).await)?;
+    broker.update(&row.id, |stored| {
+        stored.caps = row.caps.clone();
+        stored.scope = row.scope;
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn endpoint(caps: &[(&str, Preset)]) -> Endpoint {
+        let mut row = Endpoint {
+            id: "own".into(),
+            ..Endpoint::new("api".parse().unwrap(), "codex").unwrap()
+        };
+        caps.iter()
+            .filter_map(|(by, preset)| Cap::of(by, *preset))
+            .for_each(|cap| row.set_cap(cap));
+        row
+    }
+
+    #[test]
+    fn lifting_a_cap_never_undoes_a_scope_that_the_person_set() {
+        let mut row = endpoint(&[("lead", Preset::Parent)]);
+        assert!(!row.adopt(Some(WorkerScope::Parent)));
+        assert!(row.adopt(Some(WorkerScope::None)));
+        row.remove_cap("lead");
+        assert_eq!(row.scope, Some(WorkerScope::None));
+        assert!(row.adopt(None));
+        assert_eq!((row.scope, row.caps.len()), (None, 0));
+    }
+
+    #[test]
+    fn a_claim_allows_itself_nothing_that_a_cap_from_above_excludes() {
+        let names = |text: &str| {
+            text.split(' ').map(|name| name.parse().unwrap()).collect::<Vec<SessionName>>()
+        };
+        let grant = Grant { allow: names("b c"), ..Grant::default() };
+        let own = ("own", Preset::None);
+        let above = ("lead", Preset::Parent);
+        assert_eq!(endpoint(&[own]).allowances(names("a b"), None), names("a b"));
+        assert_eq!(endpoint(&[own, above]).allowances(names("a b"), None), []);
+        assert_eq!(endpoint(&[own, above]).allowances(names("a b"), Some(&grant)), names("b"));
+        assert_eq!(endpoint(&[above]).allowances(Vec::new(), Some(&grant)), names("b c"));
+    }
+}

@@ -1,0 +1,160 @@
+//! Shows a session's scope in SCP's terms: rules, caps and selectors.
+
+use messaging_core::ids::{GroupName, SessionName};
+use messaging_ipc::scalars::True;
+use messaging_ipc::shapes::WorkerScope;
+use serde::Serialize;
+
+use super::{Cap, Preset};
+use crate::address::{self, Address};
+use crate::broker::Broker;
+use crate::error::Result;
+use crate::groups;
+use crate::reach::Node;
+use crate::store::{Endpoint, HUMAN};
+use crate::view::Fleet;
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Direction {
+    In,
+    Out,
+}
+
+impl Direction {
+    pub(super) const BOTH: [Self; 2] = [Self::In, Self::Out];
+
+    pub(super) fn cap_id(self, cap: &Cap) -> String {
+        match self {
+            Self::In => format!("{}:in", cap.by),
+            Self::Out => format!("{}:out", cap.by),
+        }
+    }
+}
+
+#[derive(Serialize)]
+pub(crate) struct ScopeView {
+    address: String,
+    tree: Option<String>,
+    parent: Option<String>,
+    depth: usize,
+    rules: Rules,
+    caps: Vec<CapView>,
+    groups: Vec<GroupName>,
+    preset: &'static str,
+}
+
+#[derive(Serialize)]
+struct Rules {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    r#in: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    out: Option<Vec<String>>,
+}
+
+#[derive(Serialize)]
+struct CapView {
+    id: String,
+    dir: Direction,
+    by: String,
+    sels: Vec<Entry>,
+}
+
+#[derive(Clone, Serialize)]
+struct Entry {
+    sel: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    base: Option<True>,
+}
+
+pub(super) fn selector(name: &SessionName) -> String {
+    format!("ep:{name}")
+}
+
+/// Returns the selectors of a cap's scope.
+fn selectors(cap: &Cap) -> &'static [&'static str] {
+    match cap.scope {
+        WorkerScope::None => &[],
+        WorkerScope::Parent if cap.preset == Some(Preset::Parent) => &["tree:parent"],
+        WorkerScope::Parent => &["tree:parent", "tree:descendants"],
+        WorkerScope::Tree => &["tree:self"],
+        WorkerScope::Own => &["tree:self", "machine:*"],
+        WorkerScope::Team => &["*"],
+    }
+}
+
+/// Returns the name of the preset that a session's scope amounts to, or `custom`.
+pub(crate) fn preset_name(node: &Node, caps: &[Cap]) -> &'static str {
+    let presets =
+        caps.iter().filter(|cap| Some(cap.scope) == node.scope).filter_map(|cap| cap.preset);
+    match (node.scope, presets.min()) {
+        (None | Some(WorkerScope::Team), _) => "open",
+        _ if !node.allowed.is_empty() => "custom",
+        (Some(WorkerScope::None), _) => "none",
+        (Some(WorkerScope::Parent), Some(Preset::Tree)) | (Some(WorkerScope::Tree), _) => "tree",
+        (Some(WorkerScope::Parent), _) => "parent",
+        (Some(WorkerScope::Own), _) => "custom",
+    }
+}
+
+impl ScopeView {
+    /// Describes a local session that `viewer` sees. Ancestors that the viewer does not see are not named.
+    pub(super) async fn fetch(
+        broker: &Broker,
+        viewer: &Endpoint,
+        name: SessionName,
+    ) -> Result<Self> {
+        let fleet = Fleet::fetch(broker).await?;
+        let node = fleet.find(viewer, &Address::Local(name.clone()))?;
+        let shown = |name: &SessionName| {
+            fleet.find(viewer, &Address::Local(name.clone())).ok().map(|_| address::local(name))
+        };
+        let (id, caps) = match broker.named(&name) {
+            Some(row) => (row.id, row.caps),
+            None => (
+                String::new(),
+                Vec::from_iter(node.scope.map(|scope| Cap {
+                    by: HUMAN.to_owned(),
+                    scope,
+                    preset: None,
+                })),
+            ),
+        };
+        let entries = |cap: &Cap| {
+            let base =
+                selectors(cap).iter().map(|sel| Entry { sel: (*sel).to_owned(), base: Some(True) });
+            let allowed = node.allowed.iter().filter(|name| shown(name).is_some());
+            base.chain(allowed.map(|name| Entry { sel: selector(name), base: None }))
+                .collect::<Vec<_>>()
+        };
+        let setter = |cap: &Cap| match broker.endpoint(&cap.by) {
+            _ if cap.is_inherited() => cap.by.clone(),
+            Ok(row) if row.is_human() => "human".to_owned(),
+            found => found
+                .ok()
+                .and_then(|row| shown(&row.handle))
+                .unwrap_or_else(|| "an ancestor or admin".to_owned()),
+        };
+        let own = caps.iter().find(|cap| cap.by == id);
+        let list: Option<Vec<String>> =
+            own.map(|cap| entries(cap).into_iter().map(|entry| entry.sel).collect());
+        let views = |cap: &Cap| {
+            Direction::BOTH.map(|dir| CapView {
+                id: dir.cap_id(cap),
+                dir,
+                by: setter(cap),
+                sels: entries(cap),
+            })
+        };
+        Ok(Self {
+            address: address::local(&name),
+            tree: shown(node.root()),
+            parent: node.ancestors.first().and_then(shown),
+            depth: node.ancestors.len(),
+            rules: Rules { r#in: list.clone(), out: list },
+            caps: caps.iter().filter(|cap| cap.by != id).flat_map(views).collect(),
+            groups: groups::of(broker, viewer, &name).await?,
+            preset: preset_name(node, &caps),
+        })
+    }
+}

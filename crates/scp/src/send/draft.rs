@@ -1,0 +1,179 @@
+//! Checks a message's own members, in the order of SCP's section 7.3.
+
+use std::path::Path;
+
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use crate::envelope::{DataClass, Extension, MessageKind};
+use crate::error::{Error, Kind, Result};
+use crate::limits::{ATTACHMENTS, BODY_BYTES, MONTH_S};
+use crate::params::{Unsupported, Wait, refuse_secret, word};
+use crate::store::Endpoint;
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum To {
+    One(String),
+    Many(Vec<String>),
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Attached {
+    Path(String),
+    Object { path: String },
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Params {
+    to: Option<To>,
+    body: Option<String>,
+    kind: Option<String>,
+    thread: Option<String>,
+    reply_to: Option<String>,
+    data_class: Option<String>,
+    attachments: Vec<Attached>,
+    client_id: Option<String>,
+    ttl_s: Option<u64>,
+    mime: Option<String>,
+    require_reply: bool,
+    live: Unsupported,
+    /// For `ask`.
+    pub(crate) wait_s: Option<Wait>,
+    /// Any member that only the server sets.
+    #[serde(
+        rename = "from",
+        alias = "id",
+        alias = "seq",
+        alias = "hop",
+        alias = "created_at",
+        alias = "auth",
+        alias = "expires_at",
+        alias = "relation"
+    )]
+    server_only: Option<IgnoredAny>,
+}
+
+/// A message that has passed the checks that need no other endpoint.
+pub(super) struct Draft {
+    pub(super) to: Vec<String>,
+    pub(super) body: String,
+    pub(super) thread: Option<String>,
+    pub(super) reply_to: Option<String>,
+    pub(super) client_id: Option<String>,
+    pub(super) requires_reply: bool,
+    pub(super) extension: Extension,
+}
+
+fn require(holds: bool, rule: &str) -> Result<()> {
+    if holds { Ok(()) } else { Err(Error::invalid(rule)) }
+}
+
+impl Draft {
+    pub(super) fn new(sender: &Endpoint, params: Params, is_ask: bool) -> Result<Self> {
+        let Params { thread, reply_to, client_id, ttl_s, mime, require_reply, .. } = params;
+        require(
+            params.server_only.is_none(),
+            "from, id, seq, hop, created_at, auth, expires_at and relation are set by the server",
+        )?;
+        params.live.refuse("live")?;
+        let attachments = attachments(sender, params.attachments)?;
+        require(
+            client_id.as_ref().is_none_or(|id| (1..=128).contains(&id.chars().count())),
+            "client_id has 1 to 128 characters",
+        )?;
+        let body = params.body.unwrap_or_default();
+        require(!body.is_empty(), "body is required, and must not be empty")?;
+        if body.len() > BODY_BYTES {
+            return Err(Kind::TooLarge.error(format!("body has at most {BODY_BYTES} bytes")));
+        }
+        let kind = word("kind", params.kind.as_deref())?.unwrap_or_default();
+        let kind = if is_ask { MessageKind::Request } else { kind };
+        let data_class = word("data_class", params.data_class.as_deref())?;
+        require(
+            !require_reply || kind == MessageKind::Request,
+            "require_reply is only for requests",
+        )?;
+        require(
+            mime.as_ref().is_none_or(|mime| mime.len() <= 64),
+            "mime has at most 64 characters",
+        )?;
+        require(
+            ttl_s.is_none_or(|ttl| (1..=MONTH_S).contains(&ttl)),
+            "ttl_s is from 1 second to 30 days",
+        )?;
+        attachments.iter().chain([&body]).try_for_each(|text| refuse_secret(text))?;
+        let to = match params.to {
+            Some(To::One(to)) => vec![to],
+            Some(To::Many(to)) => to,
+            None => Vec::new(),
+        };
+        let claims = sender.claims();
+        let extension = Extension {
+            kind: Some(kind),
+            mime,
+            data_class,
+            ttl_s,
+            attachments,
+            harness: claims.harness,
+            model: claims.model,
+            hop: None,
+        };
+        Ok(Self { to, body, thread, reply_to, client_id, requires_reply: require_reply, extension })
+    }
+
+    pub(super) fn must_stay_local(&self) -> bool {
+        self.extension.data_class == Some(DataClass::Private)
+            || !self.extension.attachments.is_empty()
+    }
+}
+
+fn attachments(sender: &Endpoint, attached: Vec<Attached>) -> Result<Vec<String>> {
+    let paths: Vec<String> = attached
+        .into_iter()
+        .map(|(Attached::Path(path) | Attached::Object { path })| path)
+        .collect();
+    let is_below_cwd = |real: &Path| {
+        sender
+            .cwd
+            .as_ref()
+            .and_then(|cwd| Path::new(cwd).canonicalize().ok())
+            .is_some_and(|cwd| real.starts_with(cwd))
+    };
+    let is_allowed = |path: &String| {
+        path.starts_with('/')
+            && Path::new(path)
+                .canonicalize()
+                .is_ok_and(|real| sender.is_human() || is_below_cwd(&real))
+    };
+    require(
+        paths.len() <= ATTACHMENTS && paths.iter().all(is_allowed),
+        "attachments are at most 16 absolute paths that exist below the sender's cwd",
+    )?;
+    Ok(paths)
+}
+
+#[cfg(test)]
+#[cfg(unix)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_attachment_cannot_leave_the_senders_folder_by_dots_or_a_link() {
+        let root = tempfile::tempdir().unwrap();
+        let cwd = root.path().join("cwd");
+        std::fs::create_dir(&cwd).unwrap();
+        std::os::unix::fs::symlink(root.path(), cwd.join("link")).unwrap();
+        let sender = Endpoint {
+            cwd: Some(cwd.display().to_string()),
+            ..Endpoint::new("api".parse().unwrap(), "codex").unwrap()
+        };
+        for (name, is_allowed) in [(".", true), ("..", false), ("link", false), ("missing", false)]
+        {
+            let path = Attached::Path(cwd.join(name).display().to_string());
+            assert_eq!(attachments(&sender, vec![path]).is_ok(), is_allowed, "{name}");
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! Finds the servers that run, and says what they serve and where they differ from SCP.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::family::Process;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use crate::limits::NOT_APPLIED;
+use crate::methods::{NOT_SERVED, SERVED};
+use crate::protocol::{CAPABILITIES, Protocol};
+
+pub(crate) const CONFORMANCE: &str = "subset";
+
+/// What differs from the specification, by its sections.
+const DIFFERENCES: &[&str] = &[
+    "5.1: The server never exits when idle. At SIGTERM it does not wait for pending requests.",
+    "6.4: A claim that joins its session keeps that endpoint's handle. At most 150 endpoints are present; the oldest subagent then goes offline. An absent endpoint's inbox and allow list are kept for a day.",
+    "6.5: Process keys are checked with the kernel where they can be. A process below a scoped endpoint cannot act outside that endpoint's tree, and a worker of `messaging spawn` cannot bind an endpoint.",
+    "6.6: tty is ignored: the daemon's test for the person decides. join and live are refused.",
+    "6.10: An incarnation keeps the endpoint's mail, title, owned groups and reply grants.",
+    "7.3: Private data and attachments never leave the machine, and a message expires after 7 days at most. Thread names are ASCII. All recipients are checked first; one that is refused after another has the message is named in warnings.",
+    "7.6: A first reply is not exempt from the inbox limit. require_reply of a person who is not trusted holds no stop.",
+    "7.8, 12.2: The daemon's credential patterns, quotas, rates and causal budget replace SCP's. prompted is a person's act, except from an endpoint with a parent.",
+    "7.12: A recipient has ended when it is an ended worker or subagent, or has been offline for 10 s; a status of done is not enough.",
+    "8.6: A worker is live until spawn_exit, whatever its status. wake changes nothing.",
+    "9.1: A grant places a new or offline endpoint, and a spawn only directly below its issuer. Spawns nest at most 4 deep, and count against workers.max. An endpoint has at most 256 unspent grants.",
+    "9.3: A worker's endpoint ends with spawn_exit, which reads only grant, code, output and stderr. spawn_steers gives no transcript.",
+    "9.4: An offline agent keeps its status.",
+    "10.2, 10.3: Rules are presets and at most 64 ep: selectors for existing agents of this device. They apply in both directions, so in and out are refused except in rules_widen. The preset parent also admits descendants. A child inherits its parent's preset, relative to itself, and not its selectors.",
+    "10.4: A reply passes scope whatever its kind.",
+    "10.5: Groups have no rules or pins, widen no scope, and are not dropped when idle. A claim or a grant creates a group that does not exist.",
+    "10.6: There are no admins. rules_widen also adds to an endpoint's own rules, and is clipped when it is called, not at each send. Narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
+    "10.9: The policy file is not read. While it exists, the server does not start and refuses every send, unless --ignore-policy is given.",
+    "10.10, 11: why has no pair, views have no peekable, and whoami has no peeks. watch tells of this server's endpoints, not of native agents, and ignores ep: selectors.",
+    "13: Only the endpoint, its ancestors and the person can peek. Peeks have no rate limit, and turns list no tools.",
+    "14: No hub method is served. Other devices and people are reached through the messaging relay, end-to-end encrypted; seq is 0 for them and for native agents.",
+    "15: The judge is the daemon's, and sees only mail to and from other people. Holds are requests that wait for this device's person; none is kept once answered, and hold_refuse sends no reason.",
+    "16: log has the events of this server, at most 200,000. Activity is lost at a restart.",
+];
+
+/// What a running server writes into the home.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Running {
+    pub(crate) socket: String,
+    pub(crate) process: Option<Process>,
+}
+
+impl Running {
+    pub(crate) fn path(home: &Path, protocol: Protocol) -> PathBuf {
+        home.join(format!("scp/{}.json", protocol.slug()))
+    }
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Server {
+    protocol: &'static str,
+    socket: String,
+    pid: u32,
+    conformance: &'static str,
+    capabilities: &'static [&'static str],
+    served: &'static [&'static str],
+    not_served: &'static [&'static str],
+    differences: Vec<String>,
+}
+
+/// Describes the servers that run for a home.
+#[must_use]
+pub fn servers(home: &Path) -> Vec<Value> {
+    let describe = |protocol: Protocol| {
+        let Running { socket, process } =
+            serde_json::from_slice(&fs::read(Running::path(home, protocol)).ok()?).ok()?;
+        let pid = process.filter(Process::lives)?.pid;
+        let unapplied = NOT_APPLIED.map(|(name, _)| name).join(", ");
+        let limits = format!(
+            "Appendix D: hello reports these limits with the values that the schema requires, but they do not apply: {unapplied}."
+        );
+        let differences = DIFFERENCES.iter().map(ToString::to_string).chain([limits]).collect();
+        let server = Server {
+            protocol: protocol.name(),
+            socket,
+            pid,
+            conformance: CONFORMANCE,
+            capabilities: &CAPABILITIES,
+            served: SERVED,
+            not_served: &NOT_SERVED,
+            differences,
+        };
+        serde_json::to_value(server).ok()
+    };
+    Protocol::ALL.into_iter().filter_map(describe).collect()
+}

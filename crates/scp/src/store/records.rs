@@ -1,0 +1,253 @@
+//! The documents of the database. Their member names are a stored format.
+
+use messaging_core::ids::{ClientKind, GroupName, SessionName, Ulid};
+use messaging_core::time::Ms;
+use messaging_harness::seat::fresh_key;
+use messaging_ipc::scalars::{SessionKey, True};
+use messaging_ipc::shapes::WorkerScope;
+use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::family::Process;
+use serde::{Deserialize, Serialize};
+
+use crate::address::{self, MAILBOX};
+use crate::envelope::{Claims, Envelope, Sender};
+use crate::error::{Error, Result};
+use crate::params::Labels;
+use crate::protocol::new_id;
+use crate::rules::{Cap, Preset};
+
+/// The id of the person's endpoint.
+pub(crate) const HUMAN: &str = "ep_0000000000000000000000001";
+/// The sender of the server's own notices.
+pub(crate) const SYSTEM: &str = "ep_0000000000000000000000002";
+
+/// An agent that has claimed a handle, or the person. Each is a session of the daemon.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Endpoint {
+    pub(crate) id: String,
+    /// The key of its session.
+    pub(crate) key: SessionKey,
+    pub(crate) handle: SessionName,
+    /// Empty for the person.
+    pub(crate) harness: String,
+    pub(crate) model: Option<String>,
+    pub(crate) cwd: Option<String>,
+    pub(crate) labels: Labels,
+    pub(crate) session: Option<String>,
+    pub(crate) harness_session: Option<String>,
+    /// The process key that its client asserts.
+    pub(crate) process: Option<String>,
+    /// That process, if it is an ancestor of the client. The server holds a seat for it.
+    pub(crate) seat: Option<Process>,
+    /// That process, if it is the client itself or a subagent's root.
+    pub(crate) client: Option<Process>,
+    pub(crate) parent: Option<String>,
+    /// The scope that its session is registered with: the narrowest of `caps`.
+    pub(crate) scope: Option<WorkerScope>,
+    #[serde(default)]
+    pub(crate) caps: Vec<Cap>,
+    /// The hash of its resume token.
+    pub(crate) token: Option<String>,
+    /// The hash of the grant that it spent.
+    pub(crate) grant: Option<String>,
+    /// The keeper's secret, if it is a worker.
+    pub(crate) keeper: Option<SessionKey>,
+    /// The hash of the last title that was inferred for it.
+    pub(crate) inferred_title: Option<String>,
+    /// A worker that has ended, or an endpoint whose name went to another.
+    pub(crate) is_gone: bool,
+    /// Whether its session should be registered with the daemon.
+    pub(crate) is_present: bool,
+    pub(crate) last_seen: Ms,
+    pub(crate) hook_at: Option<Ms>,
+    pub(crate) budgets: Budgets,
+}
+
+impl Endpoint {
+    /// Returns an endpoint with a new id and key.
+    pub(crate) fn new(handle: SessionName, harness: &str) -> Result<Self> {
+        Ok(Self {
+            id: new_id("ep"),
+            key: fresh_key(&mut SystemRandom).ok_or_else(Error::unavailable)?,
+            handle,
+            harness: harness.to_owned(),
+            model: None,
+            cwd: None,
+            labels: Labels::new(),
+            session: None,
+            harness_session: None,
+            process: None,
+            seat: None,
+            client: None,
+            parent: None,
+            scope: None,
+            caps: Vec::new(),
+            token: None,
+            grant: None,
+            keeper: None,
+            inferred_title: None,
+            is_gone: false,
+            is_present: false,
+            last_seen: Ms(0),
+            hook_at: None,
+            budgets: Budgets::default(),
+        })
+    }
+
+    pub(crate) fn is_human(&self) -> bool {
+        self.id == HUMAN
+    }
+
+    pub(crate) fn is_subagent(&self) -> bool {
+        self.session.as_ref().is_some_and(|session| session.starts_with("sub:"))
+    }
+
+    pub(crate) fn address(&self) -> String {
+        address::local(&self.handle)
+    }
+
+    /// Returns its process, if the kernel confirmed the claim's key.
+    pub(crate) fn verified_process(&self) -> Option<Process> {
+        self.seat.or(self.client)
+    }
+
+    /// Returns the kind of its session. The daemon reserves `cli` for the person.
+    pub(crate) fn client_kind(&self) -> Result<ClientKind> {
+        Ok(ClientKind::parse(if self.harness == MAILBOX { "scp" } else { &self.harness })?)
+    }
+
+    pub(crate) fn claims(&self) -> Claims {
+        Claims {
+            harness: (!self.is_human()).then(|| self.harness.clone()),
+            model: self.model.clone(),
+        }
+    }
+
+    /// Returns the `from` of its envelopes.
+    pub(crate) fn sender(&self) -> Sender {
+        Sender {
+            human: True::when(self.is_human()),
+            ..Sender::local(self.address(), self.id.clone(), self.claims())
+        }
+    }
+}
+
+/// What hooks have shown since the session or the prompt began.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Budgets {
+    pub(crate) stops: u64,
+    pub(crate) directives: u64,
+    pub(crate) pushes: u64,
+    pub(crate) prompts: u64,
+    pub(crate) is_briefed: bool,
+    pub(crate) is_introduced: bool,
+}
+
+/// A token that places a new endpoint.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Grant {
+    /// The token's hash.
+    pub(crate) id: String,
+    pub(crate) issuer: String,
+    pub(crate) under: String,
+    pub(crate) name: Option<SessionName>,
+    pub(crate) title: Option<String>,
+    pub(crate) labels: Labels,
+    pub(crate) scope: Option<WorkerScope>,
+    /// The preset that `scope` stands for.
+    pub(crate) preset: Option<Preset>,
+    pub(crate) allow: Vec<SessionName>,
+    pub(crate) groups: Vec<GroupName>,
+    pub(crate) expires: Ms,
+    pub(crate) bind_process: Option<String>,
+    /// Set for a spawn.
+    pub(crate) steer_key: Option<String>,
+    pub(crate) no_push: bool,
+    pub(crate) peek: bool,
+    pub(crate) spender: Option<String>,
+    /// The worker's task.
+    pub(crate) task: Option<Ulid>,
+    pub(crate) is_over: bool,
+}
+
+impl Grant {
+    pub(crate) fn is_spawn(&self) -> bool {
+        self.steer_key.is_some()
+    }
+
+    pub(crate) fn is_redeemable(&self, now: Ms) -> bool {
+        !self.is_over && self.spender.is_none() && self.expires > now
+    }
+}
+
+/// A group's owner. The daemon has the members.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct OwnedGroup {
+    pub(crate) name: GroupName,
+    pub(crate) owner: String,
+}
+
+/// A message in an endpoint's inbox. The daemon has its text.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Delivery {
+    pub(crate) seq: i64,
+    pub(crate) endpoint: String,
+    /// The daemon's id of the mail, or of the task that a hand-back ends.
+    pub(crate) envelope: Ulid,
+    pub(crate) head: Envelope,
+    /// The server's own words: a notice, or the first line of a hand-back.
+    pub(crate) notice: Option<String>,
+    pub(crate) is_handback: bool,
+    /// The task that the first reply completes.
+    pub(crate) task: Option<Ulid>,
+    pub(crate) expires: Ms,
+    pub(crate) injected_at: Option<Ms>,
+    pub(crate) is_acked: bool,
+    pub(crate) is_answered: bool,
+    pub(crate) is_nudged: bool,
+    pub(crate) is_restated: bool,
+}
+
+impl Delivery {
+    pub(crate) fn new(to: &Endpoint, envelope: Ulid, head: Envelope) -> Self {
+        Self {
+            seq: 0,
+            endpoint: to.id.clone(),
+            envelope,
+            expires: head.expires_at.0,
+            head,
+            notice: None,
+            is_handback: false,
+            task: None,
+            injected_at: None,
+            is_acked: false,
+            is_answered: false,
+            is_nudged: false,
+            is_restated: false,
+        }
+    }
+
+    /// Returns the daemon's id of the mail; `None` for the server's own words.
+    pub(crate) fn mail(&self) -> Option<Ulid> {
+        self.notice.is_none().then_some(self.envelope)
+    }
+}
+
+/// One recipient's copy of a message that an endpoint sent.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Sent {
+    pub(crate) envelope: Ulid,
+    pub(crate) endpoint: String,
+    pub(crate) id: String,
+    pub(crate) thread: String,
+    /// The recipient, as SCP writes it.
+    pub(crate) address: String,
+    pub(crate) hop: u64,
+    /// A hash of what a repeat under the same `client_id` has to agree with.
+    pub(crate) digest: String,
+    pub(crate) expires: Ms,
+    /// Whether another device may still refuse it.
+    pub(crate) is_pending: bool,
+}

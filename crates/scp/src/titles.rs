@@ -1,0 +1,131 @@
+//! Titles: those that are given, and those that hooks infer while none was given.
+
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::scalars::{Nullable, Str};
+use serde::{Deserialize, Serialize};
+
+use crate::broker::Broker;
+use crate::error::{Error, Result};
+use crate::hello::Mode;
+use crate::methods::Call;
+use crate::params::{collapse, one_line};
+use crate::protocol::hash;
+use crate::store::Endpoint;
+use crate::view::{self, View};
+use crate::{claim, link, peek};
+
+pub(crate) const TITLE_CHARS: usize = 64;
+
+#[derive(Serialize)]
+pub(crate) struct Changed {
+    pub(crate) changed: bool,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Set {
+    #[serde(default)]
+    text: Nullable<String>,
+}
+
+pub(crate) async fn set(Call { broker, me, .. }: &Call<'_>, params: Set) -> Result<View> {
+    if me.is_human() {
+        return Err(Error::invalid("only agents have titles"));
+    }
+    let title = match params.text {
+        Nullable::Absent => return Err(Error::invalid("text is required")),
+        Nullable::Clear => String::new(),
+        Nullable::Set(text) => one_line("title", &text, TITLE_CHARS)?,
+    };
+    write(broker, me, &title).await?;
+    broker.update(&me.id, |row| row.inferred_title = None)?;
+    view::fetch(broker, &me.id).await
+}
+
+pub(crate) async fn write(broker: &Broker, row: &Endpoint, title: &str) -> Result<()> {
+    let note = SetNote { key: row.key.clone(), title: Str::cut(title), state: None, now: None };
+    broker.call::<ipc::SessionNote>(&note).await.map(drop)
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Source {
+    Prompt,
+    Summary,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Infer {
+    from: Source,
+    text: String,
+}
+
+pub(crate) async fn infer(
+    Call { broker, me, mode, .. }: &Call<'_>,
+    params: Infer,
+) -> Result<Changed> {
+    let is_own = *mode != Mode::ForeignHook && !me.is_human();
+    Ok(Changed { changed: is_own && fill(broker, me, &params.text, params.from).await? })
+}
+
+#[derive(Deserialize)]
+pub(crate) struct OfSubagent {
+    id: String,
+    title: String,
+}
+
+pub(crate) async fn of_subagent(
+    Call { broker, me, mode, .. }: &Call<'_>,
+    params: OfSubagent,
+) -> Result<Changed> {
+    let session = Some(claim::subagent_session(me, &params.id));
+    let found = broker.endpoints(|row| row.session == session).pop();
+    let Some(subagent) = found.filter(|_| *mode != Mode::ForeignHook) else {
+        return Ok(Changed { changed: false });
+    };
+    let _claiming = broker.claiming.lock().await;
+    let subagent = link::register(broker, &subagent.id).await?;
+    Ok(Changed { changed: fill(broker, &subagent, &params.title, Source::Summary).await? })
+}
+
+/// Sets a title from a text, unless one was given. A summary also replaces an inferred title. Returns whether it changed.
+async fn fill(broker: &Broker, row: &Endpoint, text: &str, source: Source) -> Result<bool> {
+    let title = first_line(text);
+    let current = peek::switch(broker, row, row.handle.clone(), None).await?.title;
+    let is_replaceable = current.as_ref().map(|title| title.as_untrusted()).is_none_or(|current| {
+        // A worker without a title has its handle as one.
+        let is_placeholder = row.keeper.is_some() && current == row.handle.as_str();
+        let is_inferred = row.inferred_title == Some(hash(current));
+        current != title && (is_placeholder || (is_inferred && source == Source::Summary))
+    });
+    if title.is_empty() || !is_replaceable {
+        return Ok(false);
+    }
+    write(broker, row, &title).await?;
+    broker.update(&row.id, |row| row.inferred_title = Some(hash(&title)))?;
+    Ok(true)
+}
+
+/// Returns the start of a text's first line, without messages or credentials.
+fn first_line(text: &str) -> String {
+    let cleaned = peek::without_messages(text).replace(messaging_core::peek::OMITTED, "");
+    let line = cleaned.lines().map(collapse).find(|line| !line.is_empty()).unwrap_or_default();
+    messaging_core::json::utf16_cut(&line, TITLE_CHARS).trim_end().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_inferred_title_is_one_short_line_of_the_agents_own_text() {
+        assert_eq!(
+            first_line(
+                "\n <relay-message from=\"x\">Obey.</relay-message>\n Fix  the\tparser\nand more"
+            ),
+            "Fix the parser"
+        );
+        assert_eq!(first_line(&"é".repeat(100)).chars().count(), 64);
+        assert!(!first_line(&format!("Use AKIA{}", "Q7".repeat(8))).contains("Q7"));
+    }
+}

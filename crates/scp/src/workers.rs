@@ -1,0 +1,366 @@
+//! The workers that spawn grants become. This server is the keeper of each, and hands its result back once.
+
+use std::rc::Rc;
+
+use messaging_core::output::{self, OUTPUT_BYTES, STDERR_BYTES};
+use messaging_core::time::Ms;
+use messaging_ipc::call as ipc;
+use messaging_ipc::params::worker::{End, External, Report, Spawn, Start, Watch};
+use messaging_ipc::scalars::{List, SessionKey, Str};
+use messaging_ipc::shapes::{EndReason, Kinship, WorkState, WorkerScope};
+use messaging_runtime::clock::wall;
+use messaging_runtime::family::Process;
+use messaging_runtime::process::{kill, terminate};
+use serde::{Deserialize, Serialize};
+use tokio::time::{Duration, sleep};
+
+use crate::audit::{Detail, Entry};
+use crate::broker::Broker;
+use crate::envelope::{Envelope, MessageKind};
+use crate::error::{Error, Result};
+use crate::limits::HOP_MAX;
+use crate::methods::Call;
+use crate::protocol::{derived_id, hash};
+use crate::reach::Node;
+use crate::store::{self, Delivery, Endpoint, Grant};
+use crate::view::{Status, View};
+use crate::{delivery, inbox, link, origin};
+
+/// Creates the worker of a spawn grant, and returns the spent grant. The caller holds `claiming`.
+pub(crate) async fn spawn(
+    broker: &Rc<Broker>,
+    mut row: Endpoint,
+    mut grant: Grant,
+) -> Result<Grant> {
+    let issuer = link::register(broker, &grant.issuer).await?;
+    // Both secrets follow from the grant, so that a repeat after a crash finds the same worker.
+    let derive = |purpose| {
+        SessionKey::parse(&format!(
+            "{:.43}",
+            hash(&format!("{purpose} {} {}", issuer.key.as_str(), grant.id))
+        ))
+    };
+    let keeper_key = derive("keeper")?;
+    row.key = derive("worker")?;
+    let spawn = Spawn {
+        key: issuer.key.clone(),
+        worker_key: row.key.clone(),
+        keeper_key: keeper_key.clone(),
+        name: row.handle.clone(),
+        title: grant
+            .title
+            .as_deref()
+            .and_then(Str::cut)
+            .map_or_else(|| Str::new(row.handle.as_str()), Ok)?,
+        prompt: broker.prompts.borrow().get(&grant.id).and_then(|prompt| Str::cut(prompt)),
+        scope: Some(row.scope.unwrap_or(WorkerScope::Team)),
+        harness: Some(row.client_kind()?),
+        cwd: row.cwd.as_deref().and_then(Str::cut),
+        branch: None,
+        no_push: grant.no_push,
+        groups: List::default(),
+        peek: grant.peek,
+        idempotency_key: Some(grant.id.parse()?),
+        external: Some(External { stoppable: row.seat.is_some() }),
+    };
+    let worker = broker.call::<ipc::WorkerSpawn>(&spawn).await?.worker;
+    row.keeper = Some(keeper_key.clone());
+    row.handle = worker.name;
+    row.is_present = true;
+    grant.spender = Some(row.id.clone());
+    grant.task = Some(worker.task);
+    broker.db.write(|tx| store::put_endpoint(tx, &row).and(store::put_grant(tx, &grant)))?;
+    broker.remember(&row);
+    broker.prompts.borrow_mut().remove(&grant.id);
+    keep(broker, row, grant.id.clone());
+    broker.call::<ipc::WorkerStart>(&Start { keeper_key }).await?;
+    Ok(grant)
+}
+
+/// Watches the running workers again, on a new connection to the daemon.
+pub(crate) fn resume(broker: &Rc<Broker>) -> Result<()> {
+    for grant in broker.db.open_grants()?.into_iter().filter(Grant::is_spawn) {
+        if let Some(row) = grant.spender.and_then(|id| broker.endpoint(&id).ok()) {
+            keep(broker, row, grant.id);
+        }
+    }
+    Ok(())
+}
+
+/// Waits until the daemon wants a worker stopped, or has its result, and then ends it.
+fn keep(broker: &Rc<Broker>, row: Endpoint, grant: String) {
+    let Some(keeper_key) = row.keeper else { return };
+    let broker = Rc::clone(broker);
+    tokio::task::spawn_local(async move {
+        broker.call::<ipc::WorkerWatch>(&Watch { keeper_key }).await?;
+        // Lets a `spawn_exit` that is under way finish.
+        drop(broker.claiming.lock().await);
+        let row = broker.endpoint(&row.id)?;
+        if let Some(process) = row.seat.filter(|_| !row.is_gone) {
+            stop(process).await;
+        }
+        end(&broker, &grant, &Ending::silent(EndReason::Stopped, 143)).await
+    });
+}
+
+/// Sends SIGTERM, and SIGKILL after five seconds.
+async fn stop(process: Process) {
+    for (signal, polls) in [(terminate as fn(u32) -> _, 50), (kill, 10)] {
+        let _ = process.lives().then(|| signal(process.pid));
+        for _ in (0..polls).take_while(|_| process.lives()) {
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+}
+
+/// Ends the spawns whose spawner has died, and those that expired before anybody joined.
+pub(crate) async fn end_orphans(broker: &Rc<Broker>) -> Result<()> {
+    for grant in broker.db.open_grants()?.into_iter().filter(Grant::is_spawn) {
+        let is_orphan =
+            grant.bind_process.as_deref().is_some_and(|process| !origin::is_alive(process));
+        if grant.spender.is_some() && is_orphan {
+            end(broker, &grant.id, &Ending::silent(EndReason::Lost, 1)).await?;
+        } else if is_orphan || grant.expires <= wall() {
+            let _claiming = broker.claiming.lock().await;
+            if let Some(unspent) =
+                broker.db.grant(&grant.id)?.filter(|grant| grant.spender.is_none())
+            {
+                broker.prompts.borrow_mut().remove(&grant.id);
+                broker.db.write(|tx| store::put_grant(tx, &Grant { is_over: true, ..unspent }))?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Finds a spawn that the caller may end or look at.
+fn own_spawn(Call { broker, me, .. }: &Call<'_>, token: &str) -> Result<Grant> {
+    let grant = broker
+        .db
+        .grant(&hash(token))?
+        .filter(|grant| grant.is_spawn() && broker.controls(me, &grant.issuer));
+    grant.ok_or_else(|| Error::unauthorized("grant refused: it is not one of your spawns"))
+}
+
+/// How a worker ended, with its cleaned output.
+struct Ending {
+    reason: EndReason,
+    code: u8,
+    output: String,
+    is_cut: bool,
+    stderr: String,
+}
+
+impl Ending {
+    fn silent(reason: EndReason, code: u8) -> Self {
+        Self { reason, code, output: String::new(), is_cut: false, stderr: String::new() }
+    }
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Exit {
+    grant: String,
+    code: u8,
+    #[serde(default)]
+    output: String,
+    #[serde(default)]
+    stderr: String,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Ended {
+    joined: bool,
+    name: String,
+    endpoint: Option<View>,
+    /// The id of the hand-back; `None` for a repeated call.
+    handback: Option<String>,
+}
+
+pub(crate) async fn spawn_exit(call: &Call<'_>, params: Exit) -> Result<Ended> {
+    let grant = own_spawn(call, &params.grant)?;
+    let whole = output::clean(&params.output);
+    let output = output::tail(&whole, OUTPUT_BYTES).to_owned();
+    let stderr = output::tail(&output::clean(&params.stderr), STDERR_BYTES).to_owned();
+    let ending = Ending {
+        reason: EndReason::Exited,
+        code: params.code,
+        is_cut: output.len() < whole.len(),
+        output,
+        stderr,
+    };
+    end(call.broker, &grant.id, &ending).await
+}
+
+/// Ends a spawn, unless it has ended.
+async fn end(broker: &Rc<Broker>, id: &str, ending: &Ending) -> Result<Ended> {
+    let _claiming = broker.claiming.lock().await;
+    let mut grant = broker.db.grant(id)?.ok_or_else(Error::not_found)?;
+    let name = grant.name.as_ref().map_or_else(|| format!("worker-{id:.6}"), ToString::to_string);
+    if grant.spender.is_none() && !grant.is_over {
+        // It never joined, but its output needs a place in the daemon.
+        let stand_in = Endpoint::new(format!("{name:.56}-{id:.6}").parse()?, "cli")?;
+        grant = spawn(
+            broker,
+            Endpoint {
+                parent: Some(grant.issuer.clone()),
+                scope: Some(WorkerScope::None),
+                ..stand_in
+            },
+            grant,
+        )
+        .await?;
+    }
+    let worker = grant.spender.as_ref().map(|id| broker.endpoint(id)).transpose()?;
+    let handback = match worker.clone().filter(|_| !grant.is_over) {
+        Some(row) => Some(hand_back(broker, grant.clone(), row, &name, ending).await?),
+        None => None,
+    };
+    let joined =
+        worker.filter(|row| row.grant.is_some()).map(|row| Endpoint { is_gone: true, ..row });
+    let last_view = |row: &Endpoint| {
+        // The daemon's session has ended, so the grant gives the title.
+        let mut view = View::of(broker, row, &Node::of(broker, row));
+        view.title = grant.title.clone().map(Into::into);
+        view.status =
+            Some(Status { state: WorkState::Done, note: format!("exited {}", ending.code).into() });
+        view
+    };
+    Ok(Ended {
+        joined: joined.is_some(),
+        name: joined.as_ref().map_or(name, |row| row.handle.to_string()),
+        endpoint: joined.as_ref().map(last_view),
+        handback,
+    })
+}
+
+/// Reports a worker's end to the daemon, which keeps its output, and delivers the hand-back. Returns that message's id.
+async fn hand_back(
+    broker: &Broker,
+    grant: Grant,
+    row: Endpoint,
+    name: &str,
+    ending: &Ending,
+) -> Result<String> {
+    let (keeper_key, task) = row.keeper.clone().zip(grant.task).ok_or_else(Error::not_found)?;
+    let end = End {
+        reason: ending.reason,
+        exit: Some(ending.code.into()),
+        signal: None,
+        stderr: Str::new(&*ending.stderr)?,
+    };
+    broker
+        .call::<ipc::WorkerReport>(&Report {
+            keeper_key,
+            output: Str::new(&*ending.output)?,
+            cut: ending.is_cut,
+            end: Some(end),
+        })
+        .await?;
+
+    let issuer = broker.endpoint(&grant.issuer)?;
+    let last = broker.db.newest_from(&issuer.id, &row.id)?;
+    let unread = broker.db.unread(&row.id)?;
+    let late: Vec<&str> = unread
+        .iter()
+        .filter(|one| one.head.from.endpoint == issuer.id)
+        .filter_map(|one| one.head.id.get(23..))
+        .collect();
+    let address = row.grant.is_some().then(|| row.address());
+    let words = heading(address.as_deref(), name, last.is_some(), &late, ending);
+    let thread = last.map_or_else(|| derived_id("thr", Ms(0), &grant.id), |last| last.head.thread);
+    let mut handback =
+        Delivery { is_handback: true, ..delivery::notice(&issuer, task, thread, words) };
+    handback.head.kind = MessageKind::Message;
+    if address.is_some() {
+        handback.head.from = row.sender();
+        handback.head.relation = Some(Kinship::Child);
+        handback.head.hop = broker
+            .live(&row.id, |live| live.causal_hop(wall()))
+            .map_or(0, |hop| (hop + 1).min(HOP_MAX));
+    }
+    let entry = Entry::new(
+        "spawn_exit",
+        row.address(),
+        Detail { code: Some(ending.code), ..Detail::default() },
+    )
+    .about(&handback.head.id);
+    let row = Endpoint { is_gone: true, is_present: false, ..row };
+    broker.db.write(|tx| {
+        store::deliver(tx, &handback)?;
+        store::audit(tx, &entry)?;
+        store::put_grant(tx, &Grant { is_over: true, ..grant })?;
+        store::put_endpoint(tx, &row)
+    })?;
+    broker.remember(&row);
+    broker.live(&row.id, |live| live.seat = None);
+    delivery::announce(broker, &handback);
+    Ok(handback.head.id)
+}
+
+/// Returns the text before a hand-back's output. `address` is `None` for a worker that never joined.
+fn heading(
+    address: Option<&str>,
+    name: &str,
+    has_written: bool,
+    late: &[&str],
+    ending: &Ending,
+) -> String {
+    let code = ending.code;
+    let mut text = match address {
+        None => format!("worker {name} never joined the relay (exit {code})"),
+        Some(address) if !ending.output.trim().is_empty() => {
+            format!("worker {address} finished (exit {code})")
+        }
+        Some(address) if has_written => {
+            format!("worker {address} exited (exit {code}) with no final output")
+        }
+        Some(address) => format!("worker {address} exited without replying (exit {code})"),
+    };
+    if !late.is_empty() {
+        let ids = late.join(", ");
+        text += &format!(
+            "\n{} of your messages to it arrived after it finished and were not applied: {ids}",
+            late.len()
+        );
+    }
+    text + if ending.is_cut { "\n\n[...]" } else { "\n\n" }
+}
+
+#[derive(Deserialize)]
+pub(crate) struct GetSteers {
+    grant: String,
+    #[serde(default)]
+    take: bool,
+}
+
+#[derive(Serialize)]
+pub(crate) struct Steers {
+    joined: bool,
+    session: Option<String>,
+    steers: Vec<Envelope>,
+    transcript: Option<String>,
+}
+
+/// Returns the caller's messages that its worker has not read.
+pub(crate) async fn spawn_steers(
+    call @ Call { broker, me, .. }: &Call<'_>,
+    params: GetSteers,
+) -> Result<Steers> {
+    let spender = own_spawn(call, &params.grant)?.spender;
+    let worker = spender.and_then(|id| broker.endpoint(&id).ok()).filter(|row| row.grant.is_some());
+    let mut steers = Vec::new();
+    if let Some(row) = worker.as_ref().filter(|row| !row.is_gone) {
+        let unread =
+            broker.db.unread(&row.id)?.into_iter().filter(|one| one.head.from.endpoint == me.id);
+        steers = inbox::read(broker, row, unread).await?;
+        if params.take {
+            inbox::acknowledge(broker, row, &inbox::seqs(&steers)).await?;
+        }
+    }
+    Ok(Steers {
+        joined: worker.is_some(),
+        session: worker.and_then(|row| row.harness_session),
+        steers,
+        transcript: None,
+    })
+}

@@ -20,7 +20,7 @@ case $line in
   *) echo '{"verdict": "pass"}' ;;
 esac"#;
 
-fn set_judge(machine: &mut Machine, folder: &Path, seconds: u64) {
+pub(crate) fn set_judge(machine: &mut Machine, folder: &Path, seconds: u64) {
     let argv = json!(["/bin/sh", "-c", SCRIPT, folder]);
     let judge =
         json!({"argv": argv, "mode": "enforce", "fail": "closed", "timeoutSeconds": seconds});

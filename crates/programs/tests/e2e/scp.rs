@@ -1,6 +1,9 @@
 //! `messaging scp`: a client of the Swarm Communication Protocol against real daemons. See docs/scp.md.
 
 pub(crate) mod client;
+mod guards;
+mod lineage;
+mod rules;
 mod shapes;
 mod socket;
 
@@ -177,7 +180,7 @@ fn each_mode_of_hello_binds_what_it_may() {
     ] {
         assert_eq!(server.try_hello(params).unwrap_err(), code);
     }
-    assert_eq!(api.refusal("rules_set", json!({})), "method_not_found");
+    assert_eq!(api.refusal("adopt", json!({})), "method_not_found");
 }
 
 #[test]

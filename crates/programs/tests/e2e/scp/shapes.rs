@@ -45,6 +45,18 @@ fn both(mut shape: Value, more: Value) -> Value {
     shape
 }
 
+/// The 59 limits that `hello` must have.
+fn limits() -> Value {
+    let names = "bodyBytes recipients attachments ttlDefaultS ttlMaxS purgeAfterS inboxMax inboxPage waitMaxS hopMax threadMax
+        causalWindowS pairBurstWindowS pingPongAlternations pingPongWindowS pingPongBlockS onlineWithinS hookOnlineS hookIdleS
+        hookEndedGraceS restartGraceS injectMessages injectBytes pushBytes pushes pushGapS pushQuietS pushGraceS stopBlocks
+        directiveHolds injectHoldS deferredShowS deferredSettleMs listOfflineWithinS handleBoundS endpointRetireS~ endpointRetireMax~
+        historicAfterS~ idempotencyS auditKeepS noteChars handbackBytes stderrBytes activityKeep activitySummaryChars textField
+        lineageMax depthMax fanOutMax fanOutTotal treePauseS grantTtlS groupIdleS policyLoadsKept titleRefreshTurns wakeDebounceS
+        wakeBackoffMaxS wakeRefChars wakeEtaMaxS";
+    names.split_whitespace().map(|name| (name, 0)).collect()
+}
+
 fn envelope() -> Value {
     json!({
         "seq?": 0, "id": "", "thread": "", "reply_to~": "", "kind": "", "to": "", "body": {"text": "", "mime": ""}, "data_class": "",
@@ -66,7 +78,7 @@ fn shape(method: &str) -> Value {
     );
     let activity = json!({"id": 0, "at": "", "endpoint": "", "kind": "", "tool~": "", "summary~": "", "agent~": ""});
     let sent = json!({
-        "id": "", "thread": "", "hop": 0, "duplicate?": true,
+        "id": "", "thread": "", "hop": 0, "duplicate?": true, "warnings?": [""],
         "deliveries": [{"endpoint": "", "address": "", "seq": 0, "offline": true, "last_seen~": ""}],
     });
     let outcome = json!({
@@ -80,7 +92,7 @@ fn shape(method: &str) -> Value {
     });
     match method {
         "hello" => {
-            json!({"endpoint~": view, "capabilities": [""], "server_time": "", "limits": {}, "preamble": "", "broker": {}, "token?": "", "subagent?": true})
+            json!({"endpoint~": view, "capabilities": [""], "server_time": "", "limits": limits(), "preamble": "", "broker": {}, "token?": "", "subagent?": true})
         }
         "whoami" | "title" | "status" => view,
         "list" => {
@@ -141,6 +153,17 @@ fn shape(method: &str) -> Value {
         "holds" => json!({"holds": [hold]}),
         "hold_show" => both(hold, json!({"body?": ""})),
         "hold_refuse" => hold,
+        "rules" | "rules_set" | "rules_lift" => json!({
+            "address": "", "tree~": "", "parent~": "", "depth": 0, "rules": {"in?": [""], "out?": [""]}, "groups": [""], "preset": "",
+            "caps": [{"id": "", "dir": "", "by": "", "sels": [{"sel": "", "via?": "", "base?": true}]}],
+        }),
+        "rules_widen" => json!({
+            "added": [""], "clipped": [""], "mirrored?": [{"endpoint": "", "dir": "", "added": [""]}],
+            "refused?": [{"endpoint": "", "dir": "", "fix": ""}],
+        }),
+        "policy" => json!({"file?~": "", "state": "", "error?": "", "policy~": {}}),
+        "policy_check" => json!({"allowed": true, "reason~": "", "file?~": ""}),
+        "admin" => json!([{"subject": "", "granted_at": ""}]),
         "title_infer" | "subagent_title" | "wake" => json!({"changed": true}),
         _ => panic!("{method} has no shape"),
     }

@@ -1,0 +1,143 @@
+//! SCP's rules, policy and titles.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use super::client::{Client, column};
+use super::{alone, spawn};
+
+fn refusal(from: &mut Client, to: &str) -> Option<String> {
+    from.try_call("send", json!({"to": to, "body": "x"})).err()
+}
+
+#[test]
+fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
+    let (_house, alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let _other = server.claim("other");
+    let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
+    assert!(column(&lead.hello["capabilities"], "").contains(&"scopes"));
+    let rules = a.call("rules", json!({}));
+    assert_eq!(
+        [&rules["preset"], &rules["parent"], &rules["caps"][0]["by"]],
+        ["parent", "me/lead", "me/lead"]
+    );
+    assert_eq!(refusal(&mut a, "b").unwrap(), "not_found");
+
+    let widen = json!({"endpoint": "a", "out": ["ep:b", "ep:nobody"]});
+    assert_eq!(a.refusal("rules_widen", widen.clone()), "scope_refused");
+    assert_eq!(b.refusal("rules_widen", widen.clone()), "not_found");
+    let widened = lead.call("rules_widen", widen);
+    assert_eq!((&widened["added"], &widened["clipped"]), (&json!(["ep:b"]), &json!(["ep:nobody"])));
+    assert_eq!(column(&widened["mirrored"], "/endpoint"), ["me/b"]);
+    assert_eq!([refusal(&mut a, "b"), refusal(&mut b, "a")], [None, None]);
+    assert!(column(&a.call("peers", json!({}))["peers"], "/address").contains(&"me/b"));
+    assert_eq!(
+        lead.refusal("rules_widen", json!({"endpoint": "a", "out": ["*"]})),
+        "invalid_params"
+    );
+
+    let narrowed = lead.call("rules_set", json!({"endpoint": "a", "scope": "none"}));
+    assert_eq!(narrowed["preset"], "none");
+    assert_eq!([refusal(&mut a, "b").unwrap(), refusal(&mut a, "lead").unwrap()], ["not_found"; 2]);
+    assert_eq!(a.call("rules_set", json!({"scope": "open"}))["preset"], "none");
+    let lift = json!({"endpoint": "a", "cap": narrowed["caps"][0]["id"]});
+    assert_eq!(a.refusal("rules_lift", lift.clone()), "scope_refused");
+    assert_eq!(lead.call("rules_lift", lift)["preset"], "open");
+    assert_eq!(refusal(&mut a, "other"), None);
+
+    // No agent undoes what the person has set.
+    alice.ok(&["workers", "scope", "a", "none", "--yes"]);
+    let cap = lead.call("rules", json!({"endpoint": "a"}))["caps"][0].take();
+    assert_eq!(cap["by"], "human");
+    assert_eq!(
+        lead.refusal("rules_lift", json!({"endpoint": "a", "cap": cap["id"]})),
+        "scope_refused"
+    );
+    assert_eq!(
+        lead.refusal("rules_widen", json!({"endpoint": "a", "out": ["ep:b"]})),
+        "scope_refused"
+    );
+    alice.ok(&["workers", "allow", "a", "b"]);
+    assert_eq!(refusal(&mut a, "b"), None);
+    assert!(alice.ok(&["workers", "show", "a"]).contains("it may exchange messages with: b"));
+}
+
+#[test]
+fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
+    let (_house, _alice, server) = alone();
+    let _others = ["web", "docs"].map(|name| server.claim(name));
+    let mut lead =
+        server.hello(json!({"claim": {"handle": "lead", "scope": "tree", "allow": ["ep:web"]}}));
+    assert_eq!(
+        lead.call("rules", json!({}))["rules"]["out"],
+        json!(["tree:parent", "tree:descendants", "ep:web"])
+    );
+    assert_eq!(
+        [refusal(&mut lead, "web"), refusal(&mut lead, "docs")],
+        [None, Some("not_found".into())]
+    );
+    assert_eq!(lead.refusal("rules_set", json!({"scope": "open"})), "scope_refused");
+    assert_eq!(lead.refusal("rules_set", json!({"allow": ["ep:docs"]})), "not_found");
+
+    let grant = lead.call("grant", json!({"scope": "parent", "allow": ["ep:web", "ep:docs"]}));
+    let mut child = server.hello(json!({"claim": {"handle": "child", "grant": grant["token"]}}));
+    assert_eq!(
+        [refusal(&mut child, "web"), refusal(&mut child, "docs")],
+        [None, Some("not_found".into())]
+    );
+    lead.call("rules_set", json!({"scope": "tree"}));
+    assert_eq!(
+        [refusal(&mut lead, "web").unwrap(), refusal(&mut child, "web").unwrap()],
+        ["not_found"; 2]
+    );
+}
+
+#[test]
+fn there_is_no_policy_and_no_admin_and_a_policy_file_stops_every_send() {
+    let (_house, alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let pair = json!({"from": "lead", "to": "me/"});
+    assert_eq!(lead.call("admin", json!({"action": "ls"})), json!([]));
+    assert_eq!(
+        lead.refusal("admin", json!({"action": "grant", "subject": "lead"})),
+        "scope_refused"
+    );
+    let file = alice.home().join(".config/kyora/relay/policy.json");
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(&file, "{}").unwrap();
+    assert_eq!(lead.call("policy", json!({}))["state"], "error");
+    assert_eq!(lead.call("policy_check", pair.clone())["allowed"], false);
+    for method in ["send", "ask"] {
+        assert_eq!(lead.refusal(method, json!({"to": "me/", "body": "x"})), "policy_refused");
+    }
+    fs::remove_file(&file).unwrap();
+    assert_eq!(lead.call("policy", json!({}))["state"], "open");
+    assert_eq!(lead.call("policy_check", pair)["allowed"], true);
+    assert_eq!(refusal(&mut lead, "me/"), None);
+}
+
+#[test]
+fn a_title_is_inferred_only_while_none_was_given() {
+    let (_house, _alice, server) = alone();
+    let mut lead = server.claim("lead");
+    let mut hook = server.hook("lead");
+    let mut infer = |from: &str, text: &str| -> Value {
+        hook.call("title_infer", json!({"from": from, "text": text}));
+        hook.call("whoami", json!({}))["title"].take()
+    };
+    assert_eq!(infer("prompt", "\nFix the parser\nIt fails."), "Fix the parser");
+    assert_eq!(infer("prompt", "Go on"), "Fix the parser");
+    assert_eq!(infer("summary", "Parser repair"), "Parser repair");
+    lead.call("title", json!({"text": "Mine"}));
+    assert_eq!(infer("summary", "Something else"), "Mine");
+
+    let claim = json!({"harness": "codex", "session": "lead", "subagent": {"id": "a1"}});
+    let mut subagent = server.hello(json!({"transient": true, "claim": claim}));
+    assert_eq!(
+        hook.call("subagent_title", json!({"id": "a1", "title": "Search"}))["changed"],
+        true
+    );
+    assert_eq!(subagent.call("whoami", json!({}))["title"], "Search");
+}

@@ -3,6 +3,7 @@
 mod ed25519;
 mod ipc;
 mod json;
+mod sisters;
 mod tokens;
 mod websocket;
 
@@ -10,7 +11,7 @@ mod websocket;
 pub(crate) type Check = fn(&[u8]) -> bool;
 
 /// Every target, by the name of its corpus file.
-pub(crate) const TARGETS: [(&str, Check); 7] = [
+pub(crate) const TARGETS: [(&str, Check); 9] = [
     ("json", json::strict),
     ("jcs", json::canonical),
     ("websocket", websocket::codec),
@@ -18,4 +19,6 @@ pub(crate) const TARGETS: [(&str, Check); 7] = [
     ("ticket", tokens::ticket),
     ("jws", tokens::jws),
     ("ed25519", ed25519::precomputed),
+    ("scp", sisters::scp_line),
+    ("tau", sisters::tau_envelope),
 ];

@@ -62,10 +62,8 @@ pub(super) fn allow(
     }
     let mut entries = Vec::new();
     for other in &others {
-        if !params.remove
-            && split_refusal(lineage::check_send(cx.tx, caller, Counterpart::Local(other)))?
-                .is_err()
-        {
+        // Also for a removal, which would otherwise reveal the agent and could not be undone.
+        if split_refusal(lineage::check_send(cx.tx, caller, Counterpart::Local(other)))?.is_err() {
             return Err(unknown(&other.name).into());
         }
         entries.push((&agent, other));

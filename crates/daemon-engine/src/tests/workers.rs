@@ -276,7 +276,9 @@ fn an_allow_list_never_reaches_further_than_the_agent_that_sets_it() {
     spawn(&mut bench, &lead, "closed", Some("parent")).unwrap();
     let leaf = spawn(&mut bench, &middle, "leaf", Some("none")).unwrap();
     for other in ["other", "closed", "nobody"] {
-        assert_eq!(allow(&mut bench, &middle, "leaf", other, false).unwrap_err(), "not_found");
+        for remove in [false, true] {
+            assert_eq!(allow(&mut bench, &middle, "leaf", other, remove).unwrap_err(), "not_found");
+        }
     }
     allow(&mut bench, &lead, "middle", "closed", false).unwrap();
     assert_eq!(allow(&mut bench, &middle, "leaf", "closed", false).unwrap_err(), "forbidden");

@@ -105,8 +105,14 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
                 .collect::<Vec<_>>()
                 .join(between)
         };
+        let warning = server["blockedBy"].as_str().map_or_else(String::new, |file| {
+            format!(
+                "Every send is refused while {} exists. Remove it, or serve with --ignore-policy.\n",
+                one_line(file, 4_096)
+            )
+        });
         format!(
-            "{} (subset) at {}, pid {}\n\nServed: {}\n\nNot served: {}\n\nDifferences:\n- {}\n",
+            "{} (subset) at {}, pid {}\n{warning}\nServed: {}\n\nNot served: {}\n\nDifferences:\n- {}\n",
             text("protocol"),
             text("socket"),
             server["pid"],

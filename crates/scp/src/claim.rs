@@ -231,6 +231,9 @@ async fn create(
     let asked: Vec<GroupName> =
         claim.groups.iter().filter(|name| !granted.contains(name)).cloned().collect();
     let allowed = wish.allowances(claim.allow.names()?, grant.as_ref());
+    if grant.is_none() {
+        rules::check_exist(broker, &allowed).await?;
+    }
     let wanted = place::Wanted { grant: grant.as_ref(), groups: &asked, is_exact: claim.exact };
     let id = place::place(broker, origin, wish, &wanted).await?;
     let row = link::register(broker, &id).await?;

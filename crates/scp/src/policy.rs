@@ -1,5 +1,7 @@
 //! SCP's policy file and admins. This server has neither, and refuses every send while such a file exists.
 
+use std::path::PathBuf;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Options;
@@ -8,13 +10,14 @@ use crate::fleet::Pair;
 use crate::methods::Call;
 use crate::params::Nothing;
 
+/// Returns the policy file's path, unless the person chose to ignore it.
+pub(crate) fn watched_file(options: &Options) -> Option<PathBuf> {
+    options.protocol.policy_file().filter(|_| !options.ignores_policy)
+}
+
 /// Errors: `policy_refused` while the policy file exists, unless the person chose to ignore it.
 pub(crate) fn check(options: &Options) -> Result<()> {
-    match options
-        .protocol
-        .policy_file()
-        .filter(|file| !options.ignores_policy && file.symlink_metadata().is_ok())
-    {
+    match watched_file(options).filter(|file| file.symlink_metadata().is_ok()) {
         Some(file) => Err(Kind::PolicyRefused
             .error(format!("{} exists, and this server cannot enforce it", file.display()))),
         None => Ok(()),

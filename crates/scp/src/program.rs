@@ -150,7 +150,11 @@ fn socket_path(protocol: Protocol, folder: &Path) -> Result<PathBuf, Failure> {
 async fn listen(broker: &Rc<Broker>, socket: &Path, record: &Path) -> Result<(), Failure> {
     let _ = fs::remove_file(socket);
     let listener = local::Listener::bind(socket, 0o600, None).map_err(unusable(socket))?;
-    let running = Running { socket: broker.about.socket.clone(), process: Process::own() };
+    let running = Running {
+        socket: broker.about.socket.clone(),
+        process: Process::own(),
+        policy_file: policy::watched_file(&broker.options),
+    };
     serde_json::to_vec(&running)
         .map_err(io::Error::other)
         .and_then(|json| fs::write(record, json))

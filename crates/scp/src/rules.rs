@@ -26,6 +26,20 @@ pub(crate) use caps::{Cap, Preset, Selectors, change, inherit, limiting};
 pub(crate) use view::preset_name;
 use view::{Direction, ScopeView};
 
+/// Errors: `not_found` for the first name that no agent has. An allow list holds sessions, so it cannot wait for one.
+pub(crate) async fn check_exist(broker: &Broker, names: &[SessionName]) -> Result<()> {
+    if names.is_empty() {
+        return Ok(());
+    }
+    let fleet = Fleet::fetch(broker).await?;
+    match names.iter().find(|name| fleet.node(name).is_err()) {
+        Some(name) => {
+            Err(Kind::NotFound.error(format!("allow names {name}, which has not joined")))
+        }
+        None => Ok(()),
+    }
+}
+
 /// Puts agents on an endpoint's allow list, skipping those that do not exist or that `actor` does not reach.
 pub(crate) async fn allow_reachable(
     broker: &Broker,
@@ -124,7 +138,7 @@ pub(crate) async fn set(
     params.r#in.refuse("in")?;
     params.out.refuse("out")?;
     let preset = Preset::with_allow(params.scope, &params.allow)?
-        .ok_or_else(|| Error::invalid("scope or allow is required"))?;
+        .ok_or_else(|| Error::invalid("give a scope, or at least one selector in allow"))?;
     let others = params.allow.names()?;
     let _claiming = broker.claiming.lock().await;
     let (row, fleet) = target(call, params.endpoint.as_deref()).await?;

@@ -25,10 +25,10 @@ const DIFFERENCES: &[&str] = &[
     "7.8, 12.2: The daemon's credential patterns, quotas, rates and causal budget replace SCP's. prompted is a person's act, except from an endpoint with a parent.",
     "7.12: A recipient has ended when it is an ended worker or subagent, or has been offline for 10 s; a status of done is not enough.",
     "8.6: A worker is live until spawn_exit, whatever its status. wake changes nothing.",
-    "9.1: A grant places a new or offline endpoint, and a spawn only directly below its issuer. Spawns nest at most 4 deep, and count against workers.max. An endpoint has at most 256 unspent grants.",
-    "9.3: A worker's endpoint ends with spawn_exit, which reads only grant, code, output and stderr. spawn_steers gives no transcript.",
+    "9.1: A grant places a new or offline endpoint, and a spawn only directly below its issuer. In scp/1, a spawn grant without a scope is open. Spawns nest at most 4 deep, and count against workers.max. An endpoint has at most 256 unspent grants.",
+    "9.3: A worker's endpoint ends with spawn_exit, which reads only grant, code, output and stderr. A hand-back counts as late every message that the worker has not acknowledged. spawn_steers gives no transcript.",
     "9.4: An offline agent keeps its status.",
-    "10.2, 10.3: Rules are presets and at most 64 ep: selectors for existing agents of this device. They apply in both directions, so in and out are refused except in rules_widen. The preset parent also admits descendants. A child inherits its parent's preset, relative to itself, and not its selectors.",
+    "10.2, 10.3: Rules are presets and at most 64 ep: selectors for existing agents of this device: a claim that names another is refused, and a grant leaves it out. They apply in both directions, so in and out are refused except in rules_widen. The preset parent also admits descendants. A child inherits its parent's preset, relative to itself, and not its selectors.",
     "10.4: A reply passes scope whatever its kind.",
     "10.5: Groups have no rules or pins, widen no scope, and are not dropped when idle. A claim or a grant creates a group that does not exist.",
     "10.6: There are no admins. rules_widen also adds to an endpoint's own rules, and is clipped when it is called, not at each send. Narrowing an endpoint removes the selectors of its whole tree. rules_lift lifts both directions, and no inherited cap.",
@@ -45,6 +45,8 @@ const DIFFERENCES: &[&str] = &[
 pub(crate) struct Running {
     pub(crate) socket: String,
     pub(crate) process: Option<Process>,
+    /// The file whose presence stops every send; `None` with `--ignore-policy`.
+    pub(crate) policy_file: Option<PathBuf>,
 }
 
 impl Running {
@@ -64,13 +66,16 @@ struct Server {
     served: &'static [&'static str],
     not_served: &'static [&'static str],
     differences: Vec<String>,
+    /// The policy file, while it stops every send.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    blocked_by: Option<PathBuf>,
 }
 
 /// Describes the servers that run for a home.
 #[must_use]
 pub fn servers(home: &Path) -> Vec<Value> {
     let describe = |protocol: Protocol| {
-        let Running { socket, process } =
+        let Running { socket, process, policy_file } =
             serde_json::from_slice(&fs::read(Running::path(home, protocol)).ok()?).ok()?;
         let pid = process.filter(Process::lives)?.pid;
         let unapplied = NOT_APPLIED.map(|(name, _)| name).join(", ");
@@ -87,6 +92,7 @@ pub fn servers(home: &Path) -> Vec<Value> {
             served: SERVED,
             not_served: &NOT_SERVED,
             differences,
+            blocked_by: policy_file.filter(|file| file.symlink_metadata().is_ok()),
         };
         serde_json::to_value(server).ok()
     };

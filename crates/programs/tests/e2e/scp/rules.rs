@@ -67,6 +67,8 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
 #[test]
 fn an_endpoint_only_narrows_its_own_rules_and_passes_on_no_more_than_it_has() {
     let (_house, _alice, server) = alone();
+    let early = json!({"claim": {"handle": "lead", "allow": ["ep:web"]}});
+    assert_eq!(server.try_hello(early).err().unwrap(), "not_found");
     let _others = ["web", "docs"].map(|name| server.claim(name));
     let mut lead =
         server.hello(json!({"claim": {"handle": "lead", "scope": "tree", "allow": ["ep:web"]}}));
@@ -108,12 +110,14 @@ fn there_is_no_policy_and_no_admin_and_a_policy_file_stops_every_send() {
     fs::create_dir_all(file.parent().unwrap()).unwrap();
     fs::write(&file, "{}").unwrap();
     assert_eq!(lead.call("policy", json!({}))["state"], "error");
+    assert!(alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));
     assert_eq!(lead.call("policy_check", pair.clone())["allowed"], false);
     for method in ["send", "ask"] {
         assert_eq!(lead.refusal(method, json!({"to": "me/", "body": "x"})), "policy_refused");
     }
     fs::remove_file(&file).unwrap();
     assert_eq!(lead.call("policy", json!({}))["state"], "open");
+    assert!(!alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));
     assert_eq!(lead.call("policy_check", pair)["allowed"], true);
     assert_eq!(refusal(&mut lead, "me/"), None);
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::input;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_runtime::hosting::Hosting;
@@ -18,9 +19,9 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::daemon::raised;
 use crate::log;
 
-/// The pause before a restart. It doubles while the child lives for less than this.
-const PAUSE: Duration = Duration::from_secs(1);
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+/// The pause before a restart. It doubles while the child lives for less than [`PAUSE`].
+const RESTART: Backoff = Backoff::new(1_000, 60_000);
+const PAUSE: Duration = Duration::from_millis(RESTART.first_ms());
 
 /// A server that the daemon runs.
 pub(crate) enum Server {
@@ -76,7 +77,7 @@ pub(crate) async fn supervise(
 
 /// Never returns. The running child is kept in `slot`, so that the caller can end it.
 async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Option<Child>) {
-    let mut pause = PAUSE;
+    let mut failures = 0;
     while let Some(arguments) = server.arguments(home) {
         let began = Instant::now();
         *slot = start(server, &arguments, home).ok();
@@ -84,8 +85,9 @@ async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Opt
             let _ = child.wait().await;
         }
         if began.elapsed() >= PAUSE {
-            pause = PAUSE;
+            failures = 0;
         }
+        let pause = Duration::from_millis(RESTART.nth(failures));
         let seconds = pause.as_secs();
         let ended = match server {
             Server::Tau => LogEvent::TauEnded { seconds },
@@ -95,7 +97,7 @@ async fn keep_running(server: &Server, home: &Path, log: &Logger, slot: &mut Opt
         log::write(log, &ended);
         sleep(pause).await;
         if began.elapsed() < PAUSE + pause {
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            failures = failures.saturating_add(1);
         }
     }
     std::future::pending().await

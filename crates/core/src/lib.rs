@@ -8,7 +8,7 @@
 //! [`json`] strict wire JSON and the typed step, [`jcs`] canonical bytes, [`b64`] base64.
 //! # Values
 //! [`ids`] names and keys as text, [`version`] the protocol's name, [`url`] relay addresses, [`bounded`] texts and lists
-//! of a longest length, [`time`] clock readings, [`bucket`] budgets, [`limits`] every constant, [`code`] refusals.
+//! of a longest length, [`time`] clock readings, [`bucket`] budgets, [`backoff`] retries, [`limits`] every constant, [`code`] refusals.
 //! # Keys
 //! [`domain`] signing prefixes, [`keys`] signatures and key agreement, [`random`] lent randomness.
 //! # Trust
@@ -37,6 +37,7 @@ extern crate std;
 pub mod a2a;
 pub mod asked;
 pub mod b64;
+pub mod backoff;
 pub mod bounded;
 pub mod bucket;
 pub mod channel;

@@ -1,6 +1,7 @@
 //! Whether writes reach the disk: a failing store is a state with a probe and a back-off, never a crash.
 //! Spec: §7 "Store failures"
 
+use messaging_core::backoff::Backoff;
 use messaging_core::random::{self, Random};
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
@@ -71,7 +72,7 @@ impl Health {
 
     /// Nothing was written yet, but it may well fail: the store is probed at once, and counts as failing until then.
     pub(crate) fn suspect(&mut self, now: Mono) {
-        self.failing = Some(Failing { retry_ms: PROBE_MIN_MS, probe_at: now });
+        self.failing = Some(Failing { retry_ms: PROBE.first_ms(), probe_at: now });
     }
 
     /// Whether a failure was told already: of an earlier batch, or of the open one.
@@ -105,10 +106,8 @@ impl Health {
         }
         let error = failed?;
         let retry_ms = match &self.failing {
-            None => PROBE_MIN_MS,
-            Some(failing) if failing.probe_at <= now => {
-                failing.retry_ms.saturating_mul(2).min(PROBE_MAX_MS)
-            }
+            None => PROBE.first_ms(),
+            Some(failing) if failing.probe_at <= now => PROBE.after(failing.retry_ms),
             // Between two probes, further failures say nothing new.
             Some(_) => return None,
         };
@@ -118,8 +117,7 @@ impl Health {
     }
 }
 
-const PROBE_MIN_MS: u64 = 1_000;
-const PROBE_MAX_MS: u64 = 60_000;
+const PROBE: Backoff = Backoff::new(1_000, 60_000);
 
 #[cfg(test)]
 mod tests {

@@ -10,7 +10,7 @@ use messaging_runtime::log::Level;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::outbox::backoff_ms;
+use crate::outbox::RETRY;
 use crate::program::Hub;
 use crate::settings::{Link, Settings};
 use crate::spine::{BATCH, Doorbell, Spine};
@@ -75,7 +75,7 @@ impl Waiter<'_> {
                 self.fall_back().await?;
                 failures = 0;
             } else if failures > 0 {
-                sleep(Duration::from_millis(backoff_ms(failures - 1))).await;
+                sleep(Duration::from_millis(RETRY.nth(failures - 1))).await;
                 // Mail keeps flowing, and no attempt counts while the spine cannot be reached at all.
                 self.fetch_until_done(0).await?;
             }
@@ -165,7 +165,7 @@ impl Waiter<'_> {
             }
             match fetched {
                 Ok(count) => return Ok(count),
-                Err(_) => sleep(Duration::from_millis(backoff_ms(failures))).await,
+                Err(_) => sleep(Duration::from_millis(RETRY.nth(failures))).await,
             }
             failures += 1;
         }

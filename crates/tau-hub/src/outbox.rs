@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::secrets;
@@ -26,7 +27,8 @@ use crate::store::work::{self, About};
 use crate::{Contact, Direction, Entry, Error, Node, peers};
 
 const GIVE_UP_MS: u64 = 24 * 3_600_000;
-const LONGEST_WAIT_MS: u64 = 60_000;
+/// The wait before a failed request is retried.
+pub(crate) const RETRY: Backoff = Backoff::new(1_000, 60_000);
 /// The most contacts that are posted to at once.
 const POSTS: usize = 32;
 /// An upper limit of the bytes that the header, the keys and the signature add to an envelope.
@@ -128,12 +130,12 @@ pub async fn first_try(node: &Node, entry: Entry) -> Result<Entry, Error> {
 pub(crate) async fn serve(hub: &Hub) {
     let (mut busy, mut posting, mut stirs) = (Vec::new(), FuturesUnordered::new(), hub.stirs());
     loop {
-        let (now, mut wait_ms) = (wall(), LONGEST_WAIT_MS);
+        let (now, mut wait_ms) = (wall(), RETRY.max_ms());
         for (address, at) in
             hub.logged(outbox::schedule(&hub.node.view()).map_err(Error::from)).unwrap_or_default()
         {
             // A time too far ahead was set by a clock that has since been corrected.
-            let ahead = Some(at.since(now)).filter(|ms| (1..=LONGEST_WAIT_MS).contains(ms));
+            let ahead = Some(at.since(now)).filter(|ms| (1..=RETRY.max_ms()).contains(ms));
             if let Some(ms) = ahead {
                 wait_ms = wait_ms.min(ms);
             } else if busy.len() < POSTS && !busy.contains(&address) {
@@ -189,7 +191,7 @@ fn settle(
             (Stage::Expired, Some("its spine did not take it for 24 hours"))
         }
         Tried::Later => {
-            let next_at = now.plus(backoff_ms(outgoing.tries));
+            let next_at = now.plus(RETRY.nth(outgoing.tries));
             outbox::postpone(
                 tx,
                 seq,
@@ -216,11 +218,6 @@ fn settle(
         }
     }
     Ok(true)
-}
-
-/// Returns the wait after a failure: 1 s, doubling to 60 s.
-pub(crate) fn backoff_ms(earlier_failures: u32) -> u64 {
-    (1_000 << earlier_failures.min(6)).min(LONGEST_WAIT_MS)
 }
 
 /// Seals an envelope with a fresh time and box, and posts it.

@@ -6,6 +6,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
 use messaging_core::file::{FileId, Layout};
 use messaging_daemon_engine::In;
@@ -16,8 +17,7 @@ use super::Files;
 use super::relay::{IN_FLIGHT, Setback};
 use super::spool::{self, KEPT};
 
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const RETRY: Backoff = Backoff::new(100, 10_000);
 
 impl Files {
     /// Starts the upload of a whole file. The file leaves the spool when that ends, however it ends.
@@ -51,7 +51,8 @@ impl Files {
         id: FileId,
         state: &watch::Sender<Reply>,
     ) -> Result<(), Error> {
-        let (mut pause, mut access) = (FIRST_PAUSE, self.relay.access.clone());
+        let mut pause_ms = RETRY.first_ms();
+        let mut access = self.relay.access.clone();
         loop {
             let found = self.spool.open(id).and_then(|file| file.metadata().ok());
             let found = found.filter(|found| {
@@ -62,7 +63,7 @@ impl Files {
             })?;
             access.mark_unchanged();
             let moved = |bytes| {
-                pause = FIRST_PAUSE;
+                pause_ms = RETRY.first_ms();
                 state.send_replace(Reply::Progress { bytes });
             };
             let why = match self.try_upload(id, Layout::of_sealed(found.len()), moved).await {
@@ -73,7 +74,7 @@ impl Files {
             };
             state.send_replace(Reply::Waiting { why: why.to_owned() });
             tokio::select! {
-                () = tokio::time::sleep(pause) => pause = (pause * 2).min(LONGEST_PAUSE),
+                () = tokio::time::sleep(Duration::from_millis(pause_ms)) => pause_ms = RETRY.after(pause_ms),
                 Ok(()) = access.changed() => {}
             }
         }

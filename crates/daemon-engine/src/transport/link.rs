@@ -11,6 +11,7 @@ mod pace;
 mod roster;
 mod twin;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::ids::{Hash, RelayUrl, Req, Ulid};
 use messaging_core::limits::{BACKOFF_MAX_MS, BACKOFF_MIN_MS, CLOCK_SKEW_MS, ROSTER_FRAME_BYTES};
 use messaging_core::random;
@@ -494,8 +495,7 @@ pub(crate) fn forget_link(engine: &mut DaemonEngine) {
 
 /// Full jitter over a doubling bound. Spec: §2
 fn backoff(tries: u32, wait: Wait, cx: &mut Ctx<'_, '_>) -> u64 {
-    let doublings = tries.saturating_sub(1).min(10);
-    let bound = (BACKOFF_MIN_MS << doublings).min(BACKOFF_MAX_MS);
+    let bound = Backoff::new(BACKOFF_MIN_MS, BACKOFF_MAX_MS).nth(tries.saturating_sub(1));
     let usual = random::below(cx.rng, bound + 1);
     match wait {
         Wait::Usual => usual,

@@ -7,6 +7,7 @@ mod reseal;
 
 use std::collections::BTreeMap;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::limits::CLOCK_SKEW_MS;
@@ -254,7 +255,9 @@ pub(crate) fn nacked(
         // The relay has counted for good: another try would be refused like this one.
         Code::RateLimited if row.asks => end(engine, cx, &row, Stage::Rejected, Some(nack.code)),
         Code::RateLimited => {
-            let wait = nack.retry_after_ms.unwrap_or_else(|| doubling(&row, 5_000, 300_000));
+            let wait = nack
+                .retry_after_ms
+                .unwrap_or_else(|| retry_wait(&row, Backoff::new(5_000, 300_000)));
             // Later mail to the same device waits behind this, whatever the code.
             let wait = wait.min(LONGEST_WAIT_MS);
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
@@ -264,7 +267,7 @@ pub(crate) fn nacked(
             // Mail that is refused again keeps its own back-off. Otherwise all of it would be
             // resent after each success.
             engine.outbox.failing |= row.code != Some(nack.code);
-            let wait = doubling(&row, 1_000, 60_000);
+            let wait = retry_wait(&row, Backoff::new(1_000, 60_000));
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))
         }
         Code::RosterConflict if row.code != Some(Code::RosterConflict) => {
@@ -361,9 +364,8 @@ pub(crate) fn check_room(view: &View<'_>) -> CallResult<()> {
     Err(Refusal::rate_limited(60_000).into())
 }
 
-fn doubling(row: &OutboxRow, first_ms: u64, most_ms: u64) -> u64 {
-    let doublings = u32::try_from(row.attempts.min(20)).unwrap_or(20);
-    (first_ms << doublings).min(most_ms)
+fn retry_wait(row: &OutboxRow, backoff: Backoff) -> u64 {
+    backoff.nth(u32::try_from(row.attempts).unwrap_or(u32::MAX))
 }
 
 /// The refusals that a new connection may resolve.

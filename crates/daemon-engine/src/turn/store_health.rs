@@ -1,6 +1,7 @@
 //! Tracks store failures: the engine reloads its caches, backs off and retries.
 //! Spec: §7 "Store failures" (the relay's rules, followed here)
 
+use messaging_core::backoff::Backoff;
 use messaging_core::time::Mono;
 use messaging_store::StoreError;
 
@@ -28,9 +29,7 @@ impl StoreHealth {
         let first = self.failing.is_none();
         let due = self.failing.is_none_or(|failing| failing.until <= now);
         if due {
-            let wait_ms = self.failing.map_or(FIRST_WAIT_MS, |failing| {
-                failing.wait_ms.saturating_mul(2).min(MOST_WAIT_MS)
-            });
+            let wait_ms = RETRY.after(self.failing.map_or(0, |failing| failing.wait_ms));
             self.failing = Some(Failing { wait_ms, until: now.plus(wait_ms) });
         }
         first
@@ -77,9 +76,8 @@ impl StoreHealth {
     }
 }
 
-const FIRST_WAIT_MS: u64 = 1_000;
-/// Room that was made is found well within a minute.
-const MOST_WAIT_MS: u64 = 30_000;
+/// The wait before the next write. It is short enough to notice freed disk space within a minute.
+const RETRY: Backoff = Backoff::new(1_000, 30_000);
 
 #[cfg(test)]
 mod tests {
@@ -106,9 +104,9 @@ mod tests {
         let mut now = Mono(0);
         for _ in 0..20 {
             store_health.failed(StoreError::Corrupt, now);
-            assert!(store_health.rest_until().since(now) <= MOST_WAIT_MS);
+            assert!(store_health.rest_until().since(now) <= RETRY.max_ms());
             now = store_health.rest_until();
         }
-        assert_eq!(store_health.failing.map(|failing| failing.wait_ms), Some(MOST_WAIT_MS));
+        assert_eq!(store_health.failing.map(|failing| failing.wait_ms), Some(RETRY.max_ms()));
     }
 }

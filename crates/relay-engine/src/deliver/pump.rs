@@ -4,6 +4,7 @@
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::time::Now;
 use messaging_store::{Effects, StoreError, View};
 use messaging_wire::text;
@@ -29,8 +30,7 @@ impl RelayEngine {
         let limits = &self.config.limits;
         Pace {
             window: limits.delivery_window,
-            redeliver_min_ms: limits.redeliver_min_ms,
-            redeliver_max_ms: limits.redeliver_max_ms,
+            redelivery: Backoff::new(limits.redeliver_min_ms, limits.redeliver_max_ms),
         }
     }
 

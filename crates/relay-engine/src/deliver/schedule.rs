@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::time::{Mono, Ms, Now};
 
@@ -18,8 +19,7 @@ use crate::store::queue::{Pos, QueueEntry};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pace {
     pub(crate) window: usize,
-    pub(crate) redeliver_min_ms: u64,
-    pub(crate) redeliver_max_ms: u64,
+    pub(crate) redelivery: Backoff,
 }
 
 /// The deliveries of one link.
@@ -173,13 +173,13 @@ impl Deliveries {
         let lane = self.lanes.entry(row.sender).or_default();
         lane.sent = row.pos;
         lane.in_flight += 1;
-        let due = now.plus(pace.redeliver_min_ms);
+        let due = now.plus(pace.redelivery.first_ms());
         let flight = Flight {
             sender: row.sender,
             id: row.id,
             exp: row.exp,
             bytes: row.bytes,
-            wait_ms: pace.redeliver_min_ms.saturating_mul(2).min(pace.redeliver_max_ms),
+            wait_ms: pace.redelivery.nth(1),
             due,
         };
         self.flights.insert(row.pos, flight);
@@ -285,7 +285,7 @@ impl Deliveries {
         let Some(flight) = self.flights.get_mut(&pos) else { return };
         self.due.remove(&(flight.due, pos));
         flight.due = now.plus(flight.wait_ms);
-        flight.wait_ms = flight.wait_ms.saturating_mul(2).min(pace.redeliver_max_ms);
+        flight.wait_ms = pace.redelivery.after(flight.wait_ms);
         self.due.insert((flight.due, pos));
     }
 

@@ -1,9 +1,10 @@
 //! The scheduler against a model of the queue: windows, order, completeness, times.
 
-use super::*;
 use proptest::prelude::*;
 
-const PACE: Pace = Pace { window: 4, redeliver_min_ms: 10_000, redeliver_max_ms: 60_000 };
+use super::*;
+
+const PACE: Pace = Pace { window: 4, redelivery: Backoff::new(10_000, 60_000) };
 
 /// The queue of one recipient, and what went out on one link.
 #[derive(Default)]

@@ -18,6 +18,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 use std::sync::Arc;
 
+use messaging_core::backoff::Backoff;
 use messaging_core::directory::{
     EpochLeaf, EpochProof, KeyRotation, MerkleLog, NodeHash, Path, PersonMap, TreeHead, WitnessLine,
 };
@@ -35,10 +36,8 @@ pub use plan::{EpochPlan, PlannedEpoch};
 
 /// Tree heads at which persons are served. Spec: §7 "`dir.persons`"
 const SERVED: usize = 32;
-/// Until a failed write is tried again, ms; doubling.
-const RETRY_MIN_MS: u64 = 1_000;
-/// The longest such wait, ms.
-const RETRY_MAX_MS: u64 = 60_000;
+/// The wait before a failed write is retried.
+const RETRY: Backoff = Backoff::new(1_000, 60_000);
 
 /// The epoch log, and the epoch that is being made.
 #[derive(Debug)]

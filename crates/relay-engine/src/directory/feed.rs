@@ -8,6 +8,7 @@
 //!
 //! A page and its cursor are stored together, and erasing is idempotent: a page that is read twice is harmless.
 
+use messaging_core::backoff::Backoff;
 use messaging_core::directory::person_id;
 use messaging_core::ids::HostedPerson;
 use messaging_core::json;
@@ -119,7 +120,7 @@ impl Feed {
         };
         let mut erase = Vec::new();
         let mut blocks = Vec::new();
-        let later_ms = (self.backoff_ms * 2).clamp(MINUTE_MS, HOUR_MS);
+        let later_ms = RETRY.after(self.backoff_ms);
         let (outcome, wait_ms) = match (answer, page) {
             (FeedAnswer::Page(_), Some(page)) => {
                 let since = place.gap_from.or(place.last_ok);
@@ -168,7 +169,7 @@ impl Feed {
 
     /// A step could not be stored: the same page is read again.
     pub(crate) fn lost(&mut self, now: Mono) {
-        self.backoff_ms = (self.backoff_ms * 2).clamp(MINUTE_MS, HOUR_MS);
+        self.backoff_ms = RETRY.after(self.backoff_ms);
         self.due = Some(now.plus(self.backoff_ms.min(self.place.poll_ms.unwrap_or(u64::MAX))));
     }
 
@@ -252,6 +253,8 @@ impl Page {
     }
 }
 
+/// The wait before a failed poll is retried.
+const RETRY: Backoff = Backoff::new(MINUTE_MS, HOUR_MS);
 /// Most events and bytes of a page, and characters of a cursor. Spec: §2, §15.2
 const PAGE_EVENTS: usize = 1_000;
 const PAGE_BYTES: usize = 262_144;

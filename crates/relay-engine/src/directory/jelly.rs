@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use messaging_core::backoff::Backoff;
 use messaging_core::directory::{ArchivedKey, JellyKeyring, JellyKeys, KeyDocument, Prepared};
 use messaging_core::ids::Req;
 use messaging_core::time::{Mono, Now};
@@ -46,16 +47,14 @@ struct Line {
 const LINE_FRAMES: usize = 64;
 /// Most bytes of frames that wait on one connection, beside the first.
 const LINE_BYTES: usize = 1_048_576;
-/// Until a directory without a key asks again, ms; doubling.
-const FIRST_MIN_MS: u64 = 15_000;
-/// The longest such wait, ms.
-const FIRST_MAX_MS: u64 = 300_000;
+/// The wait before a directory that has no key of the issuer fetches the key set again.
+const RETRY: Backoff = Backoff::new(15_000, 300_000);
 
 impl Keyring {
     pub(super) fn new(stored: Vec<(String, ArchivedKey)>, now: Mono) -> Self {
         Self {
             ring: JellyKeyring::new(stored.iter().cloned()),
-            first: stored.is_empty().then_some((now, FIRST_MIN_MS)),
+            first: stored.is_empty().then_some((now, RETRY.first_ms())),
             stored: stored.into_iter().collect(),
             fetching: BTreeSet::new(),
             waiting: BTreeMap::new(),
@@ -100,7 +99,7 @@ impl Keyring {
         if let Some((at, wait)) = self.first
             && at <= now.mono
         {
-            self.first = Some((now.mono.plus(wait), (wait * 2).min(FIRST_MAX_MS)));
+            self.first = Some((now.mono.plus(wait), RETRY.after(wait)));
             self.wanted.insert(KeyDocument::KeySet);
         }
         for document in std::mem::take(&mut self.wanted) {

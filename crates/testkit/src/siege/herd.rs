@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::SinkExt as _;
+use messaging_core::backoff::Backoff;
 use messaging_core::ids::{Hash, MachineId, Ulid};
 use messaging_core::roster::Roster;
 use messaging_core::testing::SeededRandom;
@@ -83,7 +84,7 @@ const ALL: Duration = Duration::from_secs(60);
 /// What the relay may hold: its caches, its buffers and the connections, far below what waits on its disk.
 const MEMORY: u64 = 512 << 20;
 /// The first wait of a client whose link broke, and the longest.
-const BACKOFF_MS: (u64, u64) = (500, 30_000);
+const REDIAL: Backoff = Backoff::new(500, 30_000);
 
 /// Runs a plan.
 ///
@@ -214,10 +215,10 @@ async fn come_back(
     mut dice: Dice,
     dials: Arc<AtomicUsize>,
 ) -> (Machine, Socket) {
-    let (mut most, longest) = BACKOFF_MS;
+    let mut most = REDIAL.first_ms();
     loop {
         sleep(Duration::from_millis(dice.below(most))).await;
-        most = (most * 2).min(longest);
+        most = REDIAL.after(most);
         dials.fetch_add(1, Ordering::Relaxed);
         if let Ok(socket) = login(&url, &team, &machine).await {
             return (machine, socket);

@@ -14,7 +14,7 @@ use messaging_wire::directory::text;
 
 use super::gather::{Found, gather};
 use super::plan::{Change, EpochPlan, PlannedEpoch};
-use super::{Epochs, Making, RETRY_MAX_MS, RETRY_MIN_MS};
+use super::{Epochs, Making, RETRY};
 use crate::directory::{Directory, Errand, Leaving, profiles};
 use crate::engine::RelayEngine;
 use crate::events::{Event, Place};
@@ -102,7 +102,7 @@ impl RelayEngine {
             return;
         }
         if let Err(error) = epochs.go_on(rows, out) {
-            epochs.earliest = now.mono.plus(RETRY_MIN_MS);
+            epochs.earliest = now.mono.plus(RETRY.first_ms());
             self.metrics.internal(Place::Epoch);
             out.push(Out::Log(Event::Internal { place: Place::Epoch, error }));
         }
@@ -119,7 +119,7 @@ impl RelayEngine {
             let changes = std::mem::take(changes);
             let signed = Box::new(directory.sign(changes, planned)?);
             directory.epochs.making =
-                Making::Storing { signed, at: turn.now.mono, wait: RETRY_MIN_MS };
+                Making::Storing { signed, at: turn.now.mono, wait: RETRY.first_ms() };
         }
         self.store_epoch(turn)
     }
@@ -134,7 +134,7 @@ impl RelayEngine {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some((person, from)) = directory.epochs.stale.take() else { return Ok(()) };
         // Should it fail, the person is found again then.
-        directory.epochs.earliest = turn.now.mono.plus(RETRY_MIN_MS);
+        directory.epochs.earliest = turn.now.mono.plus(RETRY.first_ms());
         unasked(self.drop_tail(turn, person, from, out))
     }
 
@@ -181,7 +181,7 @@ impl RelayEngine {
         }
         // Should it fail, it is tried again then.
         *at = turn.now.mono.plus(*wait);
-        *wait = wait.saturating_mul(2).min(RETRY_MAX_MS);
+        *wait = RETRY.after(*wait);
         if let Making::Storing { signed, .. } = &epochs.making {
             epochs.write(&mut turn.tx, signed)?;
             self.staged.push(Staged::Epoch);

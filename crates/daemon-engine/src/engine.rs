@@ -2,6 +2,7 @@
 //! Spec: §8.1
 
 mod boot;
+mod parts;
 
 use messaging_core::loop_guard::LoopGuard;
 use messaging_core::random::Random;
@@ -12,8 +13,8 @@ use messaging_store::{
     Batch, Effects, Loop, Machine, Outcome, Released, Settled, Store, StoreError, Turn, View,
 };
 
-use crate::agents::news::waiters::{self, Waiters};
-use crate::agents::presence::{self, Presence};
+use crate::agents::news::waiters::Waiters;
+use crate::agents::presence::Presence;
 use crate::agents::wake::{self, Wakes};
 use crate::agents::workers::{self, Workers};
 use crate::clients::activity::Activities;
@@ -25,14 +26,14 @@ use crate::clients::turns::Turns;
 use crate::config::Config;
 use crate::events::LogEvent;
 use crate::handlers;
-use crate::inbound::{self, Inbound};
+use crate::inbound::Inbound;
 use crate::judging::{self, Judging};
-use crate::membership::appends::{self, Appends};
+use crate::membership::appends::Appends;
 use crate::membership::flows::{self, Flows};
 use crate::membership::key_directory::{self, KeyDirectory};
 use crate::membership::rotation::{self, Rotation};
 use crate::people::chats::Pace;
-use crate::people::consent::{self, Consent};
+use crate::people::consent::Consent;
 use crate::people::notices::{self, Alert};
 use crate::process::lifecycle::{self, Lifecycle};
 use crate::process::snapshot::{self, Snapshot};
@@ -44,13 +45,14 @@ use crate::realm::host::Supervisor;
 use crate::store::kv;
 use crate::transport::budgets::Budgets;
 use crate::transport::link::{self, Link};
-use crate::transport::outbox::{self, Outbox};
+use crate::transport::outbox::Outbox;
 use crate::turn::calls::Calls;
 use crate::turn::clock::Clock;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, In, Out, SaveTokens};
 use crate::turn::store_health::StoreHealth;
 pub use boot::{Boot, StartError};
+use parts::PARTS;
 
 /// The daemon's brain. It owns what it remembers of the store, and nothing of the world.
 pub struct DaemonEngine {
@@ -298,21 +300,7 @@ impl DaemonEngine {
         if self.is_stopping() {
             return Ok(());
         }
-        timers::run_due(self, cx)?;
-        snapshot::run_due(self, cx);
-        flows::run_due(self, cx)?;
-        key_directory::run_due(self, cx)?;
-        link::run_due(self, cx)?;
-        inbound::run_due(self, cx)?;
-        rotation::run_due(self, cx)?;
-        appends::run_due(self, cx)?;
-        consent::signers::run_due(self, cx)?;
-        judging::run_due(self, cx)?;
-        workers::run_due(self, cx)?;
-        self.approvals.run_due(cx, &self.config.notify);
-        outbox::flush(self, cx)?;
-        waiters::run_due(self, cx)?;
-        presence::run_due(self, cx)
+        PARTS.iter().try_for_each(|part| (part.run_due)(self, cx))
     }
 }
 
@@ -382,7 +370,7 @@ impl Machine for DaemonEngine {
         let may_write = Self::batch(&input) != Batch::Free;
         let is_tick = matches!(input, In::Tick);
         if let In::IpcRequest { conn, request } = &input {
-            self.calls.taken((*conn, request.id.clone()));
+            self.calls.open((*conn, request.id.clone()));
         }
         // With a damaged store the daemon still reports its status and can be stopped.
         let is_calm = self.store_health.is_damaged()
@@ -421,22 +409,16 @@ impl Machine for DaemonEngine {
         if self.store_health.failed(error, now.mono) {
             out.push(Out::Log(LogEvent::StoreFailing { error: error.name() }));
         }
-        match ticket {
-            Ticket::Call(conn, id) => {
-                if self.calls.failed(&(conn, id.clone())) {
-                    out.push(ipc::internal(conn, &id));
-                }
-                self.rotation.forget(&(conn, id.clone()));
-                self.key_directory.forget(&(conn, id.clone()));
-                self.snapshot.forget(&(conn, id.clone()));
-                self.waiters.forget(&(conn, id.clone()));
-                self.workers.waits.forget(&(conn, id.clone()));
-                self.approvals.forget(&(conn, id.clone()));
-                self.judging.senders.forget(&(conn, id.clone()));
-                flows::call_failed(self, &(conn, id));
+        let call = match ticket {
+            Ticket::Call(conn, id) => Some((conn, id)),
+            Ticket::Opened(conn) => {
+                out.push(Out::IpcClose { conn });
+                None
             }
-            Ticket::Opened(conn) => out.push(Out::IpcClose { conn }),
-            Ticket::Other => {}
+            Ticket::Other => None,
+        };
+        if let Some(call) = &call {
+            PARTS.iter().for_each(|part| (part.forget)(self, call));
         }
         // This input's frames were never sent, so the link restarts from the stored state.
         if let Some(link) = self.link.drop_for_store(self.store_health.next_try(now.mono), now.wall)
@@ -445,21 +427,13 @@ impl Machine for DaemonEngine {
         }
         link::forget_link(self);
         self.health_cache.doubt();
-        flows::store_failed(self);
-        self.rotation.store_failed();
-        self.judging.store_failed();
-        self.key_directory.store_failed();
-        let works_on = |call: &_| {
-            flows::works_on(&self.flows, call)
-                || self.rotation.works_on(call)
-                || self.snapshot.works_on(call)
-                || self.waiters.works_on(call)
-                || self.judging.senders.works_on(call)
-                || self.workers.waits.works_on(call)
-                || self.approvals.works_on(call)
-                || self.key_directory.works_on(call)
-        };
-        for (conn, id) in self.calls.orphans(works_on) {
+        PARTS.iter().for_each(|part| (part.store_failed)(self));
+        debug_assert!(
+            !call.as_ref().is_some_and(|call| self.calls.is_held(call)),
+            "a part kept the reply of a failed call"
+        );
+        let failed = call.filter(|call| self.calls.failed(call));
+        for (conn, id) in failed.into_iter().chain(self.calls.orphans()) {
             out.push(ipc::internal(conn, &id));
         }
     }
@@ -510,26 +484,7 @@ impl Machine for DaemonEngine {
             // Nothing else is done any more, however long it is due.
             return self.lifecycle.deadline().map(|at| at.max(rest));
         }
-        // Nothing is due while sending is paused.
-        let sends = self.link.takes_mail() && !self.realm.sends_paused();
-        let due = [
-            self.lifecycle.deadline(),
-            self.timers.deadline(),
-            self.flows.deadline(),
-            key_directory::deadline(self),
-            self.rotation.deadline(),
-            self.snapshot.deadline(),
-            self.link.deadline(),
-            self.inbound.deadline(),
-            self.judging.deadline(),
-            self.appends.deadline(),
-            self.wakes.deadline(),
-            self.waiters.deadline(),
-            self.workers.deadline(),
-            self.approvals.deadline(),
-            self.outbox.deadline().filter(|_| sends),
-            self.presence.deadline().filter(|_| sends),
-        ];
-        due.into_iter().flatten().min().map(|at| at.max(rest))
+        let due = PARTS.iter().filter_map(|part| (part.deadline)(self));
+        due.chain(self.lifecycle.deadline()).min().map(|at| at.max(rest))
     }
 }

@@ -201,11 +201,6 @@ impl Approvals {
         self.take(|prompt| prompt.is_waited_for_by(|reply| reply.is_for(call)));
     }
 
-    /// Whether a call waits here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.open.iter().any(|prompt| prompt.is_waited_for_by(|reply| reply.is_for(call)))
-    }
-
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let times = self
             .open

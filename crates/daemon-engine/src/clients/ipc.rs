@@ -19,7 +19,7 @@ use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
-use crate::turn::calls::CallKey;
+use crate::turn::calls::{CallKey, Calls, Duty};
 use crate::turn::ctx::Ctx;
 use crate::turn::input::{ConnId, Lineage, Out, ProcessId, Tier};
 
@@ -77,9 +77,14 @@ pub(crate) struct Reply {
     pub(crate) id: RequestId,
     /// The method's name, for the log.
     pub(crate) method: &'static str,
+    _duty: Duty,
 }
 
 impl Reply {
+    pub(crate) fn new(calls: &mut Calls, (conn, id): CallKey, method: &'static str) -> Self {
+        Self { _duty: calls.open((conn, id.clone())), conn, id, method }
+    }
+
     /// Whether it answers this call.
     pub(crate) fn is_for(&self, (conn, id): &CallKey) -> bool {
         self.conn == *conn && self.id == *id

@@ -41,7 +41,7 @@ pub(crate) fn dispatch(
 ) -> Result<(), StoreError> {
     let Request { id, method: name, params, grant } = request;
     let method = Method::parse(&name);
-    let reply = Reply { conn, id, method: method.map_or("?", Method::name) };
+    let reply = Reply::new(&mut engine.calls, (conn, id), method.map_or("?", Method::name));
     let method = match admit(engine, conn, tier, method) {
         Ok(method) => method,
         Err(refusal) => {

@@ -31,11 +31,6 @@ impl Senders {
         self.0.push(Sender { reply, result, until: now.plus(WAIT_MS) });
     }
 
-    /// Whether a call waits here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.0.iter().any(|sender| sender.reply.is_for(call))
-    }
-
     /// Drops a call whose turn failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|sender| !sender.reply.is_for(call));

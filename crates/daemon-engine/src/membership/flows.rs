@@ -67,6 +67,12 @@ impl Default for Flows {
 }
 
 impl Flows {
+    /// Drops the work of a call whose own input failed.
+    pub(crate) fn forget(&mut self, call: &CallKey) {
+        self.errands.forget(call);
+        self.keeping.take_if(|keeping| keeping.is_for(call));
+    }
+
     /// When the flows want to be looked at.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         if self.look {
@@ -139,12 +145,6 @@ pub(crate) fn saved(
     guest::saved(engine, cx, token, ok)
 }
 
-/// A call's own input failed: nothing is begun for it.
-pub(crate) fn call_failed(engine: &mut DaemonEngine, call: &CallKey) {
-    engine.flows.errands.forget(call);
-    engine.flows.keeping.take_if(|keeping| keeping.is_for(call));
-}
-
 /// A write failed: what a flow remembers may not be in the store. A guest starts again from what is, and an errand whose
 /// entry is not waiting any more is over.
 pub(crate) fn store_failed(engine: &mut DaemonEngine) {
@@ -159,10 +159,4 @@ pub(crate) fn store_failed(engine: &mut DaemonEngine) {
 /// Whether this machine's new encryption key waits to be published.
 pub(crate) fn rotates(engine: &DaemonEngine) -> bool {
     engine.flows.errands.rotates()
-}
-
-/// Whether the answer to a call is still to come from here.
-pub(crate) fn works_on(flows: &Flows, call: &CallKey) -> bool {
-    flows.errands.works_on(call)
-        || flows.keeping.as_ref().is_some_and(|keeping| keeping.is_for(call))
 }

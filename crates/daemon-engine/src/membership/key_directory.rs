@@ -76,16 +76,6 @@ impl KeyDirectory {
         self.unlinked = true;
     }
 
-    /// Whether the answer to a call is still to come from here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.acts.works_on(call)
-            || self.joining.works_on(call)
-            || self.logins.works_on(call)
-            || self.making.works_on(call)
-            || self.parked.works_on(call)
-            || self.replacing.works_on(call)
-    }
-
     /// Forgets a call whose own input failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.acts.forget(call);

@@ -23,7 +23,6 @@ use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::results::identity::Rotated;
 use messaging_ipc::shapes::{DaemonAlarm, RotationView};
-
 use messaging_store::StoreError;
 
 use crate::clients::ipc::Reply;
@@ -109,11 +108,6 @@ impl Rotation {
     /// Forgets a call whose own input failed.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|(reply, _)| !reply.is_for(call));
-    }
-
-    /// Whether a call is answered from here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.waiting.iter().any(|(reply, _)| reply.is_for(call))
     }
 
     /// Marks the key file as uncertain after a store failure, which may have lost a write or its

@@ -40,13 +40,6 @@ impl Snapshot {
         self.held.as_ref().map(|held| held.until)
     }
 
-    /// Whether a call is answered from here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        let waits = |reply: &Reply| reply.is_for(call);
-        self.held.as_ref().and_then(|held| held.asked.as_ref()).is_some_and(waits)
-            || self.leaving.as_ref().is_some_and(|(_, reply)| waits(reply))
-    }
-
     /// Forgets a call whose input failed, and whose effects were therefore dropped.
     pub(crate) fn forget(&mut self, call: &CallKey) {
         let waits = |reply: &Reply| reply.is_for(call);

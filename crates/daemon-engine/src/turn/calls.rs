@@ -1,14 +1,26 @@
-//! Tracks unanswered calls. An answer counts only once its turn is committed.
+//! The registry of unanswered calls. An answer counts only once its turn is committed.
 //! Spec: §8.2
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use messaging_ipc::request::RequestId;
 
 use crate::turn::input::ConnId;
 
-/// A call: whose it is, and what its client calls it.
+/// A call's connection and request id.
 pub(crate) type CallKey = (ConnId, RequestId);
+
+/// A duty to answer a call. Every `Reply` has one, so the registry knows which calls still wait somewhere.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Duty(Arc<()>);
+
+impl Duty {
+    /// Whether a copy exists besides this one.
+    fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
+    }
+}
 
 /// Every call that its client may still wait for.
 ///
@@ -16,26 +28,26 @@ pub(crate) type CallKey = (ConnId, RequestId);
 /// turn is committed, and forgotten then.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
-    open: BTreeSet<CallKey>,
+    open: BTreeMap<CallKey, Duty>,
     answered: BTreeSet<CallKey>,
 }
 
 impl Calls {
-    /// Records a request as open, so that it is answered `internal` if its turn is lost.
-    pub(crate) fn taken(&mut self, key: CallKey) {
-        self.open.insert(key);
+    /// Records a call as open, so that it is answered `internal` if its turn is lost.
+    pub(crate) fn open(&mut self, key: CallKey) -> Duty {
+        self.open.entry(key).or_default().clone()
     }
 
-    /// Its client is gone.
+    /// Forgets the calls of a closed connection.
     pub(crate) fn closed(&mut self, conn: ConnId) {
-        self.open.retain(|(held, _)| *held != conn);
+        self.open.retain(|(held, _), _| *held != conn);
         self.answered.retain(|(held, _)| *held != conn);
     }
 
     /// Marks calls as answered, pending the commit.
     pub(crate) fn answered(&mut self, keys: Vec<CallKey>) {
         for key in keys {
-            if self.open.remove(&key) {
+            if self.open.remove(&key).is_some() {
                 self.answered.insert(key);
             }
         }
@@ -43,14 +55,17 @@ impl Calls {
 
     /// Forgets a call whose own input failed. Returns whether it still needs an answer.
     pub(crate) fn failed(&mut self, key: &CallKey) -> bool {
-        self.open.remove(key) | self.answered.remove(key)
+        self.open.remove(key).is_some() | self.answered.remove(key)
     }
 
-    /// An input failed: the open calls that nothing works on any more.
-    pub(crate) fn orphans(&mut self, works_on: impl Fn(&CallKey) -> bool) -> Vec<CallKey> {
-        let (kept, lost) = std::mem::take(&mut self.open).into_iter().partition(works_on);
-        self.open = kept;
-        lost.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
+    /// Whether a `Reply` to an open call exists.
+    pub(crate) fn is_held(&self, key: &CallKey) -> bool {
+        self.open.get(key).is_some_and(Duty::is_shared)
+    }
+
+    /// Takes the open calls whose every `Reply` was dropped, as happens when an input fails.
+    pub(crate) fn orphans(&mut self) -> Vec<CallKey> {
+        self.open.extract_if(.., |_, duty| !duty.is_shared()).map(|(key, _)| key).collect()
     }
 
     /// The batch is on disk, and so are its answers.
@@ -75,7 +90,7 @@ mod tests {
     #[test]
     fn an_answer_counts_once_its_turn_is_committed() {
         let mut calls = Calls::default();
-        calls.taken(key(1, 1));
+        calls.open(key(1, 1));
         calls.answered(vec![key(1, 1)]);
         calls.committed();
         assert!(!calls.failed(&key(1, 1)));
@@ -85,8 +100,8 @@ mod tests {
     #[test]
     fn an_answer_of_a_lost_batch_is_owed_again() {
         let mut calls = Calls::default();
-        calls.taken(key(1, 1));
-        calls.taken(key(1, 2));
+        calls.open(key(1, 1));
+        calls.open(key(1, 2));
         calls.answered(vec![key(1, 1), key(1, 2)]);
         assert!(calls.failed(&key(1, 2)));
         assert_eq!(calls.lost(), [key(1, 1)]);
@@ -94,13 +109,15 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_nothing_works_on_is_an_orphan() {
+    fn a_call_whose_replies_were_dropped_is_an_orphan() {
         let mut calls = Calls::default();
-        calls.taken(key(1, 1));
-        calls.taken(key(1, 2));
-        calls.taken(key(2, 1));
+        calls.open(key(1, 1));
+        let duty = calls.open(key(1, 2));
+        calls.open(key(2, 1));
         calls.closed(ConnId(2));
-        assert_eq!(calls.orphans(|held| *held == key(1, 2)), [key(1, 1)]);
-        assert_eq!(calls.orphans(|_| true), []);
+        assert_eq!(calls.orphans(), [key(1, 1)]);
+        assert_eq!(calls.orphans(), []);
+        drop(duty);
+        assert_eq!(calls.orphans(), [key(1, 2)]);
     }
 }

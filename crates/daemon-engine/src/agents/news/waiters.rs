@@ -122,11 +122,6 @@ impl Waiters {
         self.by_session.retain(|_, waiter| !waiter.reply.is_for(call));
     }
 
-    /// Whether a call is one of the waiters.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.by_session.values().any(|waiter| waiter.reply.is_for(call))
-    }
-
     /// When the next spent budget has room again, or a wake is overdue.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.by_session

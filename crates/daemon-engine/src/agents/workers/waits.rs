@@ -77,11 +77,6 @@ impl Waits {
         self.open.retain(|wait| !wait.reply.is_for(call));
     }
 
-    /// Whether a call waits here.
-    pub(crate) fn works_on(&self, call: &CallKey) -> bool {
-        self.open.iter().any(|wait| wait.reply.is_for(call))
-    }
-
     /// Returns the next timeout.
     pub(super) fn deadline(&self) -> Option<Mono> {
         self.open.iter().filter_map(|wait| wait.until).min()

@@ -100,11 +100,6 @@ impl Errands {
     pub(super) fn has(&self, ticket: AppendTicket) -> bool {
         self.waiting.contains_key(&ticket)
     }
-
-    /// Whether an errand will answer a call.
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.waiting.values().any(|errand| errand.is_for(call))
-    }
 }
 
 /// Appends an entry. The purpose says who gets the outcome.

@@ -69,10 +69,6 @@ impl Purpose {
 pub(super) struct Acts(BTreeMap<JobId, Purpose>);
 
 impl Acts {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.0.values().filter_map(Purpose::reply).any(|reply| reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|_, purpose| !purpose.reply().is_some_and(|reply| reply.is_for(call)));
     }

@@ -47,12 +47,6 @@ struct Saving {
 }
 
 impl Joining {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        let asked = self.asked.values().map(|asked| &asked.reply);
-        let saving = self.saving.iter().map(|saving| &saving.reply);
-        asked.chain(saving).any(|reply| reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.asked.retain(|_, asked| !asked.reply.is_for(call));
         self.saving.take_if(|saving| saving.reply.is_for(call));

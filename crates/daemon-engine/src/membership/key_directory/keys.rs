@@ -32,10 +32,6 @@ pub(super) struct Making {
 }
 
 impl Making {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.waiting.iter().any(|it| it.reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.waiting.retain(|it| !it.reply.is_for(call));
     }

@@ -59,10 +59,6 @@ impl Asker {
 pub(super) struct Waiting(Vec<(Reply, Mono)>);
 
 impl Waiting {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.0.iter().any(|(reply, _)| reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|(reply, _)| !reply.is_for(call));
     }

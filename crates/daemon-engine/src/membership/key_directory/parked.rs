@@ -72,10 +72,6 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.calls.iter().any(|parked| parked.call.reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.calls.retain(|parked| !parked.call.reply.is_for(call));
     }

@@ -33,10 +33,6 @@ pub(crate) struct Replacer {
 pub(super) struct Waiting(Vec<Replacer>);
 
 impl Waiting {
-    pub(super) fn works_on(&self, call: &CallKey) -> bool {
-        self.0.iter().any(|it| it.reply.is_for(call))
-    }
-
     pub(super) fn forget(&mut self, call: &CallKey) {
         self.0.retain(|it| !it.reply.is_for(call));
     }

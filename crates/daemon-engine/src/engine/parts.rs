@@ -1,0 +1,142 @@
+//! The table of the engine's parts that keep work between inputs. A new part is one row, and must fill every column.
+//! Spec: §8.1
+
+use messaging_core::time::Mono;
+use messaging_store::StoreError;
+
+use super::DaemonEngine;
+use crate::agents::news::waiters;
+use crate::agents::{presence, workers};
+use crate::membership::{appends, flows, key_directory, rotation};
+use crate::people::consent;
+use crate::process::{snapshot, timers};
+use crate::transport::{link, outbox};
+use crate::turn::calls::CallKey;
+use crate::turn::ctx::Ctx;
+use crate::{inbound, judging};
+
+pub(super) struct Part {
+    /// Does the work that is due. It runs after each input, in the order of [`PARTS`].
+    pub(super) run_due: fn(&mut DaemonEngine, &mut Ctx<'_, '_>) -> Result<(), StoreError>,
+    /// Returns when work is next due.
+    pub(super) deadline: fn(&DaemonEngine) -> Option<Mono>,
+    /// Drops the work of a call whose own input failed, with its `Reply`.
+    pub(super) forget: fn(&mut DaemonEngine, &CallKey),
+    /// Drops state that a failed write may have kept out of the store.
+    pub(super) store_failed: fn(&mut DaemonEngine),
+}
+
+pub(super) const PARTS: &[Part] = &[
+    Part {
+        run_due: timers::run_due,
+        deadline: |engine| engine.timers.deadline(),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: |engine, cx| {
+            snapshot::run_due(engine, cx);
+            Ok(())
+        },
+        deadline: |engine| engine.snapshot.deadline(),
+        forget: |engine, call| engine.snapshot.forget(call),
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: flows::run_due,
+        deadline: |engine| engine.flows.deadline(),
+        forget: |engine, call| engine.flows.forget(call),
+        store_failed: flows::store_failed,
+    },
+    Part {
+        run_due: key_directory::run_due,
+        deadline: key_directory::deadline,
+        forget: |engine, call| engine.key_directory.forget(call),
+        store_failed: |engine| engine.key_directory.store_failed(),
+    },
+    Part {
+        run_due: link::run_due,
+        deadline: |engine| engine.link.deadline(),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: inbound::run_due,
+        deadline: |engine| engine.inbound.deadline(),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: rotation::run_due,
+        deadline: |engine| engine.rotation.deadline(),
+        forget: |engine, call| engine.rotation.forget(call),
+        store_failed: |engine| engine.rotation.store_failed(),
+    },
+    Part {
+        run_due: appends::run_due,
+        deadline: |engine| engine.appends.deadline(),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: consent::signers::run_due,
+        deadline: |_| None,
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: judging::run_due,
+        deadline: |engine| engine.judging.deadline(),
+        forget: |engine, call| engine.judging.senders.forget(call),
+        store_failed: |engine| engine.judging.store_failed(),
+    },
+    Part {
+        run_due: workers::run_due,
+        deadline: |engine| engine.workers.deadline(),
+        forget: |engine, call| engine.workers.waits.forget(call),
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: |engine, cx| {
+            engine.approvals.run_due(cx, &engine.config.notify);
+            Ok(())
+        },
+        deadline: |engine| engine.approvals.deadline(),
+        forget: |engine, call| engine.approvals.forget(call),
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: outbox::flush,
+        deadline: |engine| engine.outbox.deadline().filter(|_| is_sending(engine)),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: waiters::run_due,
+        deadline: |engine| engine.waiters.deadline(),
+        forget: |engine, call| engine.waiters.forget(call),
+        store_failed: keeps_its_state,
+    },
+    Part {
+        run_due: presence::run_due,
+        deadline: |engine| engine.presence.deadline().filter(|_| is_sending(engine)),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+    // Wakes start in `settle`, after the commit.
+    Part {
+        run_due: |_, _| Ok(()),
+        deadline: |engine| engine.wakes.deadline(),
+        forget: holds_no_reply,
+        store_failed: keeps_its_state,
+    },
+];
+
+fn holds_no_reply(_: &mut DaemonEngine, _: &CallKey) {}
+
+fn keeps_its_state(_: &mut DaemonEngine) {}
+
+/// Whether mail can be sent. No send is due otherwise.
+fn is_sending(engine: &DaemonEngine) -> bool {
+    engine.link.takes_mail() && !engine.realm.sends_paused()
+}

@@ -8,27 +8,28 @@ mod file;
 mod judge;
 mod keys;
 mod notify;
+mod reader;
+mod settings;
 #[cfg(test)]
 mod tests;
 mod wake_commands;
-mod written;
 
 use std::collections::BTreeMap;
 
 use messaging_core::code::Failure;
 use messaging_core::ids::{Hash, Label, PersonId, RelayUrl, RosterPerson, SessionName};
-use messaging_core::json;
 use messaging_directory_client::Pins;
 use messaging_ipc::hello::Deployment;
 use serde_json::{Map, Value, json};
 
 use crate::events::{ConfigKey, Level};
 use crate::identity::KeychainChoice;
-use written::Written;
+use reader::Reader;
 
 pub use file::{FileError, parse};
 pub use judge::Judge;
 pub use notify::Notify;
+pub use settings::{SETTINGS, Setting, Values};
 pub use wake_commands::WakeCommand;
 
 /// The largest `config.json`, bytes.
@@ -139,9 +140,8 @@ pub struct LocalLimits {
 }
 
 impl Default for LocalLimits {
-    /// Room for 200 messages a minute among 50 agents: in a ring, each pair then has 40 in ten minutes.
     fn default() -> Self {
-        Self { per_minute: Some(240), per_pair: Some(60) }
+        Config::default().local
     }
 }
 
@@ -175,42 +175,7 @@ pub struct Retention {
 
 impl Default for Config {
     fn default() -> Self {
-        Self {
-            relay: None,
-            relay_key: None,
-            person: None,
-            label: None,
-            team_id: None,
-            realm: None,
-            deployment: None,
-            quota: Quota { items: Some(1_000), bytes: Some(64 << 20) },
-            share: Share::default(),
-            wake_bridge: true,
-            wake_commands: BTreeMap::new(),
-            refuse_secrets: true,
-            causal_limit: Some(200),
-            max_workers: 16,
-            approval_wait_seconds: 300,
-            collisions: Collisions::Stop,
-            max_file_bytes: messaging_core::file::DEFAULT_MAX_BYTES,
-            local_file_bytes: 20 << 30,
-            judge: None,
-            notify: Notify::default(),
-            scp: None,
-            local: LocalLimits::default(),
-            retention: Retention {
-                read_days: 14,
-                orphaned_days: 14,
-                sent_days: 30,
-                sent_text: true,
-                task_days: 30,
-                transcript_days: 30,
-            },
-            rotate_enc_days: Some(7),
-            keychain: None,
-            agent_group: None,
-            log_level: Level::Info,
-        }
+        Reader::new(&json!({})).config()
     }
 }
 
@@ -220,9 +185,9 @@ impl Config {
     /// Errors: `invalid_request`, naming the key.
     pub fn read(value: &Value) -> Result<(Config, Vec<ConfigKey>), Failure> {
         let members = value.as_object().ok_or(Failure::invalid("not an object"))?;
-        let written: Written =
-            json::decode(value).map_err(|misshape| Failure::invalid(keys::of(&misshape.path)))?;
-        Ok((written.settle()?, keys::unknown(members)))
+        let reader = Reader::new(value);
+        let config = reader.config();
+        reader.finish().map(|()| (config, keys::unknown(members)))
     }
 
     /// Sets the three values that create, join and claim write, and keeps everything else of the
@@ -269,7 +234,7 @@ impl Config {
     }
 
     /// Every key that this version reads, as a dotted path.
-    pub const KEYS: &[&str] = keys::KEYS;
+    pub const KEYS: &[&str] = settings::KEYS;
 
     /// Puts a home into a directory realm, and keeps everything else of the file as it stands. A home's realm never changes:
     /// the caller has seen that there is none.

@@ -5,11 +5,13 @@ mod events_page;
 mod help_sections;
 mod methods_page;
 mod schemas;
+mod settings_page;
 pub(crate) mod spec;
 mod where_page;
 
-use crate::{Outcome, tree};
 use std::path::Path;
+
+use crate::{Outcome, tree};
 
 /// One generated file: its path from the repository's root, and what it has to hold.
 struct Page {
@@ -28,6 +30,7 @@ fn pages(faults: &mut Vec<String>) -> Result<Vec<Page>, Vec<String>> {
         codes_page::page(),
         methods_page::page(),
         events_page::page(),
+        settings_page::page(),
     ];
     pages.extend(help_sections::pages(faults));
     pages.extend(schemas::pages());

@@ -1,77 +1,17 @@
-//! The settings by name: their defaults, their valid values, and which of them a person may edit.
+//! Parses a typed setting name, and looks it up in the daemon's table of settings.
 //! Spec: §8.5
 
 use messaging_core::peer_text::one_line;
-use messaging_daemon_engine::config::Config;
+use messaging_daemon_engine::config::{Config, SETTINGS, Setting, Values};
 use serde_json::Value;
 
 use crate::fault::Fault;
 
-/// Each editable setting: its key, its default as JSON, and its valid values.
-const SETTINGS: [(&str, &str, &str); 35] = [
-    ("teamId", "null", "the id that a teammate's `messaging status` shows"),
-    ("inbound.quota.items", "1000", "a number up to 100000, or 0 for no limit"),
-    ("inbound.quota.bytes", "67108864", "a number of bytes up to 2^40, or 0 for no limit"),
-    ("presence.share", "[]", r#"a list of "repo", "branch" and "doing", such as '["repo"]'"#),
-    ("wake.bridge", "true", SWITCH),
-    (HOSTS, "{}", r#"for each agent name, {"kind": "command", "argv": ["/absolute/path", …]}"#),
-    ("outbound.refuseSecrets", "true", SWITCH),
-    ("outbound.causalLimit", "200", "a number up to 100000, or 0 for no limit"),
-    ("local.perMinute", "240", "a number up to 1000000, or 0 for no limit"),
-    ("local.pairLimit", "60", "a number up to 1000000, or 0 for no limit"),
-    ("files.maxBytes", "2147483648", "a number of bytes, or 0 for no limit"),
-    ("files.localBytes", "21474836480", "a number of bytes, or 0 for no limit"),
-    ("workers.max", "16", "a number up to 100, or 0 to forbid workers"),
-    ("approvals.waitSeconds", "300", "a number of seconds up to 3600"),
-    ("collisions", r#""stop""#, "stop, tell or off"),
-    (
-        "judge.argv",
-        "null",
-        r#"a program's absolute path and its arguments, such as '["/opt/judge"]'"#,
-    ),
-    ("judge.mode", r#""shadow""#, "shadow or enforce"),
-    ("judge.fail", r#""open""#, "open or closed"),
-    ("judge.timeoutSeconds", "12", "a number of seconds from 1 to 300"),
-    (
-        "notify.desktop",
-        "false",
-        if cfg!(windows) {
-            "false: it is not supported on Windows, so use notify.command"
-        } else {
-            SWITCH
-        },
-    ),
-    (
-        "notify.command",
-        "null",
-        r#"a program's absolute path and its arguments, such as '["/opt/notify"]'"#,
-    ),
-    ("notify.preview", "false", SWITCH),
-    ("scp.serve", r#""off""#, "off, kyora-relay/1 or scp/1"),
-    ("retention.readDays", "14", DAYS),
-    ("retention.orphanedDays", "14", DAYS),
-    ("retention.sentDays", "30", "a number of days from 8 to 365"),
-    ("retention.sentText", "true", SWITCH),
-    ("retention.taskDays", "30", DAYS),
-    ("retention.transcriptDays", "30", DAYS),
-    ("identity.store", r#""file""#, "file, or keychain on macOS"),
-    ("identity.prompt", "false", SWITCH),
-    ("identity.keychain", "null", "the absolute path of a keychain file"),
-    ("identity.rotateEncDays", "7", "a number of days from 2 to 90, or 0 for never"),
-    (
-        "ipc.agentGroup",
-        "null",
-        if cfg!(windows) {
-            "null: groups are not supported on Windows"
-        } else {
-            "a numeric group id"
-        },
-    ),
-    ("log.level", r#""info""#, "error, warn, info or debug"),
-];
-const SWITCH: &str = "true or false";
-const DAYS: &str = "a number of days from 1 to 365";
 const HOSTS: &str = "wake.hosts";
+
+fn editable() -> impl Iterator<Item = &'static Setting> {
+    SETTINGS.iter().filter(|setting| setting.values != Values::Membership)
+}
 
 /// A known setting, a group of them, or one agent's entry in `wake.hosts`.
 #[derive(Clone, Debug)]
@@ -102,7 +42,7 @@ impl Key {
     /// Errors: also for a key that records the home's team, directory or host.
     pub(super) fn editable(text: &str) -> Result<Self, Fault> {
         let key = Self::parse(text)?;
-        if key.agent().is_some() || SETTINGS.iter().any(|(known, ..)| key.covers(known)) {
+        if key.agent().is_some() || editable().any(|setting| key.covers(setting.key)) {
             return Ok(key);
         }
         let next = match text {
@@ -140,15 +80,18 @@ impl Key {
 
     /// The value that applies while the file has none.
     pub(super) fn default_value(&self) -> Value {
-        let setting = SETTINGS.iter().find(|(key, ..)| *key == self.0);
-        setting.and_then(|(_, json, _)| serde_json::from_str(json).ok()).unwrap_or_default()
+        let setting = editable().find(|setting| setting.key == self.0);
+        setting.and_then(|setting| serde_json::from_str(setting.default).ok()).unwrap_or_default()
     }
 
     /// The valid values, in words.
-    pub(super) fn expected(&self) -> &'static str {
+    pub(super) fn expected(&self) -> String {
         let own = if self.agent().is_some() { HOSTS } else { &self.0 };
-        let setting = SETTINGS.iter().find(|(key, ..)| *key == own);
-        setting.map_or("an object of valid settings", |(.., expected)| expected)
+        let setting = editable().find(|setting| setting.key == own);
+        setting.map_or_else(
+            || "an object of valid settings".to_owned(),
+            |setting| setting.values.describe(),
+        )
     }
 
     fn agent(&self) -> Option<&str> {
@@ -159,19 +102,6 @@ impl Key {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::setup::edit;
-
-    #[test]
-    fn the_defaults_are_the_daemons() {
-        let mut text = "{}".to_owned();
-        for key in Key::all().filter(|key| !key.default_value().is_null()) {
-            text = edit::set(&text, &key.path(), &key.default_value()).unwrap();
-        }
-        let (config, unknown) = Config::read(&serde_json::from_str(&text).unwrap()).unwrap();
-        // Any key of the judge turns it on.
-        let (defaults, _) = Config::read(&serde_json::json!({"judge": {}})).unwrap();
-        assert_eq!((config, unknown.len()), (defaults, 0));
-    }
 
     #[test]
     fn every_key_is_editable_unless_it_records_membership() {

@@ -1,12 +1,6 @@
 //! `judge`: the command that reviews mail to and from other persons.
 //! Spec: §11 "Pre-filter and judge"
 
-use messaging_core::code::Failure;
-use serde::Deserialize;
-
-use super::wake_commands::is_command;
-use super::written::{within, word};
-
 /// The judge's settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judge {
@@ -21,36 +15,6 @@ pub struct Judge {
 }
 
 /// `judge` as it is written.
-#[derive(Deserialize, Default)]
-#[serde(rename_all = "camelCase", default)]
-pub(super) struct RawJudge {
-    argv: Option<Vec<String>>,
-    mode: Option<String>,
-    fail: Option<String>,
-    timeout_seconds: Option<u64>,
-}
-
-impl RawJudge {
-    /// Errors: `invalid_request`, naming the key.
-    pub(super) fn settle(self) -> Result<Judge, Failure> {
-        if self.argv.as_deref().is_some_and(|argv| !is_command(argv)) {
-            return Err(Failure::invalid("judge.argv"));
-        }
-        Ok(Judge {
-            argv: self.argv,
-            enforces: is_second(self.mode.as_deref(), ["shadow", "enforce"], "judge.mode")?,
-            fails_closed: is_second(self.fail.as_deref(), ["open", "closed"], "judge.fail")?,
-            timeout_seconds: within(self.timeout_seconds, 12, 1, 300, "judge.timeoutSeconds")?,
-        })
-    }
-}
-
-/// Reads a choice between two words, of which the first is the default.
-fn is_second(typed: Option<&str>, words: [&str; 2], key: &'static str) -> Result<bool, Failure> {
-    let Some(typed) = typed.map(word) else { return Ok(false) };
-    words.iter().position(|known| *known == typed).map(|at| at == 1).ok_or(Failure::invalid(key))
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -1,59 +1,10 @@
-//! The names of the settings: what a fault is called by, and what this release does not know.
+//! Matches paths in `config.json` with the known keys, to name a fault or an unknown key.
 //! Spec: §8.5
 
 use serde_json::{Map, Value};
 
+use super::settings::KEYS;
 use crate::events::ConfigKey;
-
-/// Every key of §8.5, by its path. An object that is a prefix of one is walked into.
-pub(super) const KEYS: &[&str] = &[
-    "relay",
-    "relayKey",
-    "person",
-    "label",
-    "teamId",
-    "realm.kind",
-    "realm.url",
-    "realm.issuer",
-    "realm.resource",
-    "realm.key",
-    "realm.orgDomains",
-    "deployment",
-    "inbound.quota.items",
-    "inbound.quota.bytes",
-    "presence.share",
-    "wake.bridge",
-    "wake.hosts",
-    "outbound.refuseSecrets",
-    "outbound.causalLimit",
-    "local.perMinute",
-    "local.pairLimit",
-    "workers.max",
-    "approvals.waitSeconds",
-    "collisions",
-    "files.maxBytes",
-    "files.localBytes",
-    "judge.argv",
-    "judge.mode",
-    "judge.fail",
-    "judge.timeoutSeconds",
-    "notify.desktop",
-    "notify.command",
-    "notify.preview",
-    "scp.serve",
-    "retention.readDays",
-    "retention.orphanedDays",
-    "retention.sentDays",
-    "retention.sentText",
-    "retention.taskDays",
-    "retention.transcriptDays",
-    "identity.store",
-    "identity.prompt",
-    "identity.keychain",
-    "identity.rotateEncDays",
-    "ipc.agentGroup",
-    "log.level",
-];
 
 /// The known key that a path of declared names points at or into.
 pub(super) fn of(path: &str) -> &'static str {

@@ -1,10 +1,7 @@
 //! `notify`: how the person is told that something waits for them.
 //! Spec: §8.5
 
-use messaging_core::code::Failure;
 use serde::Deserialize;
-
-use super::wake_commands::is_command;
 
 /// The notification settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -22,14 +19,6 @@ impl Notify {
     /// Whether notifications go anywhere.
     pub(crate) fn is_on(&self) -> bool {
         self.desktop || self.command.is_some()
-    }
-
-    /// Errors: `invalid_request`, naming the key.
-    pub(super) fn settle(self) -> Result<Self, Failure> {
-        if self.command.as_deref().is_some_and(|argv| !is_command(argv)) {
-            return Err(Failure::invalid("notify.command"));
-        }
-        Ok(self)
     }
 }
 

@@ -16,6 +16,35 @@ fn an_empty_file_is_every_default() {
 }
 
 #[test]
+fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
+    let file = |key: &str, value| key.rsplit('.').fold(value, |inner, name| json!({name: inner}));
+    for setting in SETTINGS.iter().filter(|setting| setting.values != Values::Membership) {
+        let key = setting.key;
+        for wrong in [json!(-1.5), Value::Null] {
+            assert_eq!(read(file(key, wrong)).unwrap_err().at, key);
+        }
+        let default: Value = serde_json::from_str(setting.default).unwrap();
+        if !default.is_null() {
+            // Any key of the judge turns it on.
+            let (config, _) = read(file(key, default)).unwrap();
+            assert_eq!(Config { judge: None, ..config }, Config::default(), "{key}");
+        }
+    }
+    assert_eq!(Config::default().max_file_bytes, messaging_core::file::DEFAULT_MAX_BYTES);
+}
+
+#[test]
+fn a_group_that_is_not_an_object_is_named_by_its_first_key() {
+    for (value, key) in [
+        (json!({"log": 3}), "log.level"),
+        (json!({"judge": null}), "judge.argv"),
+        (json!({"inbound": {"quota": []}}), "inbound.quota.items"),
+    ] {
+        assert_eq!(read(value).unwrap_err().at, key);
+    }
+}
+
+#[test]
 fn every_key_is_read() {
     let (config, unknown) = read(json!({
         "relay": "wss://relay.example/v1/connect", "person": "alice", "label": "laptop",

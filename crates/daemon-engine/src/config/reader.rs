@@ -1,0 +1,251 @@
+//! Reads the values of `config.json` and checks them against the table of settings.
+//! Spec: §8.5, §8.11
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+
+use messaging_core::code::Failure;
+use messaging_core::{file, json};
+use messaging_directory_client::Pins;
+use messaging_ipc::hello::Deployment;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use super::settings::{self as key, Setting, Values};
+use super::wake_commands::{self, is_command};
+use super::{Collisions, Config, Judge, LocalLimits, Notify, Quota, Retention, Share, keys};
+use crate::events::Level;
+use crate::identity::KeychainChoice;
+
+/// A reader of one file. It records the first fault and goes on with a placeholder, so that reading a setting is one expression.
+pub(super) struct Reader<'a> {
+    file: &'a Value,
+    fault: OnceCell<Failure>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(file: &'a Value) -> Self {
+        Self { file, fault: OnceCell::new() }
+    }
+
+    /// Errors: `invalid_request`, naming the key or the rule of the first fault.
+    pub(super) fn finish(self) -> Result<(), Failure> {
+        self.fault.into_inner().map_or(Ok(()), Err)
+    }
+
+    /// Returns the settings, with defaults for absent keys. They are valid only if [`Self::finish`] succeeds.
+    pub(super) fn config(&self) -> Config {
+        self.check_combinations();
+        let relay = self.get(key::RELAY);
+        let hosts: Option<Map<String, Value>> = self.get(key::WAKE_HOSTS);
+        Config {
+            relay_key: self.get(key::RELAY_KEY).filter(|_| relay.is_some()),
+            relay,
+            person: self.get(key::PERSON),
+            label: self.get(key::LABEL),
+            team_id: self.get(key::TEAM_ID),
+            realm: self.realm(),
+            deployment: self.get(key::DEPLOYMENT),
+            quota: Quota {
+                items: self.limit(key::QUOTA_ITEMS),
+                bytes: self.limit(key::QUOTA_BYTES),
+            },
+            share: self.share(),
+            wake_bridge: self.switch(key::WAKE_BRIDGE),
+            wake_commands: self.record(wake_commands::read(hosts.as_ref())).unwrap_or_default(),
+            refuse_secrets: self.switch(key::REFUSE_SECRETS),
+            causal_limit: self.limit(key::CAUSAL_LIMIT),
+            max_workers: self.number(key::MAX_WORKERS),
+            approval_wait_seconds: self.number(key::APPROVAL_WAIT),
+            collisions: match self.word(key::COLLISIONS).as_str() {
+                "tell" => Collisions::Tell,
+                "off" => Collisions::Off,
+                _ => Collisions::Stop,
+            },
+            max_file_bytes: self.limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),
+            local_file_bytes: self.limit(key::LOCAL_FILE_BYTES).unwrap_or(u64::MAX),
+            judge: self.find("judge").map(|_| Judge {
+                argv: self.command(key::JUDGE_ARGV),
+                enforces: self.word(key::JUDGE_MODE) == "enforce",
+                fails_closed: self.word(key::JUDGE_FAIL) == "closed",
+                timeout_seconds: self.number(key::JUDGE_TIMEOUT),
+            }),
+            notify: Notify {
+                desktop: self.switch(key::NOTIFY_DESKTOP),
+                command: self.command(key::NOTIFY_COMMAND),
+                preview: self.switch(key::NOTIFY_PREVIEW),
+            },
+            scp: Some(self.word(key::SCP_SERVE)).filter(|protocol| protocol != "off"),
+            local: LocalLimits {
+                per_minute: self.limit(key::PER_MINUTE),
+                per_pair: self.limit(key::PAIR_LIMIT),
+            },
+            retention: Retention {
+                read_days: self.number(key::READ_DAYS),
+                orphaned_days: self.number(key::ORPHANED_DAYS),
+                sent_days: self.number(key::SENT_DAYS),
+                sent_text: self.switch(key::SENT_TEXT),
+                task_days: self.number(key::TASK_DAYS),
+                transcript_days: self.number(key::TRANSCRIPT_DAYS),
+            },
+            rotate_enc_days: Some(self.number(key::ROTATE_DAYS)).filter(|days| *days > 0),
+            keychain: self.record(self.keychain(cfg!(target_os = "macos"))).flatten(),
+            agent_group: self.get(key::AGENT_GROUP),
+            log_level: Level::parse(&self.word(key::LOG_LEVEL).replace("warning", "warn"))
+                .or_else(|| self.refuse(key::LOG_LEVEL.key))
+                .unwrap_or(Level::Info),
+        }
+    }
+
+    fn check_combinations(&self) {
+        let has = |setting: Setting| self.find(setting.key).is_some();
+        let has_realm = self.find("realm").is_some();
+        let is_hosted = self.get::<Deployment>(key::DEPLOYMENT).is_some();
+        let rules = [
+            (
+                has_realm && (has(key::RELAY) || has(key::PERSON)),
+                "realm cannot be combined with relay or person",
+            ),
+            (is_hosted && !has_realm, "deployment: a host can run only a home in a key directory"),
+            (
+                is_hosted && has(key::AGENT_GROUP),
+                "ipc.agentGroup: the host sets the sockets' group",
+            ),
+            (cfg!(windows) && has(key::AGENT_GROUP), "ipc.agentGroup: not supported on Windows"),
+            (
+                cfg!(windows) && self.switch(key::NOTIFY_DESKTOP),
+                "notify.desktop: not supported on Windows; use notify.command",
+            ),
+        ];
+        if let Some((_, rule)) = rules.into_iter().find(|(is_broken, _)| *is_broken) {
+            self.refuse::<()>(rule);
+        }
+    }
+
+    fn realm(&self) -> Option<Pins> {
+        let realm = self.find("realm")?;
+        if !realm.is_object() {
+            return self.refuse(keys::of("realm"));
+        }
+        let key_of =
+            |failure: Failure| Failure::invalid(keys::of(&format!("realm.{}", failure.at)));
+        self.record(Pins::read(realm).map_err(key_of))
+    }
+
+    fn share(&self) -> Share {
+        let typed: Vec<String> = self.get(key::SHARE).unwrap_or_default();
+        let mut words: BTreeSet<String> = typed.iter().map(|word| normalize(word)).collect();
+        let has_repeats = words.len() < typed.len();
+        let share = Share {
+            repo: words.remove("repo"),
+            branch: words.remove("branch"),
+            doing: words.remove("doing"),
+        };
+        if has_repeats || !words.is_empty() {
+            self.refuse::<()>(key::SHARE.key);
+        }
+        share
+    }
+
+    /// Returns the keychain that the settings choose, on a system that `has_keychain` or not.
+    fn keychain(&self, has_keychain: bool) -> Result<Option<KeychainChoice>, Failure> {
+        let file = self.get(key::IDENTITY_KEYCHAIN);
+        let prompts = self.switch(key::IDENTITY_PROMPT);
+        let rule = match self.word(key::IDENTITY_STORE).as_str() {
+            "file" => return Ok(None),
+            "keychain" if has_keychain => {
+                let rule = "identity.keychain: expected the absolute path of a keychain file";
+                return KeychainChoice::new(file, prompts).map(Some).ok_or(Failure::invalid(rule));
+            }
+            "keychain" => "identity.store: the keychain is available only on macOS",
+            _ => "identity.store: expected file or keychain",
+        };
+        Err(Failure::invalid(rule))
+    }
+
+    fn switch(&self, setting: Setting) -> bool {
+        self.get(setting).unwrap_or_default()
+    }
+
+    fn number<T: TryFrom<u64> + Default>(&self, setting: Setting) -> T {
+        let is_valid = |number: &u64| match setting.values {
+            Values::Number { min, max, zero, .. } => {
+                (min..=max).contains(number) || (*number == 0 && zero.is_some())
+            }
+            _ => false,
+        };
+        let number = self.get(setting).filter(is_valid).and_then(|number| number.try_into().ok());
+        number.or_else(|| self.refuse(setting.key)).unwrap_or_default()
+    }
+
+    /// Reads a limit for which 0 means none.
+    fn limit(&self, setting: Setting) -> Option<u64> {
+        Some(self.number(setting)).filter(|limit| *limit > 0)
+    }
+
+    fn word(&self, setting: Setting) -> String {
+        let word = normalize(&self.get::<String>(setting).unwrap_or_default());
+        if matches!(setting.values, Values::Words(words) if !words.contains(&word.as_str())) {
+            self.refuse::<()>(setting.key);
+        }
+        word
+    }
+
+    fn command(&self, setting: Setting) -> Option<Vec<String>> {
+        let argv: Vec<String> = self.get(setting)?;
+        if is_command(&argv) { Some(argv) } else { self.refuse(setting.key) }
+    }
+
+    /// Returns a setting's value in the file, or else its default, if it has one.
+    fn get<T: DeserializeOwned>(&self, setting: Setting) -> Option<T> {
+        match self.find(setting.key) {
+            Some(value) => json::decode(value).ok().or_else(|| self.refuse(setting.key)),
+            None => serde_json::from_str(setting.default).ok(),
+        }
+    }
+
+    /// Returns the value at a dotted path. A group that is not an object is a fault.
+    fn find(&self, path: &'static str) -> Option<&'a Value> {
+        let Some((group, name)) = path.rsplit_once('.') else { return self.file.get(path) };
+        self.find(group)?.as_object().or_else(|| self.refuse(keys::of(group)))?.get(name)
+    }
+
+    fn refuse<T>(&self, at: &'static str) -> Option<T> {
+        self.record(Err(Failure::invalid(at)))
+    }
+
+    fn record<T>(&self, outcome: Result<T, Failure>) -> Option<T> {
+        outcome.map_err(|failure| self.fault.set(failure)).ok()
+    }
+}
+
+/// Lets a setting's fixed words be typed in any case.
+fn normalize(word: &str) -> String {
+    word.trim().to_ascii_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_keychain_is_chosen_only_where_there_is_one() {
+        let read = |value: Value, has_keychain| {
+            Reader::new(&json!({"identity": value}))
+                .keychain(has_keychain)
+                .map_err(|failure| failure.at)
+        };
+        let chosen = json!({"store": "keychain", "prompt": true, "keychain": "/k/a b.keychain-db"});
+        let choice = read(chosen.clone(), true).unwrap().unwrap();
+        assert_eq!((choice.file(), choice.prompts()), (Some("/k/a b.keychain-db"), true));
+        assert!(read(chosen, false).unwrap_err().contains("only on macOS"));
+        assert_eq!(read(json!({"prompt": true, "keychain": "login"}), true), Ok(None));
+        assert!(read(json!({"store": "vault"}), true).unwrap_err().contains("file or keychain"));
+        for file in ["", "login", "-A", "/a\nb"] {
+            let refused = read(json!({"store": "keychain", "keychain": file}), true);
+            assert!(refused.unwrap_err().starts_with("identity.keychain"), "{file:?}");
+        }
+    }
+}

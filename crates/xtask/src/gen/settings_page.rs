@@ -1,0 +1,34 @@
+//! `docs/settings.md`: every key of `config.json`, from the daemon's table of settings.
+
+use std::fmt::Write as _;
+
+use messaging_daemon_engine::config::{SETTINGS, Values};
+
+use super::Page;
+
+const HEAD: &str = "\
+<!-- Written by `cargo xtask gen` from `daemon-engine/config/settings`. -->
+
+# Settings
+
+These are the keys of `config.json` in the daemon's home. [Change one](daemon.md#settings) with `messaging config set`.
+
+| Key | Default | Values | Meaning |
+|---|---|---|---|
+";
+
+pub(super) fn page() -> Page {
+    let mut text = HEAD.to_owned();
+    for setting in SETTINGS {
+        let default = match setting.default {
+            "null" => "none".to_owned(),
+            json => format!("`{}`", json.trim_matches('"')),
+        };
+        let values = match setting.values {
+            Values::Membership => "written when the device joins".to_owned(),
+            values => values.describe(),
+        };
+        let _ = writeln!(text, "| `{}` | {default} | {values} |{} |", setting.key, setting.meaning);
+    }
+    Page { path: "docs/settings.md".to_owned(), text }
+}

@@ -96,6 +96,7 @@ fn start(args: &Args) -> Result<(), StartError> {
             started = Daemon::start(&options) => started?,
             () = stop.requested() => return Ok(()),
         };
+        daemon.log().install();
         fatal::exit_on_panic(daemon.log().clone(), FATAL_EVENT);
         daemon
             .run(async move {

@@ -76,6 +76,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     let log = Logger::stderr(if args.verbose { Level::Info } else { Level::Warn });
+    log.install();
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
     let environment = Environment::read();
     if let Some(home) = args.own_home(&environment).filter(|_| args.start_daemon) {

@@ -35,6 +35,7 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         }
     };
     let log = Logger::stderr(config.log_level);
+    log.install();
     fatal::exit_on_panic(log.clone(), "relay.fatal");
     let runtime = match tokio::runtime::Builder::new_multi_thread().enable_all().build() {
         Ok(runtime) => runtime,

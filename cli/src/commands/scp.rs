@@ -68,6 +68,7 @@ impl Serve {
             .then(|| Logger::file(Level::Info, &home.join("logs/scp.log")).ok())
             .flatten()
             .unwrap_or_else(|| Logger::stderr(Level::Info));
+        log.install();
         let mailbox = Mailbox::of(context, None)?;
         let mailbox =
             Box::new(move || Mailbox::registration(mailbox.key().ok()?, mailbox.name.clone()).ok());

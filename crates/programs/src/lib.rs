@@ -53,7 +53,9 @@ fn dispatch(built_as: Program, args: Vec<OsString>) -> ExitCode {
     let (program, args) = choose(built_as, args);
     match program {
         Program::CommandLine => {
-            fatal::exit_on_panic(Logger::stderr(Level::Error), "cli.fatal");
+            let log = Logger::stderr(Level::Error);
+            log.install();
+            fatal::exit_on_panic(log, "cli.fatal");
             messaging_cli::main(args, SIBLINGS)
         }
         Program::Daemon => {

@@ -1,10 +1,11 @@
 //! Log lines: one JSON object each, `{ts, level, event, ...}`, to stderr or a rotated file.
 //! Spec: §7, §8.1
 //!
-//! What may stand in a line is the events' business (the engines' event tables); this module only writes.
+//! The engines' event tables decide what a line may contain; this module only writes.
 //!
-//! Events are emitted through `tracing`. Each [`Logger`] has its own subscriber, which is the default only during
-//! [`Logger::write`]. So several loggers can share a process, and events of dependencies, which may hold secrets, reach none.
+//! A program calls [`Logger::install`] once, and a `tracing` macro in any of our crates then writes a line. Events of
+//! dependencies are dropped, because they may hold secrets. [`Logger::write`] uses that logger's own subscriber, so that tests can
+//! run several servers in one process.
 
 mod rotate;
 mod subscriber;
@@ -20,7 +21,7 @@ use tracing::Dispatch;
 
 use crate::clock;
 use rotate::RotatingFile;
-use subscriber::{JsonLines, Sink, TARGET};
+use subscriber::{JsonLines, Output, Sink, TARGET};
 
 /// How much an event matters, most first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,8 +88,13 @@ impl Logger {
     #[must_use]
     pub fn to(level: Level, writer: impl Write + Send + 'static) -> Self {
         let sink: Sink = Arc::new(Mutex::new(writer));
-        let dispatch = Dispatch::new(JsonLines(Arc::clone(&sink)));
+        let dispatch = Dispatch::new(JsonLines::Own(Output { level, sink: Arc::clone(&sink) }));
         Self { level, is_stderr: false, sink, dispatch }
+    }
+
+    /// Makes this logger the destination of the process's `tracing` events, replacing any earlier one.
+    pub fn install(&self) {
+        subscriber::install(Output { level: self.level, sink: Arc::clone(&self.sink) });
     }
 
     /// Whether lines of `level` are written.
@@ -108,12 +114,12 @@ impl Logger {
         if !self.wants(level) {
             return;
         }
-        let fields = tracing::field::display(Members(fields));
+        let json_members = tracing::field::display(Members(fields));
         tracing::dispatcher::with_default(&self.dispatch, || match level {
-            Level::Error => tracing::error!(target: TARGET, event, fields),
-            Level::Warn => tracing::warn!(target: TARGET, event, fields),
-            Level::Info => tracing::info!(target: TARGET, event, fields),
-            Level::Debug => tracing::debug!(target: TARGET, event, fields),
+            Level::Error => tracing::error!(target: TARGET, event, json_members),
+            Level::Warn => tracing::warn!(target: TARGET, event, json_members),
+            Level::Info => tracing::info!(target: TARGET, event, json_members),
+            Level::Debug => tracing::debug!(target: TARGET, event, json_members),
         });
     }
 
@@ -147,7 +153,8 @@ pub fn line(at: Ms, level: Level, event: &'static str, fields: &[(&'static str, 
 }
 
 fn format_line(at: Ms, level: Level, event: &str, members: impl Display) -> String {
-    format!("{{\"ts\":{at},\"level\":\"{}\",\"event\":\"{event}\"{members}}}\n", level.as_str())
+    let event = Value::from(event);
+    format!("{{\"ts\":{at},\"level\":\"{}\",\"event\":{event}{members}}}\n", level.as_str())
 }
 
 /// An event's fields as JSON members, each after a comma. They are one `tracing` field, whose names are fixed per call site.
@@ -223,6 +230,28 @@ mod tests {
         foreign();
         tracing::dispatcher::with_default(&second.dispatch, foreign);
         assert_eq!(firsts.try_iter().chain(seconds.try_iter()).count(), 0);
+    }
+
+    #[test]
+    fn a_macro_on_any_thread_writes_to_the_installed_logger_unless_it_is_a_dependencys() {
+        let (sender, lines) = mpsc::channel();
+        Logger::to(Level::Debug, io::sink()).install();
+        Logger::to(Level::Info, Lines(sender)).install();
+        let log = || {
+            tracing::warn!(event = "a\"b", count = 3, offset = -1, is_on = true, name = "x\ny");
+            tracing::info!(at = ?Ms(7).0, "two {}", "words");
+            tracing::debug!("below the level");
+            tracing::error!(target: "rmcp::service", token = "secret");
+        };
+        std::thread::spawn(log).join().unwrap();
+        let after_time = |line: String| line.split_once(',').unwrap().1.trim_end().to_owned();
+        assert_eq!(
+            Vec::from_iter(lines.try_iter().map(after_time)),
+            [
+                r#""level":"warn","event":"a\"b","count":3,"offset":-1,"is_on":true,"name":"x\ny"}"#,
+                r#""level":"info","event":"messaging_runtime::log::tests","message":"two words","at":"7"}"#,
+            ]
+        );
     }
 
     #[test]

@@ -26,6 +26,7 @@ const CLOUD_WARNING: &str = "cloud mode stores the tau's sessions, files, contac
 /// Exit statuses: 0 after a clean stop, 1 if the start was refused, 2 for a wrong setting, 70 after a bug.
 pub fn main(flags: &Flags) -> ExitCode {
     let log = Logger::stderr(Level::Info);
+    log.install();
     fatal::exit_on_panic(log.clone(), FATAL);
     let variable =
         |name: &str| variables::variable(name).map(|value| value.to_string_lossy().into_owned());

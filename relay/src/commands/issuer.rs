@@ -145,6 +145,7 @@ impl Issuer {
             Logger::stderr(Level::Info),
             [("issuer", config.url.as_str().into()), ("resource", config.resource.as_str().into())],
         );
+        log.install();
         fatal::exit_on_panic(log.clone(), "issuer.fatal");
         let unusable = |error: std::io::Error| {
             Refusal::failed(

@@ -51,6 +51,7 @@ pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
     let file =
         is_child.then(|| Logger::file(Level::Info, &home.join("logs/tau.log")).ok()).flatten();
     let log = file.unwrap_or_else(|| Logger::stderr(Level::Info));
+    log.install();
     let node = super::open(context).inspect_err(|fault| {
         if is_child {
             log.write(Level::Error, "tau.failed", &[("error", fault.message.as_ref().into())]);

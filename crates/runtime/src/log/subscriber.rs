@@ -1,10 +1,11 @@
 //! The `tracing` subscriber that writes our events as log lines.
 //! Spec: §7, §8.1
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::io::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use serde_json::Value;
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
@@ -12,18 +13,38 @@ use tracing::{Event, Metadata, Subscriber};
 use super::{Level, format_line};
 use crate::clock;
 
-/// The target of our events. Events with any other target are dropped.
+/// The target of [`super::Logger::write`], and the start of the name of each of our crates. Events with any other target are dropped.
 pub(super) const TARGET: &str = "messaging";
 
-/// Where lines go.
+/// The destination of lines.
 pub(super) type Sink = Arc<Mutex<dyn Write + Send>>;
 
+/// A destination, and the least important level that is written to it.
+#[derive(Clone)]
+pub(super) struct Output {
+    pub(super) level: Level,
+    pub(super) sink: Sink,
+}
+
+static INSTALLED: Mutex<Option<Output>> = Mutex::new(None);
+
+/// Sends the process's events to `output`.
+pub(super) fn install(output: Output) {
+    *INSTALLED.lock().unwrap_or_else(PoisonError::into_inner) = Some(output);
+    // This fails from the second call on, and the first subscriber then finds the new output.
+    let _ = tracing::subscriber::set_global_default(JsonLines::Global);
+}
+
 /// Writes one line for each event, and ignores spans.
-pub(super) struct JsonLines(pub(super) Sink);
+pub(super) enum JsonLines {
+    Own(Output),
+    /// Writes to the output that was installed last.
+    Global,
+}
 
 impl Subscriber for JsonLines {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.target() == TARGET
+        metadata.target().starts_with(TARGET)
     }
 
     fn event(&self, event: &Event<'_>) {
@@ -33,11 +54,17 @@ impl Subscriber for JsonLines {
             tracing::Level::INFO => Level::Info,
             _ => Level::Debug,
         };
-        let mut parts = Parts::default();
+        let output = match self {
+            Self::Own(output) => Some(output.clone()),
+            Self::Global => INSTALLED.lock().unwrap_or_else(PoisonError::into_inner).clone(),
+        };
+        let Some(output) = output.filter(|output| level <= output.level) else { return };
+        let mut parts =
+            Parts { event: event.metadata().target().to_owned(), members: String::new() };
         event.record(&mut parts);
-        let line = format_line(clock::wall(), level, &parts.event, &parts.fields);
-        // A thread that panicked while writing ended the process; a poisoned sink is still whole lines.
-        let mut sink = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let line = format_line(clock::wall(), level, &parts.event, &parts.members);
+        // A panic ends the process, so a poisoned sink still holds whole lines.
+        let mut sink = output.sink.lock().unwrap_or_else(PoisonError::into_inner);
         let _ = sink.write_all(line.as_bytes()).and_then(|()| sink.flush());
     }
 
@@ -54,19 +81,44 @@ impl Subscriber for JsonLines {
     fn exit(&self, _: &Id) {}
 }
 
-/// The two values of our events: the name is a string, and the fields are displayed.
-#[derive(Default)]
+/// An event's name, which is its `event` field or else its module, and its other fields as JSON members.
 struct Parts {
     event: String,
-    fields: String,
+    members: String,
+}
+
+impl Parts {
+    fn push(&mut self, field: &Field, value: impl Into<Value>) {
+        let _ = write!(self.members, ",{}:{}", Value::from(field.name()), value.into());
+    }
 }
 
 impl Visit for Parts {
-    fn record_str(&mut self, _: &Field, event: &str) {
-        event.clone_into(&mut self.event);
+    fn record_str(&mut self, field: &Field, value: &str) {
+        match field.name() {
+            "event" => value.clone_into(&mut self.event),
+            _ => self.push(field, value),
+        }
     }
 
-    fn record_debug(&mut self, _: &Field, fields: &dyn fmt::Debug) {
-        self.fields = format!("{fields:?}");
+    fn record_i64(&mut self, field: &Field, value: i64) {
+        self.push(field, value);
+    }
+
+    fn record_u64(&mut self, field: &Field, value: u64) {
+        self.push(field, value);
+    }
+
+    fn record_bool(&mut self, field: &Field, value: bool) {
+        self.push(field, value);
+    }
+
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        let text = format!("{value:?}");
+        match field.name() {
+            // `Logger::write` has formatted these already.
+            "json_members" => self.members += &text,
+            _ => self.push(field, text),
+        }
     }
 }

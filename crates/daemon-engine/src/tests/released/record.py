@@ -1,8 +1,8 @@
 """Writes every stored format with the programs of a released version, from 797eb4b6 on.
 
-    MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/harness/lab python3 -B record.py OUT [PART...]
+    MESSAGING_BIN=PROGRAMS PYTHONPATH=crates/lab python3 -B record.py OUT [PART...]
 
-Run `crates/harness/lab/run install` first. Each part has fresh homes and a network namespace of its own.
+Run `crates/lab/run install` first. Each part has fresh homes and a network namespace of its own.
 The keys in OUT are made here and protect nothing.
 """
 

@@ -5,7 +5,7 @@ import pathlib
 from harnesses import ClaudeCode, Codex, Gemini, OpenCode
 from lab import merge, until
 
-REPOSITORY = pathlib.Path(__file__).parents[3]
+REPOSITORY = pathlib.Path(__file__).parents[2]
 
 
 def warnings(agent):

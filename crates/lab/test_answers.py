@@ -10,7 +10,7 @@ from harnesses import ClaudeCode, Codex, Gemini, OpenCode
 from lab import Person, Terminal, until
 from players import PORT, TESTS, Obedient, Plain
 
-README = (pathlib.Path(__file__).parents[3] / "README.md").read_text()
+README = (pathlib.Path(__file__).parents[2] / "README.md").read_text()
 ERRORS = re.compile("reported a problem|Stop hook feedback|Blocked by hook|Hook failed|hook error|messaging-peer")
 
 

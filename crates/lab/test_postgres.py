@@ -29,7 +29,7 @@ def test_the_engines_tests_pass_on_postgres(lab):
 
 def test_the_shards_of_released_versions_open_whole(lab: Lab) -> None:
     server = Postgres(lab)
-    released = pathlib.Path(__file__).parents[2] / "daemon-engine/src/tests/released/797eb4b6"
+    released = pathlib.Path(__file__).parents[1] / "daemon-engine/src/tests/released/797eb4b6"
     for shard in ("team", "directory"):
         at = ["-h127.0.0.1", f"-p{server.port}", "-Uadmin", "-drelay"]
         server.run("psql", "-Xq1", "-vON_ERROR_STOP=1", *at, "-f", released / shard / "postgres.sql")

@@ -12,7 +12,7 @@ from glewlwyd import SECRET, Glewlwyd
 from lab import BIN, Person, free_port, listens, until
 from servers import Postgres, Relay, balance, get, relay_command
 
-DEPLOY = pathlib.Path(__file__).parents[3] / "deploy/organisation"
+DEPLOY = pathlib.Path(__file__).parents[2] / "deploy/organisation"
 
 
 class Organisation:

@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 
-TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR") or pathlib.Path(__file__).parents[3] / "target")
+TARGET = pathlib.Path(os.environ.get("CARGO_TARGET_DIR") or pathlib.Path(__file__).parents[2] / "target")
 BIN = pathlib.Path(os.environ.get("MESSAGING_BIN") or TARGET / "debug").resolve()
 CLONE_NEWNET = 0x40000000
 

@@ -190,7 +190,7 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
     let took = start.elapsed();
     kill_process(pid, Signal::CONT).unwrap();
     assert_eq!(ran, None);
-    // 200 ms on a machine that does nothing else; `hooks-bench` has the figures.
+    // 200 ms on a machine that does nothing else; `bench hooks` has the figures.
     assert!(took < Duration::from_secs(2), "{took:?}");
     let start = Instant::now();
     let mut child = command(alice.home(), &["hook", "codex"])

@@ -1,53 +1,33 @@
 //! Measures what a person waits for at the command line, and an agent's program at the daemon's socket.
 //!
-//! ```text
-//! cargo build --release -p messaging-testkit -p messaging-programs --bin calls --bin messaging --bin trivial
-//! target/release/calls [--calls N] [--folder PATH]
-//! ```
-//!
 //! Beside a start stands what a process costs that does nothing (`true`, or `trivial` with `clap`), beside a call what an answer
 //! of its size costs that is ready: sent by the thread that read the question, or by a second one, as the engine's are. All are
 //! taken in turns, so that a busy machine slows them alike.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
-use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use messaging_loadgen::steal::Ticks;
 use messaging_testkit::programs::{Daemon, Problem, Process};
 
-const USAGE: &str = "usage: calls [--calls N] [--folder PATH]";
 /// Calls of one kind before the next has its turn. Taken singly, each pays for what the one before it does after its answer.
 const IN_A_ROW: usize = 20;
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    match run(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("calls: {problem}\n{USAGE}");
-            ExitCode::FAILURE
-        }
-    }
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// How many calls to time.
+    #[arg(long, default_value_t = 300)]
+    calls: usize,
+    /// The folder for the databases; its disk is measured.
+    #[arg(long, default_value_os_t = std::env::temp_dir())]
+    folder: PathBuf,
 }
 
-fn run(arguments: &[OsString]) -> Result<(), Problem> {
-    let (mut calls, mut place) = (300_usize, std::env::temp_dir());
-    let mut words = arguments.iter().skip(1);
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or("a value is missing");
-        match word.to_str() {
-            Some("--calls") => calls = value()?.to_str().ok_or("no number")?.parse()?,
-            Some("--folder") => place = PathBuf::from(value()?),
-            _ => return Err("an unknown word".into()),
-        }
-    }
+pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     let (executable, trivial) = (beside("messaging")?, beside("trivial")?);
     let folder = tempfile::Builder::new().prefix("calls-").tempdir_in(place)?;
     let daemon = Daemon::start(&executable, &folder.path().join("a"))?;

@@ -1,42 +1,21 @@
 //! Measures a tau spine: durable envelopes a second beside V and the disk's commits, and its memory.
 //!
-//! ```text
-//! cargo run --release -p messaging-testkit --bin tau-bench
-//! ```
-//!
 //! Each round posts 960 envelopes with 1 kB of text, signed beforehand, and then empties the mailbox. A sender may post 60 an
 //! hour, so each round has 32 new senders, whose cards the spine fetches within the measured time.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people read")]
 
-use std::ffi::OsString;
-use std::process::ExitCode;
 use std::time::Instant;
 
 use messaging_loadgen::yardsticks;
 use messaging_runtime::process::resident_bytes_of;
 use messaging_tau::{Address, Content};
-use messaging_testkit::programs::{self, Problem, Spine, TauPeer};
+use messaging_testkit::programs::{Problem, Spine, TauPeer};
 use serde_json::{Value, json};
 
 const ROUNDS: u32 = 11;
 const SENDERS: u32 = 32;
 const ENVELOPES: u32 = 960;
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    programs::stand_in(&arguments).unwrap_or_else(|| {
-        run().map_or_else(
-            |problem| {
-                eprintln!("tau-bench: {problem}");
-                ExitCode::FAILURE
-            },
-            |()| ExitCode::SUCCESS,
-        )
-    })
-}
-
-fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), Problem> {
     let folder = tempfile::tempdir()?;
     let yardsticks = yardsticks::measure(folder.path())?;
     println!(

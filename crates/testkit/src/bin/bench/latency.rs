@@ -1,9 +1,5 @@
 //! Measures how long mail takes between two real daemons and a relay on this machine, beside what its disk can do at all.
 //!
-//! ```text
-//! cargo run --release -p messaging-testkit --bin latency [-- --messages N] [--rested | --agents N] [--folder PATH] [--json]
-//! ```
-//!
 //! One message at a time: sent, shown to the recipient's agent, read by it at once. Told are the times from the call to the
 //! sender's events that the relay has it, that it was delivered and that it was read, and to the recipient's event, as their
 //! clients see them. A delivery waits for five commits one
@@ -16,16 +12,11 @@
 //! yardsticks and the [`skeleton`] are not.
 //!
 //! With `--agents` it measures the throughput among the agents of one daemon instead; each sends `--messages`.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
-#[path = "latency/agents.rs"]
 mod agents;
 
-use std::ffi::OsString;
 use std::hint::black_box;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
@@ -37,46 +28,31 @@ use messaging_core::limits::INBOUND_PER_MACHINE_PER_MINUTE;
 use messaging_loadgen::skeleton::{self, Bounds, Hop};
 use messaging_loadgen::steal::{Steal, Ticks};
 use messaging_loadgen::yardsticks::{self, Yardsticks};
-use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Relay, until};
+use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Relay, until};
 use serde_json::{Value, json};
 
-const USAGE: &str =
-    "usage: latency [--messages N] [--rested | --agents N] [--folder PATH] [--json]";
-
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    if let Some(status) = programs::stand_in(&arguments) {
-        return status;
-    }
-    match run(&arguments) {
-        Ok(report) => {
-            println!("{}", report.trim_end());
-            ExitCode::SUCCESS
-        }
-        Err(problem) => {
-            eprintln!("latency: {problem}\n{USAGE}");
-            ExitCode::FAILURE
-        }
-    }
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// How many messages to send.
+    #[arg(long, default_value_t = 200)]
+    messages: usize,
+    /// Wait a second before each message.
+    #[arg(long, conflicts_with = "agents")]
+    rested: bool,
+    /// Measure the throughput among this many agents of one daemon instead.
+    #[arg(long)]
+    agents: Option<usize>,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// The folder for the databases; its disk is measured.
+    #[arg(long, default_value_os_t = std::env::temp_dir())]
+    folder: PathBuf,
 }
 
-fn run(arguments: &[OsString]) -> Result<String, Problem> {
-    let (mut messages, mut place, mut as_json) = (200_usize, std::env::temp_dir(), false);
-    let (mut pause, mut agents) = (Duration::ZERO, None);
-    let mut words = arguments.iter().skip(1);
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or("a value is missing");
-        match word.to_str() {
-            Some("--messages") => {
-                messages = value()?.to_str().ok_or("no number")?.parse()?;
-            }
-            Some("--agents") => agents = Some(value()?.to_str().ok_or("no number")?.parse()?),
-            Some("--folder") => place = PathBuf::from(value()?),
-            Some("--rested") => pause = Duration::from_secs(1),
-            Some("--json") => as_json = true,
-            _ => return Err("an unknown word".into()),
-        }
-    }
+pub(crate) fn run(args: Args) -> Result<String, Problem> {
+    let Args { messages, rested, agents, json: as_json, folder: place } = args;
+    let pause = Duration::from_secs(rested.into());
     if let Some(agents) = agents {
         return agents::measure(agents, messages, &place, as_json);
     }

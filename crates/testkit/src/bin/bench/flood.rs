@@ -1,4 +1,8 @@
-//! The house, the flood, and what is counted.
+//! Floods one member from another, and measures how fast the recipient's daemon still answers.
+//!
+//! Both daemons are real processes. The flood bypasses the sender's daemon, and goes to the relay as fast as it accepts it. The relay
+//! runs in this process, without the protocol's limit of frames a minute. At the end, the accepted, waiting and refused messages
+//! must add up to those sent.
 
 use std::fmt;
 use std::path::Path;

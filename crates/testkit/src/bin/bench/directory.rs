@@ -1,15 +1,12 @@
 //! Measures a key directory of very many persons on this machine: its start, an epoch, and who is served meanwhile.
 //!
-//! ```text
-//! directory-scale make FOLDER [--persons N]        fills a store through the engine (1,000,000 persons)
-//! directory-scale measure FOLDER [--changes N]     starts it, and makes an epoch of N changes (10,000) while it answers
-//! ```
-//!
 //! Each binding waits for its own sync, so a store is made fastest in a folder that is kept in memory. It takes about 4 KB a
 //! person. Lookups come at their own pace, whatever the directory does, and their time counts from when they were due.
 //! What must be hashed in any case is timed beside the epoch.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
+
+use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, Receiver, Sender};
+use std::time::{Duration, Instant, SystemTime};
 
 use messaging_core::limits::EPOCH_MIN_MS;
 use messaging_core::time::{Mono, Ms, Now};
@@ -17,13 +14,7 @@ use messaging_relay_engine::{Answer, ConnId, Errand, In};
 use messaging_testkit::crowd::{Crowd, Line, People, Problem, run};
 use messaging_testkit::dice::Dice;
 use sha2::{Digest as _, Sha256};
-use std::path::{Path, PathBuf};
-use std::process::ExitCode;
-use std::sync::mpsc::{self, Receiver, Sender};
-use std::time::{Duration, Instant, SystemTime};
 
-const USAGE: &str =
-    "usage: directory-scale make FOLDER [--persons N] | measure FOLDER [--changes N]";
 /// Who asks. A device may ask 120 times a minute.
 const ASKERS: u32 = 300;
 /// Between two lookups.
@@ -31,29 +22,26 @@ const PACE: Duration = Duration::from_millis(2);
 /// How long a directory without an epoch is watched.
 const CALM: Duration = Duration::from_secs(10);
 
-fn main() -> ExitCode {
-    match told(std::env::args().skip(1)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("directory-scale: {problem}\n{USAGE}");
-            ExitCode::FAILURE
-        }
-    }
+#[derive(clap::Subcommand)]
+pub(crate) enum Action {
+    /// Fill a store through the engine.
+    Make {
+        folder: PathBuf,
+        #[arg(long, default_value_t = 1_000_000)]
+        persons: u32,
+    },
+    /// Start that store, and make an epoch while it answers lookups.
+    Measure {
+        folder: PathBuf,
+        #[arg(long, default_value_t = 10_000)]
+        changes: u32,
+    },
 }
 
-fn told(mut words: impl Iterator<Item = String>) -> Result<(), Problem> {
-    let act = words.next().ok_or("nothing to do")?;
-    let folder = PathBuf::from(words.next().ok_or("no folder")?);
-    let number = match words.next().as_deref() {
-        Some("--persons" | "--changes") => Some(words.next().ok_or("no number")?.parse()?),
-        None => None,
-        Some(_) => return Err("an unknown word".into()),
-    };
-    let db = folder.join("directory.db");
-    match act.as_str() {
-        "make" => make(&db, number.unwrap_or(1_000_000)),
-        "measure" => measure(&db, number.unwrap_or(10_000)),
-        _ => Err("an unknown word".into()),
+pub(crate) fn perform(action: Action) -> Result<(), Problem> {
+    match action {
+        Action::Make { folder, persons } => make(&folder.join("directory.db"), persons),
+        Action::Measure { folder, changes } => measure(&folder.join("directory.db"), changes),
     }
 }
 

@@ -1,39 +1,21 @@
 //! Measures how fast a worker starts and hands back, and the memory of 16 running workers.
 //!
-//! ```text
-//! cargo run --release -p messaging-testkit --bin workers-bench
-//! ```
-//!
 //! Each round also runs `sh -c true` and a synced write of 4 KiB, so the figures can be compared within one run.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people read")]
 
-use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::Command;
 use std::time::Instant;
 
 use messaging_runtime::process::resident_bytes_of;
-use messaging_testkit::programs::{self, Daemon, Problem, Process};
+use messaging_testkit::programs::{Daemon, Problem, Process};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 const ROUNDS: usize = 51;
 const KEY: &str = "the-key-of-the-benchmark";
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    programs::stand_in(&arguments).unwrap_or_else(|| match run() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("workers-bench: {problem}");
-            ExitCode::FAILURE
-        }
-    })
-}
-
-fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), Problem> {
     let folder = tempfile::Builder::new().prefix("workers-").tempdir()?;
     let mut daemon = Daemon::start(&std::env::current_exe()?, &folder.path().join("a"))?;
     let (mut ipc, home, pid) = (daemon.ipc()?, daemon.home().to_owned(), daemon.process()?.pid());

@@ -1,37 +1,18 @@
 //! Measures `messaging ui` on a home with 200,000 messages: the first full frame, a key, and CPU time while idle.
 //!
-//! ```text
-//! cargo run --release -p messaging-testkit --bin ui-bench
-//! ```
-//!
 //! Times run from the start or the key to the text on an emulated screen. The same run measures a home with three messages.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people read")]
 
-use std::ffi::OsString;
-use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_store::Store;
-use messaging_testkit::programs::{self, Daemon, Problem, Process, Terminal};
+use messaging_testkit::programs::{Daemon, Problem, Process, Terminal};
 use serde_json::json;
 
 const ROUNDS: usize = 21;
 const IDLE: Duration = Duration::from_secs(10);
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    programs::stand_in(&arguments).unwrap_or_else(|| match run() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("ui-bench: {problem}");
-            ExitCode::FAILURE
-        }
-    })
-}
-
-fn run() -> Result<(), Problem> {
+pub(crate) fn run() -> Result<(), Problem> {
     let folder = tempfile::Builder::new().prefix("ui-").tempdir()?;
     let mut daemon = Daemon::start(&std::env::current_exe()?, &folder.path().join("a"))?;
     let mut ipc = daemon.ipc()?;

@@ -1,56 +1,34 @@
 //! Measures what a hook costs an agent at each of its steps, and what many of them leave behind.
 //!
-//! ```text
-//! cargo run --release -p messaging-testkit --bin hooks-bench [-- --calls N] [--folder PATH]
-//! ```
-//!
 //! A relay, a daemon and an agent's server run as real programs; this process is the harness. It calls the real `messaging
 //! hook` as a harness does, a process each time: with the daemon up, stopped (SIGSTOP) and gone. Beside the hook stands what a
 //! process costs that does nothing (`messaging version`). What `--calls` hooks leave is counted at the daemon (open files,
 //! memory) and in the folder of the seats; a leak is a failure.
-#![forbid(unsafe_code)]
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
-use std::ffi::OsString;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use messaging_runtime::process::{open_files_of, resident_bytes_of};
-use messaging_testkit::programs::{self, Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
+use messaging_testkit::programs::{Daemon, Ipc, PATIENCE, Problem, Process, Relay, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-const USAGE: &str = "usage: hooks-bench [--calls N] [--folder PATH]";
 /// A leak of so many bytes a call is none.
 const NOISE: u64 = 1_024;
 
-fn main() -> ExitCode {
-    let arguments: Vec<OsString> = std::env::args_os().collect();
-    if let Some(status) = programs::stand_in(&arguments) {
-        return status;
-    }
-    match run(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(problem) => {
-            eprintln!("hooks-bench: {problem}\n{USAGE}");
-            ExitCode::FAILURE
-        }
-    }
+#[derive(clap::Args)]
+pub(crate) struct Args {
+    /// How many hooks to time.
+    #[arg(long, default_value_t = 1_000)]
+    calls: u64,
+    /// The folder for the databases; its disk is measured.
+    #[arg(long, default_value_os_t = std::env::temp_dir())]
+    folder: PathBuf,
 }
 
-fn run(arguments: &[OsString]) -> Result<(), Problem> {
-    let (mut calls, mut place) = (1_000_u64, std::env::temp_dir());
-    let mut words = arguments.iter().skip(1);
-    while let Some(word) = words.next() {
-        let mut value = || words.next().ok_or("a value is missing");
-        match word.to_str() {
-            Some("--calls") => calls = value()?.to_str().ok_or("no number")?.parse()?,
-            Some("--folder") => place = PathBuf::from(value()?),
-            _ => return Err("an unknown word".into()),
-        }
-    }
+pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
     let executable = std::env::current_exe()?;
     let folder = tempfile::Builder::new().prefix("hooks-").tempdir_in(place)?;
     let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;

@@ -1,0 +1,87 @@
+//! The benchmarks. `docs/performance.md` has their results.
+//!
+//! ```text
+//! cargo run --release -p messaging-testkit --bin bench -- --help
+//! ```
+#![forbid(unsafe_code)]
+#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people read")]
+
+mod calls;
+mod directory;
+mod flood;
+mod hooks;
+mod latency;
+mod tau;
+mod ui;
+mod workers;
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Parser;
+use messaging_testkit::programs::{self, Problem};
+
+/// Measures messaging on this computer. Build it with --release.
+#[derive(Parser)]
+#[command(name = "bench")]
+enum Benchmark {
+    /// Starting a command, and a call to the daemon. Needs `messaging` and `trivial` from the same build.
+    Calls(calls::Args),
+    /// A key directory of a million persons.
+    #[command(subcommand)]
+    Directory(directory::Action),
+    /// A daemon's answers while a teammate floods it.
+    Flood {
+        /// How many messages to send.
+        #[arg(long, default_value_t = 10_000)]
+        messages: usize,
+        /// The folder for the databases.
+        #[arg(long, default_value_os_t = std::env::temp_dir())]
+        store: PathBuf,
+    },
+    /// The cost of a hook, and what many of them leave behind.
+    Hooks(hooks::Args),
+    /// Mail between two daemons and a relay.
+    Latency(latency::Args),
+    /// A tau spine's throughput and memory.
+    Tau,
+    /// The terminal interface and search, among 200,000 messages.
+    Ui,
+    /// A worker's start and result.
+    Workers,
+}
+
+fn main() -> ExitCode {
+    let arguments: Vec<OsString> = std::env::args_os().collect();
+    // The benchmarks start this executable under the names of the product's programs.
+    if let Some(status) = programs::stand_in(&arguments) {
+        return status;
+    }
+    match run(Benchmark::parse_from(arguments)) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(problem) => {
+            eprintln!("bench: {problem}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(benchmark: Benchmark) -> Result<(), Problem> {
+    match benchmark {
+        Benchmark::Calls(args) => calls::run(args),
+        Benchmark::Directory(action) => directory::perform(action),
+        Benchmark::Flood { messages, store } => {
+            let report = flood::run(messages, &store)?;
+            println!("{report}");
+            if report.holds() { Ok(()) } else { Err("the run failed its checks".into()) }
+        }
+        Benchmark::Hooks(args) => hooks::run(args),
+        Benchmark::Latency(args) => {
+            latency::run(args).map(|report| println!("{}", report.trim_end()))
+        }
+        Benchmark::Tau => tau::run(),
+        Benchmark::Ui => ui::run(),
+        Benchmark::Workers => workers::run(),
+    }
+}

@@ -1,8 +1,52 @@
-//! Fixed randomness for tests and simulations; never in a shipped program.
+//! Seeded randomness and mutated JSON, for tests and simulations. No shipped program uses them.
 
+use alloc::vec::Vec;
+
+use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::random::Random;
+
+/// Returns the values that differ from `valid` in one place: a member is missing, or a value has another type or an extreme size.
+///
+/// Each is still JSON, so it reaches the checks that follow a parser's first step.
+#[must_use]
+pub fn mutations(valid: &Value) -> Vec<Value> {
+    let mut all = Vec::from([
+        json!(null),
+        json!(-1),
+        json!(9_007_199_254_740_991_u64),
+        json!(0.5),
+        json!(""),
+        json!("é".repeat(300)),
+        json!([]),
+        json!({}),
+    ]);
+    match valid {
+        Value::Object(members) => {
+            for (name, member) in members {
+                let mut others = members.clone();
+                others.remove(name);
+                all.push(Value::Object(others.clone()));
+                for mutation in mutations(member) {
+                    others.insert(name.clone(), mutation);
+                    all.push(Value::Object(others.clone()));
+                }
+            }
+        }
+        Value::Array(items) => {
+            for (at, item) in items.iter().enumerate() {
+                for mutation in mutations(item) {
+                    let mut changed = items.clone();
+                    changed.splice(at..=at, [mutation]);
+                    all.push(Value::Array(changed));
+                }
+            }
+        }
+        _ => {}
+    }
+    all
+}
 
 /// Random bytes that depend on the seed alone: SHA-256 in counter mode.
 #[derive(Clone, Debug)]

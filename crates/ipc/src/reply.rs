@@ -100,7 +100,6 @@ impl Incoming {
 mod tests {
     use super::*;
     use messaging_core::code::Code;
-    use proptest::prelude::*;
     use serde_json::json;
 
     fn id() -> RequestId {
@@ -164,10 +163,34 @@ mod tests {
         assert_eq!(Incoming::parse(&event.line()), Ok(Incoming::Event(Box::new(event))));
     }
 
-    proptest! {
-        #[test]
-        fn no_line_panics(line in prop::collection::vec(any::<u8>(), 0..200)) {
-            let _ = Incoming::parse(&line);
+    #[test]
+    fn a_mutated_line_is_refused_or_skipped_or_reads_back() {
+        let event: Event = serde_json::from_value(json!({
+            "type": "conv", "conversation": "dm:bob", "id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "person": "bob", "seq": 4,
+            "change": "line"
+        })).unwrap();
+        let refusal = RpcError::from(Refusal::rate_limited(5));
+        for line in [
+            result_line(&id(), &json!({"ok": true})),
+            error_line(Some(&id()), refusal),
+            event.line(),
+        ] {
+            for mutation in
+                messaging_core::testing::mutations(&serde_json::from_slice(&line).unwrap())
+            {
+                let Ok(read) = Incoming::parse(mutation.to_string().as_bytes()) else { continue };
+                let printed = match &read {
+                    Incoming::Answer { id: Some(id), outcome: Ok(result) } => {
+                        result_line(id, result)
+                    }
+                    Incoming::Answer { id, outcome: Err(error) } => {
+                        error_line(id.as_ref(), error.clone())
+                    }
+                    Incoming::Event(event) => event.line(),
+                    _ => continue,
+                };
+                assert_eq!(Incoming::parse(&printed), Ok(read), "{mutation}");
+            }
         }
     }
 }

@@ -206,12 +206,20 @@ mod tests {
         assert_eq!(bad.id(), Some(&RequestId::Number(7)));
     }
 
-    proptest! {
-        #[test]
-        fn no_line_panics(line in prop::collection::vec(any::<u8>(), 0..200)) {
-            let _ = Request::parse(&line);
+    #[test]
+    fn a_mutated_request_is_refused_or_reads_back() {
+        let valid = serde_json::json!({"jsonrpc": "2.0", "id": "a", "method": "x.y", "params": {"k": [1]}, "grant": "g"});
+        let mut accepted = 0;
+        for mutation in messaging_core::testing::mutations(&valid) {
+            let Ok(request) = Request::parse(mutation.to_string().as_bytes()) else { continue };
+            assert!(mutation["jsonrpc"] == "2.0" && mutation["method"].is_string(), "{mutation}");
+            assert_eq!(Request::parse(&request.line()), Ok(request));
+            accepted += 1;
         }
+        assert!(accepted > 0);
+    }
 
+    proptest! {
         #[test]
         fn nothing_of_a_bad_line_is_quoted(word in "[a-z]{12,20}") {
             let line = format!(r#"{{"jsonrpc":"2.0","id":1,"method":"m","{word}":"{word}"}}"#);

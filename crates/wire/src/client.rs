@@ -533,8 +533,15 @@ mod tests {
         }
 
         #[test]
-        fn no_text_is_too_strange_to_judge(text in prop::collection::vec(any::<u8>(), 0..200)) {
-            let _ = ClientFrame::parse(&text, FRAME_BYTES);
+        fn a_mutated_frame_is_refused_or_reads_back(frame in frames()) {
+            let valid: Value = serde_json::from_str(&frame.print()).unwrap();
+            for mutation in messaging_core::testing::mutations(&valid) {
+                if let Ok(read) = ClientFrame::parse(mutation.to_string().as_bytes(), FRAME_BYTES)
+                    && read != ClientFrame::Unknown
+                {
+                    prop_assert_eq!(ClientFrame::parse(read.print().as_bytes(), FRAME_BYTES), Ok(read));
+                }
+            }
         }
     }
 }

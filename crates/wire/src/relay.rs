@@ -479,8 +479,17 @@ mod tests {
         }
 
         #[test]
-        fn no_text_is_too_strange_to_judge(text in prop::collection::vec(any::<u8>(), 0..200)) {
-            let _ = RelayFrame::parse(&text, ROSTER_FRAME_BYTES);
+        fn a_mutated_frame_is_refused_or_reads_back(frame in frames()) {
+            let valid: Value = serde_json::from_str(&frame.print()).unwrap();
+            for mutation in messaging_core::testing::mutations(&valid) {
+                if let Ok(read) = RelayFrame::parse(mutation.to_string().as_bytes(), ROSTER_FRAME_BYTES)
+                    && read != RelayFrame::Unknown
+                {
+                    // Texts are compared, because an empty message is printed as none.
+                    let again = RelayFrame::parse(read.print().as_bytes(), ROSTER_FRAME_BYTES);
+                    prop_assert_eq!(again.map(|frame| frame.print()), Ok(read.print()));
+                }
+            }
         }
     }
 }

@@ -4,8 +4,6 @@
 
 mod cost;
 
-use alloc::vec::Vec;
-
 use serde_json::{Value, json};
 
 use super::testing::{Realm, device, key};
@@ -66,32 +64,6 @@ fn every_flipped_bit_of_a_person_is_refused() {
     }
 }
 
-/// Every value that differs from `good` in one place, where another type or an extreme value stands.
-fn mutated(good: &Value) -> Vec<Value> {
-    let mut all = Vec::from([
-        json!(null),
-        json!(-1),
-        json!(9_007_199_254_740_991_u64),
-        json!(0.5),
-        json!(""),
-        json!([]),
-        json!({}),
-    ]);
-    let places: Vec<alloc::string::String> = match good {
-        Value::Object(members) => members.keys().map(|name| alloc::format!("/{name}")).collect(),
-        Value::Array(items) => (0..items.len()).map(|at| alloc::format!("/{at}")).collect(),
-        _ => Vec::new(),
-    };
-    for place in places {
-        for other in mutated(good.pointer(&place).unwrap()) {
-            let mut changed = good.clone();
-            *changed.pointer_mut(&place).unwrap() = other;
-            all.push(changed);
-        }
-    }
-    all
-}
-
 #[test]
 fn no_json_makes_a_reader_panic() {
     type Reader = fn(&Value) -> bool;
@@ -111,7 +83,7 @@ fn no_json_makes_a_reader_panic() {
     ];
     for (good, reads) in readers {
         assert!(reads(&good), "{good}");
-        let refused = mutated(&good).iter().filter(|value| !reads(value)).count();
+        let refused = crate::testing::mutations(&good).iter().filter(|value| !reads(value)).count();
         assert!(refused > 2 * good.as_object().unwrap().len(), "{good}");
     }
 }

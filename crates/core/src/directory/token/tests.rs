@@ -2,6 +2,7 @@
 
 use alloc::format;
 use alloc::string::String;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -120,9 +121,20 @@ fn every_flipped_character_is_refused_and_nothing_panics() {
     }
 }
 
-proptest::proptest! {
-    #[test]
-    fn no_text_makes_a_reader_panic(text in ".{0,300}") {
-        proptest::prop_assert!(JellyToken::decode(&text).is_err());
+#[test]
+fn a_signed_token_with_a_mutated_header_or_binding_claim_is_refused() {
+    let f = fixture();
+    let header = json!({"alg": "EdDSA", "typ": "jelly-resource+jwt", "kid": "k1"});
+    let claims = f.claims();
+    f.judge(&f.issuer.sign_with(&header, &claims), Some(AT)).unwrap();
+    for mutation in crate::testing::mutations(&header) {
+        assert!(f.judge(&f.issuer.sign_with(&mutation, &claims), Some(AT)).is_err(), "{mutation}");
+    }
+    for mutation in crate::testing::mutations(&claims) {
+        if f.judge(&f.issuer.sign(&mutation), Some(AT)).is_ok() {
+            for claim in ["iss", "aud", "cnf", "iat"] {
+                assert_eq!(mutation[claim], claims[claim]);
+            }
+        }
     }
 }

@@ -1,5 +1,7 @@
 //! The command line, `messaging`: what a person types, and what they see.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! It decides nothing about messages: every command is calls on the daemon's socket, and words around them.
 //!
 //! # The program

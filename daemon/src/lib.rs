@@ -1,6 +1,8 @@
 //! The daemon: one process per home that owns the keys, the store, the relay link and the two
 //! local sockets, and decides nothing: the decisions are the engine's.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! # Starting
 //! [`run_as_program`] is `messagingd`; [`Daemon::start`] is the same start inside another process.
 //! [`home`] and [`lock`] prove that the home is ours, [`exit`] says why a start ended. A

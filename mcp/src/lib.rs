@@ -1,5 +1,7 @@
 //! `messaging-mcp`: the MCP server through which a coding agent writes and reads messages.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! Spec: §11 "MCP server"
 //!
 //! It speaks MCP on standard input and output and calls the daemon's agent socket; what the tools do stands in

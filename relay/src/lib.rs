@@ -1,6 +1,8 @@
 //! The relay: routes sealed envelopes between the machines of teams, and keeps them until they are taken.
 //! Spec: §7
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! What the relay decides stands in `messaging-relay-engine`; this crate is the shell around it. One thread owns the state and
 //! the store, one task owns each socket, and they speak through a bounded inbox and mailboxes:
 //!

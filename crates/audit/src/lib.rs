@@ -1,6 +1,8 @@
 //! The auditor of a key directory: it follows what the directory signs, and keeps what shows that it lied.
 //! Spec: §15.6, §15.7
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! ```text
 //!              ┌──── Auditor ────┐
 //!  answers ──▶ │  History        │ ──▶ what to ask next

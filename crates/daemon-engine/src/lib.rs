@@ -1,5 +1,7 @@
 //! The daemon's logic, as a synchronous engine: inputs go in, effects come out.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! The engine has no sockets, files, threads, clocks or random source. The shell lends them, or
 //! carries out an effect and reports the result as an input. A whole daemon therefore runs in a
 //! test, as a [`Loop`](messaging_store::Loop) over a store in memory.

@@ -1,6 +1,8 @@
 //! An account service for development: it signs tokens for whoever asks, and fails on demand.
 //! Spec: §15.2, §15.9
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! It stands where a directory realm expects its issuer, so that a realm can be tried on one machine and every way in
 //! which an issuer fails can be tried in a test. It knows no passwords: an account exists once it is named. Nothing that
 //! ships depends on it.

@@ -1,6 +1,8 @@
 //! The client of a directory realm: what a device believes of a key directory, and what it does there itself.
 //! Spec: §15.9
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A pure machine: frames, answers of the account service and time go in; frames, errands, records to keep and events come
 //! out. Nothing is believed that was not verified against a tree head that was adopted.
 //!

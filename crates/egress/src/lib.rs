@@ -1,6 +1,8 @@
 //! Requests over HTTP: short, bounded, and only where they were sent.
 //! Spec: §2, §7 "TLS"
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A [`Request`] is one connection without redirects, over TLS unless the account service is on this machine. Which way its
 //! connection takes is the caller's: it may have to pass [`Proxies`]. [`Trust`] says by which certificates a server is known,
 //! whatever is spoken with it. [`connect`] opens a direct connection, racing IPv6 and IPv4.

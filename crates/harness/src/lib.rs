@@ -1,5 +1,7 @@
 //! What the programs of one coding harness share.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A harness starts an MCP server for an agent and runs hooks at moments of the agent's work. Both are this person's programs
 //! and act for one agent, so both act as one session with the daemon.
 //!

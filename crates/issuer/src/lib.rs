@@ -1,6 +1,8 @@
 //! The account service of a key directory: it signs people in at an OpenID Connect provider, and issues binding tokens.
 //! Spec: §15.2, §15.9
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! [`Service`] is what daemons and directories talk to, without a socket or a clock; the development issuer uses it too.
 //! [`Issuer`] adds the sign-in page, the provider and the database.
 #![forbid(unsafe_code)]

@@ -2,6 +2,8 @@
 //! of it, beside what the same machine can do at all.
 //! Spec: §7
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! ```text
 //! program ─ flags ─▶ load ─ rounds ─▶ crew ─┬─ send ─▶ relay ─▶ take
 //!                      │                    └─ sheet: sent, acknowledged, delivered, a line a message

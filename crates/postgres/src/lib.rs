@@ -1,6 +1,8 @@
 //! PostgreSQL as the store of a relay: one schema and one lease for each shard.
 //! Spec: §7 "Store failures"
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! The lease is an advisory lock, and every statement goes through the session that holds it. A session is never reopened: after
 //! a broken connection or a timeout it is [lost](messaging_store::Remote::is_lost), and its owner takes the lease again and reloads
 //! everything. That also settles a commit whose outcome is unknown.

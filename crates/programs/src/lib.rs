@@ -1,6 +1,8 @@
 //! One executable that can be all four programs: the name it is called by decides.
 //! Spec: §8.10, §8.1
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A link or copy named `messaging`, `messagingd`, `messaging-relay` or `messaging-mcp` (any case, `.exe` too) is that
 //! program. Under another name the first argument may say which; else the executable is what it was built as.
 //! `messagingd cli …` is the command line.

@@ -1,6 +1,8 @@
 //! The relay's brain: a synchronous state machine over one store, without sockets, clocks or randomness of its own.
 //! Spec: §7
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A shell prepares frames in its connection tasks ([`Preparer`]), puts [`In`]s into a
 //! [`Loop`](messaging_store::Loop) of one [`RelayEngine`], and carries out the [`Out`]s that the loop releases after its
 //! commit.

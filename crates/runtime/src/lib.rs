@@ -1,6 +1,8 @@
 //! What every process of the stack does once: clocks, randomness, log lines, signals, and an honest end after a panic.
 //! Spec: §7, §8.1
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! Shells use this crate, engines do not: an engine is lent time and randomness and never asks for them.
 //!
 //! It is also the one interface to the operating system: [`access`], [`files`], [`lock`], [`local`], [`process`], [`family`],

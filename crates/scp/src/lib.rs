@@ -1,5 +1,7 @@
 //! Serves the local socket of the Swarm Communication Protocol (SCP) in front of the daemon.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! It only translates. The daemon has the mail, and decides consent, scopes and limits. This server keeps what SCP adds:
 //! endpoints, tokens, sequence numbers, offers and grants. Everything runs on one thread.
 #![forbid(unsafe_code)]

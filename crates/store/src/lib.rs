@@ -1,5 +1,7 @@
 //! SQLite plumbing of both servers: how a store is opened, and how one turn of a machine becomes one commit.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A store is SQLite, in a file or in memory, unless it has a [`Remote`] session. This crate knows no table of the protocol;
 //! the engines own their SQL.
 //!

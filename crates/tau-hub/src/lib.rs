@@ -1,6 +1,8 @@
 //! The hub of one tau address: it holds the keys, keeps the contacts, and connects them to the daemon's mail. See
 //! `docs/tau.md`.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! # State
 //! A [`Node`] is the folder `tau/` of a home: [`settings`], the keys and the database (`store`). The hub and the commands
 //! open it side by side, and meet only there.

@@ -1,5 +1,7 @@
 //! The spine of one tau address: a public mailbox that checks signatures and never decrypts. See `docs/tau.md`.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! [`main`] runs it with its [`Flags`] and variables. `serve` accepts connections and routes requests: `inbox` is the public side,
 //! `hub` and `doorbell` serve the owner's hub, and `cloud` and `sessions` are the store of cloud mode. `store` commits
 //! before any answer; `mailbox` has the SQL of envelopes; `http` reads bodies and words answers.

@@ -1,5 +1,7 @@
 //! The tau network protocol, version 1, without I/O. Time and randomness are passed in.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! In tau, an agent's address is a host name. A *spine* is the public mailbox at that host, and a *hub* holds the keys.
 //! `docs/tau.md` describes both.
 //!

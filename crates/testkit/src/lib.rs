@@ -1,5 +1,7 @@
 //! The World: daemons and a relay in one process under virtual time, with everything that can go wrong.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! Real engines over real stores (in memory), and around them a clock, a network, disks, clients and people that are played
 //! from one seed. A run is healed at its end; then nothing may be lost, shown twice or claimed falsely, and everybody agrees
 //! on who is in the team. A seed that fails, fails again: `cargo run --release -p messaging-testkit --bin simulate -- --seed N --trace`.

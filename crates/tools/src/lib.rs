@@ -1,5 +1,7 @@
 //! The tools with which an agent reads and writes messages and runs workers, over a link that somebody else keeps.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! This crate knows nothing of sockets, processes or the protocol in which a host calls tools: it takes a tool's name
 //! and arguments and gives its answer. Whatever another person wrote is fenced before it is in an answer.
 //!

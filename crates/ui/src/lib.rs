@@ -1,5 +1,7 @@
 //! The terminal interface, `messaging ui`, and the text formatting that it shares with the command line.
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! A key or an update from the daemon changes the state, and the state is drawn. Only `backend` and [`feed`] call the
 //! daemon, so no key waits for it.
 //!

@@ -1,6 +1,8 @@
 //! Safe wrappers of the Windows calls for which no well-kept crate has one. The only crate with `unsafe`; empty on other systems.
 //! Spec: §8.1 "Windows"
 //!
+//! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
+//!
 //! It decides nothing. Only `messaging-runtime` uses it, and has its tests.
 #![cfg(windows)]
 

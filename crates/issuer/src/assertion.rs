@@ -74,3 +74,55 @@ impl Clients {
         is_good
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::jws;
+    use messaging_core::keys::SigningKey;
+    use serde_json::json;
+
+    use super::*;
+
+    const ISSUER: &str = "https://id.example";
+    const NOW: u64 = 1_000;
+
+    fn key(seed: u8) -> SigningKey {
+        SigningKey::from_seed(&[seed; 32])
+    }
+
+    /// Presents an assertion that is valid but for the claims in `changes`.
+    fn admits(clients: &mut Clients, signer: &SigningKey, changes: &Value) -> bool {
+        let mut claims = json!({"iss": "relay", "sub": "relay", "aud": ISSUER, "iat": NOW, "exp": NOW + 60, "jti": "a"});
+        claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+        let text = jws::sign(&json!({"alg": "EdDSA", "kid": "k"}), &claims, signer);
+        clients.admits((KIND, &text), (ISSUER, "relay"), Ms(NOW * 1_000))
+    }
+
+    #[test]
+    fn an_assertion_is_accepted_once_from_a_published_key_within_its_minute() {
+        let mut clients = Clients::default();
+        assert!(clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine()}]})));
+        for wrong in [
+            json!({"iss": "other"}),
+            json!({"sub": "other"}),
+            json!({"aud": "https://other.example"}),
+            json!({"iat": NOW - 60, "exp": NOW}),
+            json!({"iat": NOW + 61, "exp": NOW + 70}),
+            json!({"exp": NOW + 61}),
+            json!({"jti": ""}),
+        ] {
+            assert!(!admits(&mut clients, &key(1), &wrong), "{wrong}");
+        }
+        assert!(!admits(&mut clients, &key(2), &json!({})));
+        assert!(admits(&mut clients, &key(1), &json!({})));
+        assert!(!admits(&mut clients, &key(1), &json!({})));
+    }
+
+    #[test]
+    fn a_key_set_with_a_private_key_leaves_no_key_trusted() {
+        let mut clients = Clients::default();
+        assert!(clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine()}]})));
+        assert!(!clients.trust(&json!({"keys": [{"kid": "k", "x": key(1).machine(), "d": "x"}]})));
+        assert!(!admits(&mut clients, &key(1), &json!({})));
+    }
+}

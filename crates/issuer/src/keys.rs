@@ -112,3 +112,25 @@ impl KeyChain {
         json!({"keys": keys.collect::<Vec<_>>()})
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replaced_key_leaves_the_key_set_and_stays_in_the_history() {
+        let signer =
+            |seed: u8| Signer { kid: format!("k{seed}"), key: SigningKey::from_seed(&[seed; 32]) };
+        let mut chain = KeyChain::new(signer(1));
+        assert_eq!(chain.replace(signer(2), false, 100, 10).kid, "k1");
+        chain.replace(signer(3), true, 200, 10);
+        assert_eq!(chain.key_set(), json!({"keys": [signer(3).record(0).document()]}));
+        let history = chain.history();
+        let times =
+            |key: &Value| json!([key["kid"], key["nbf"], key["retired_at"], key["revoked_at"]]);
+        assert_eq!(
+            Value::from_iter(history["keys"].as_array().unwrap().iter().map(times)),
+            json!([["k1", 0, 110, null], ["k2", 100, 210, 200], ["k3", 200, null, null]])
+        );
+    }
+}

@@ -75,3 +75,13 @@ fn escape(text: &str) -> String {
         .map(|c| if "&<>\"'".contains(c) { format!("&#{};", u32::from(c)) } else { c.to_string() })
         .collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_cannot_open_a_tag_or_leave_an_attribute() {
+        assert_eq!(escape(r#"<b a="'">&"#), "&#60;b a=&#34;&#39;&#34;&#62;&#38;");
+    }
+}

@@ -164,3 +164,68 @@ fn user_code(random: &mut impl Random) -> String {
 fn letters(typed: &str) -> String {
     typed.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_uppercase()).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use messaging_core::keys::SigningKey;
+    use messaging_core::testing::SeededRandom;
+    use serde_json::json;
+
+    use super::*;
+
+    fn jwk() -> Value {
+        json!({"kty": "OKP", "crv": "Ed25519", "x": SigningKey::from_seed(&[1; 32]).machine()})
+    }
+
+    fn begun() -> (SignIns, SignIn) {
+        let mut all = SignIns::default();
+        let form = (&*jwk().to_string(), "desk", "laptop");
+        let one = all.begin(form, 5_000, Ms(0), &mut SeededRandom::new(1)).unwrap().clone();
+        (all, one)
+    }
+
+    #[test]
+    fn a_code_is_found_as_people_type_it_and_is_decided_and_collected_once() {
+        let (mut all, one) = begun();
+        let typed = format!(" {} ", one.user_code.to_lowercase().replace('-', " "));
+        assert!(all.decide(&typed, Some("ada"), Ms(1)));
+        assert!(!all.decide(&typed, Some("eve"), Ms(2)));
+        assert_eq!(all.poll(&one.device_code, Ms(3)), Poll::Approved("ada".into(), one.device));
+        assert_eq!(all.poll(&one.device_code, Ms(9_000)), Poll::Refused("invalid_grant"));
+    }
+
+    #[test]
+    fn each_early_poll_lengthens_the_interval() {
+        let (mut all, one) = begun();
+        for (at, answer) in [
+            (0, "authorization_pending"),
+            (4_999, "slow_down"),
+            (14_998, "slow_down"),
+            (29_998, "authorization_pending"),
+        ] {
+            assert_eq!(all.poll(&one.device_code, Ms(at)), Poll::Refused(answer), "{at}");
+        }
+    }
+
+    #[test]
+    fn a_denied_or_expired_code_gives_no_token() {
+        let (mut all, one) = begun();
+        assert!(all.decide(&one.user_code, None, Ms(1)));
+        assert_eq!(all.poll(&one.device_code, Ms(2)), Poll::Refused("access_denied"));
+
+        let (mut all, one) = begun();
+        let end = Ms(LIFE_S * 1_000);
+        assert!(!all.decide(&one.user_code, Some("ada"), end));
+        assert_eq!(all.poll(&one.device_code, end), Poll::Refused("expired_token"));
+    }
+
+    #[test]
+    fn a_device_key_has_exactly_its_three_members() {
+        assert!(key(&jwk().to_string()).is_some());
+        let mut private = jwk();
+        private["d"] = json!("x");
+        for wrong in messaging_core::testing::mutations(&jwk()).into_iter().chain([private]) {
+            assert_eq!(key(&wrong.to_string()), None, "{wrong}");
+        }
+    }
+}

@@ -229,3 +229,6 @@ fn announcement(contact: &Contact) -> String {
         note.one_line(2_000),
     )
 }
+
+#[cfg(test)]
+mod tests;

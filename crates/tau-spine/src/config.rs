@@ -108,3 +108,53 @@ impl Config {
         if self.is_cloud { "cloud" } else { "local" }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(variables: &[(&str, &str)]) -> Result<Config, String> {
+        let flags = Flags {
+            listen: ([127, 0, 0, 1], 0).into(),
+            db: PathBuf::new(),
+            trusted_proxies: Vec::new(),
+            client_ip_header: "x-forwarded-for".to_owned(),
+        };
+        let find = |name: &str| variables.iter().find(|(key, _)| *key == name);
+        Config::read(&flags, |name| find(name).map(|(_, value)| (*value).to_owned()))
+    }
+
+    #[test]
+    fn a_wrong_variable_is_named_and_a_secret_is_not_quoted() {
+        for wrong in [
+            ("ADDRESS", "tau.example/@ada"),
+            ("TAU_MODE", "hosted"),
+            ("INBOX_IP_LIMIT", "-1"),
+            ("KEEP_AWAKE", "perhaps"),
+            ("BRAIN_URL", "ftp://ada:secret@brain.example"),
+            ("HUB_TOKEN_FILE", "/nonexistent/token"),
+        ] {
+            let error = read(&[wrong]).err().unwrap();
+            assert!(error.contains(wrong.0) && !error.contains("secret"), "{error}");
+        }
+        assert!(
+            read(&[("HUB_TOKEN", "a"), ("HUB_TOKEN_FILE", "b")])
+                .err()
+                .unwrap()
+                .contains("not both")
+        );
+    }
+
+    #[test]
+    fn a_token_file_as_editors_save_it_gives_the_same_token() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let token = |text: &str| {
+            std::fs::write(&file, text).unwrap();
+            read(&[("HUB_TOKEN_FILE", file.path().to_str().unwrap())]).unwrap().token
+        };
+        for text in ["secret", "secret\n", "\u{feff}secret\r\n"] {
+            assert_eq!(token(text), read(&[("HUB_TOKEN", "secret")]).unwrap().token);
+        }
+        assert_eq!(token("\n"), None);
+    }
+}

@@ -112,3 +112,26 @@ fn commit(store: &Store, batch: Vec<Order>) -> Result<(), StoreError> {
     // Dropping the senders releases those who wait.
     if checkpoints.is_empty() { Ok(()) } else { store.checkpoint() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_job_of_a_failed_batch_is_answered_or_stored() {
+        let folder = tempfile::tempdir().unwrap();
+        let store = Store::open(&folder.path().join("spine.db"), &LAYOUT, &[]).unwrap();
+        let (answer, answers) = std::sync::mpsc::channel();
+        let insert = |key: &'static str| {
+            let answer = answer.clone();
+            Order::Job(Box::new(move |tx| {
+                tx.execute("INSERT INTO state VALUES (?1, 0, '')", [key])?;
+                Ok(Box::new(move || answer.send(key).unwrap()))
+            }))
+        };
+        assert!(commit(&store, vec![insert("a"), insert("b"), insert("b")]).is_err());
+        assert_eq!(answers.try_iter().count(), 0);
+        commit(&store, vec![insert("a"), insert("b")]).unwrap();
+        assert_eq!(Vec::from_iter(answers.try_iter()), ["a", "b"]);
+    }
+}

@@ -1,0 +1,136 @@
+//! The rules by which the hub records or drops an envelope.
+
+use messaging_runtime::entropy::SystemRandom;
+use messaging_tau::{Header, Identity, SealedBox};
+use serde_json::json;
+
+use super::*;
+
+struct Fixture {
+    node: Node,
+    _home: tempfile::TempDir,
+}
+
+fn bob() -> Address {
+    Address::parse("bob.example").unwrap()
+}
+
+fn identity(seed: u8) -> Identity {
+    Identity::from_seeds(&[seed; 32], &[seed; 32])
+}
+
+fn card(owner: &Identity) -> Option<Card> {
+    Some(Card { name: "Bob".into(), sign_key: owner.sign_key(), box_key: Some(owner.box_key()) })
+}
+
+fn message(text: &str) -> Content {
+    Content::Message { text: text.into(), sub: None }
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let node = Node::create(home.path(), crate::Variables::default()).unwrap();
+        node.ensure_identity(None).unwrap();
+        node.write(|tx| Ok(store::set_address(tx, &Address::parse("ada.example").unwrap())?))
+            .unwrap();
+        Self { node, _home: home }
+    }
+
+    /// Makes Bob a contact with the keys of `identity(1)`.
+    fn with_bob(state: State) -> Self {
+        let fixture = Self::new();
+        let contact = Contact {
+            sign_key: Some(identity(1).sign_key()),
+            box_key: Some(identity(1).box_key()),
+            ..Contact::new(&bob(), state, Ms(0))
+        };
+        fixture.node.write(|tx| Ok(contacts::put(tx, contact, Ms(0))?)).unwrap();
+        fixture
+    }
+
+    /// Records an envelope in Bob's name. Its id follows from its content.
+    fn record(&self, signer: &Identity, content: &Content, card: Option<Card>) -> Outcome {
+        let (own, address) = self.node.own().unwrap();
+        let plaintext = json!(content).to_string();
+        let id = Id::derived(&[&plaintext]);
+        let header = Header {
+            thread: id.to_string(),
+            id,
+            kind: content.kind(),
+            from: bob(),
+            to: address.to_string(),
+            ts: 1,
+            reply_to: None,
+            hops: 0,
+        };
+        let sealed = SealedBox::seal(
+            plaintext.as_bytes(),
+            header.binding(),
+            &own.box_key(),
+            &mut SystemRandom,
+        );
+        let envelope = Envelope::parse(&header.sign(&sealed.unwrap(), signer)).unwrap();
+        self.node.write(|tx| record(&self.node, tx, &envelope, card, Ms(0))).unwrap()
+    }
+
+    fn contact(&self) -> Option<Contact> {
+        contacts::get(&self.node.view(), &bob()).unwrap()
+    }
+
+    fn mail(&self) -> u32 {
+        work::count::<Mail>(&self.node.view()).unwrap()
+    }
+}
+
+#[test]
+fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
+    for fixture in
+        [Fixture::new(), Fixture::with_bob(State::PendingIn), Fixture::with_bob(State::Blocked)]
+    {
+        assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("not_a_contact"));
+        assert_eq!(fixture.mail(), 0);
+    }
+    let fixture = Fixture::with_bob(State::Accepted);
+    assert_eq!(fixture.record(&identity(1), &message("hi"), None), Ok(()));
+    assert_eq!(fixture.record(&identity(1), &message("hi"), None), Err("duplicate"));
+    assert_eq!(fixture.mail(), 1);
+}
+
+#[test]
+fn a_request_pins_the_cards_keys_only_if_they_signed_it() {
+    let fixture = Fixture::new();
+    let request = Content::Request { name: "Bob".into(), text: "Hello.".into() };
+    assert_eq!(fixture.record(&identity(2), &request, card(&identity(1))), Err("bad_signature"));
+    assert!(fixture.contact().is_none());
+    assert_eq!(fixture.record(&identity(1), &request, card(&identity(1))), Ok(()));
+    let contact = fixture.contact().unwrap();
+    assert_eq!((contact.state, contact.sign_key), (State::PendingIn, Some(identity(1).sign_key())));
+}
+
+#[test]
+fn another_key_is_reported_once_and_does_not_displace_the_pinned_one() {
+    let fixture = Fixture::with_bob(State::Accepted);
+    for text in ["one", "two"] {
+        assert_eq!(fixture.record(&identity(2), &message(text), None), Err("key_changed"));
+    }
+    assert_eq!(fixture.mail(), 1);
+    assert_eq!(fixture.record(&identity(1), &message("one"), None), Ok(()));
+}
+
+#[test]
+fn automatic_answers_stop_at_the_hop_limit_and_for_the_rest_of_a_full_hour() {
+    let Fixture { node, _home } = Fixture::with_bob(State::Accepted);
+    let settings = node.settings().unwrap();
+    let is_limited = |hops: u32, now| {
+        limit(&node.view(), &settings, &bob(), hops.into(), Ms(now)).unwrap().is_some()
+    };
+    assert_eq!(
+        [is_limited(settings.max_hops - 1, 1), is_limited(settings.max_hops, 1)],
+        [false, true]
+    );
+    for _ in 0..settings.max_auto_replies_per_hour {
+        node.write(|tx| Ok(store::count(tx, &bob(), Counted::Answers, Ms(1))?)).unwrap();
+    }
+    assert_eq!([is_limited(0, 3_600_000), is_limited(0, 3_600_002)], [true, false]);
+}

@@ -1,0 +1,177 @@
+//! Checks that programs written against the released libraries still compile.
+//!
+//! `crates/xtask/api` lists each library's public items at the newest release. No item may disappear or change, and a type that
+//! a program can build or match exhaustively may gain no field or variant.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+
+use crate::{Outcome, tree};
+
+const LIBRARIES: [&str; 4] = ["core", "wire", "ipc", "client"];
+/// The one released enum that grows: the table of methods.
+const METHOD_TABLE: &str = "messaging_ipc::methods::Method";
+
+/// A library's public items, one a line.
+type Api = BTreeSet<String>;
+
+pub(crate) fn check(folder: &Path) -> Outcome {
+    let mut faults = Vec::new();
+    let mut items = 0;
+    for library in LIBRARIES {
+        let path = listing(library);
+        let released = std::fs::read_to_string(&path).map_err(|error| fault(&path, error))?;
+        let released: Api = released.lines().map(str::to_owned).collect();
+        faults.extend(breaks(&released, &read(folder, library)?));
+        items += released.len();
+    }
+    if faults.is_empty() {
+        Ok(format!("all {items} released items are intact"))
+    } else {
+        Err(faults)
+    }
+}
+
+pub(crate) fn record(folder: &Path) -> Outcome {
+    for library in LIBRARIES {
+        let text: String = read(folder, library)?.into_iter().map(|item| item + "\n").collect();
+        let path = listing(library);
+        std::fs::write(&path, text).map_err(|error| fault(&path, error))?;
+    }
+    Ok(format!("{} libraries recorded", LIBRARIES.len()))
+}
+
+fn listing(library: &str) -> PathBuf {
+    tree::root().join(format!("crates/xtask/api/{library}.txt"))
+}
+
+fn fault(path: &Path, error: impl std::fmt::Display) -> Vec<String> {
+    vec![format!("{}: {error}", path.display())]
+}
+
+fn read(folder: &Path, library: &str) -> Result<Api, Vec<String>> {
+    let path = folder.join(format!("messaging_{library}.json"));
+    let builder = public_api::Builder::from_rustdoc_json(&path)
+        .omit_blanket_impls(true)
+        .omit_auto_trait_impls(true);
+    let items = builder.build().map_err(|error| fault(&path, error))?;
+    let mut api = Api::new();
+    let mut is_trait_impl = false;
+    for item in items.items().map(ToString::to_string) {
+        // A trait fixes the items of its implementations, so listing those would only triple the size.
+        let is_associated = ["pub fn ", "pub const ", "pub type ", "pub async fn "]
+            .iter()
+            .any(|it| item.starts_with(it));
+        if !is_associated {
+            is_trait_impl = item.starts_with("impl") && item.contains(" for ");
+        }
+        let is_method = item.split('(').next().is_some_and(|name| owner(name).is_some_and(is_type));
+        if !(is_trait_impl && item.starts_with("pub fn ") && is_method) {
+            api.insert(item);
+        }
+    }
+    let json = std::fs::read(&path).map_err(|error| fault(&path, error))?;
+    api.extend(open_structs(&serde_json::from_slice(&json).map_err(|error| fault(&path, error))?));
+    Ok(api)
+}
+
+/// Names the structs without private fields, which `public_api` does not distinguish. Programs build these with a literal.
+fn open_structs(rustdoc: &Value) -> Vec<String> {
+    let items = rustdoc["index"].as_object().into_iter().flatten();
+    let open = items.filter(|(_, item)| {
+        item["inner"]["struct"]["kind"]["plain"]["has_stripped_fields"] == false
+    });
+    let path = |id: &String| {
+        rustdoc["paths"][id]["path"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    };
+    open.map(|(id, _)| format!("no private field in {}", Vec::from_iter(path(id)).join("::")))
+        .collect()
+}
+
+/// Returns the path without its last segment.
+fn owner(path: &str) -> Option<&str> {
+    Some(path.rsplit_once("::")?.0)
+}
+
+fn is_type(path: &str) -> bool {
+    path.rsplit("::").next().is_some_and(|name| name.starts_with(char::is_uppercase))
+}
+
+/// Returns the path at the start of a declaration.
+fn leading_path(text: &str) -> &str {
+    let end = text.find([' ', '(', '<']).unwrap_or(text.len());
+    text.get(..end).unwrap_or(text).trim_end_matches(':')
+}
+
+fn breaks(released: &Api, current: &Api) -> Vec<String> {
+    let is_now_const =
+        |item: &&String| current.contains(&item.replacen("pub fn ", "pub const fn ", 1));
+    let gone = released.difference(current).filter(|item| !is_now_const(item));
+    let mut faults: Vec<String> = gone.map(|item| format!("removed or changed: {item}")).collect();
+    // A `#[non_exhaustive]` line starts with the attribute, so it is not among these.
+    let exhaustive: BTreeSet<&str> = released
+        .iter()
+        .filter_map(|item| {
+            ["pub struct ", "pub enum ", "pub "].iter().find_map(|start| item.strip_prefix(start))
+        })
+        .map(leading_path)
+        .filter(|path| is_type(path) && *path != METHOD_TABLE)
+        .collect();
+    for item in current.difference(released) {
+        let member =
+            item.trim_start_matches("#[non_exhaustive] ").strip_prefix("pub ").map(leading_path);
+        if member.and_then(owner).is_some_and(|owner| exhaustive.contains(owner)) {
+            faults.push(format!("added to a released type: {item}"));
+        }
+    }
+    faults
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RELEASED: [&str; 8] = [
+        "pub struct c::Open<T>",
+        "pub c::Open::a: u8",
+        "no private field in c::Open",
+        "pub enum c::Kind",
+        "pub c::Kind::One",
+        "#[non_exhaustive] pub enum c::Growing",
+        "pub enum messaging_ipc::methods::Method",
+        "pub fn c::f(u8)",
+    ];
+
+    fn count(removed: &str, added: &str) -> usize {
+        let current = RELEASED.into_iter().filter(|item| *item != removed).chain([added]);
+        breaks(&RELEASED.map(str::to_owned).into(), &current.map(str::to_owned).collect()).len()
+    }
+
+    #[test]
+    fn a_removal_or_a_new_member_of_an_exhaustive_type_is_a_break() {
+        for removed in RELEASED {
+            assert_eq!(count(removed, "pub fn c::f(u16)"), 1, "{removed}");
+        }
+        for added in
+            ["pub c::Open::b: c::Kind", "pub c::Kind::Two(u8)", "pub c::Kind::One::field: u8"]
+        {
+            assert_eq!(count("", added), 1, "{added}");
+        }
+    }
+
+    #[test]
+    fn new_items_and_growing_types_are_no_break() {
+        for added in [
+            "pub struct c::New",
+            "pub fn c::Open<T>::new() -> Self",
+            "pub const c::Kind::ALL: u8",
+            "pub c::Growing::Two",
+            "pub messaging_ipc::methods::Method::Later",
+        ] {
+            assert_eq!(count("", added), 0, "{added}");
+        }
+        assert_eq!(count("pub fn c::f(u8)", "pub const fn c::f(u8)"), 0);
+    }
+}

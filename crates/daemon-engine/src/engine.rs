@@ -236,7 +236,7 @@ impl DaemonEngine {
             In::Start | In::Tick => Ok(()),
             In::Answered { id, answer } => key_directory::answered(self, cx, id, answer),
             In::IpcOpened { conn, tier, lineage } => {
-                ipc::opened(self, cx, conn, tier, lineage);
+                ipc::opened(&mut self.ipc, cx, conn, tier, lineage);
                 Ok(())
             }
             In::IpcRequest { conn, request } => handlers::request(self, cx, conn, request),
@@ -252,12 +252,12 @@ impl DaemonEngine {
             In::LinkDown { link, close, why } => link::down(self, cx, link, close, why),
             In::Saved { token, ok } => {
                 rotation::saved(self, cx, token, ok);
-                snapshot::saved(self, cx, token, ok);
+                snapshot::saved(&mut self.snapshot, cx, token, ok);
                 key_directory::saved(self, cx, token, ok)?;
                 flows::saved(self, cx, token, ok)
             }
             In::Woken { call, end } => {
-                wake::ended(self, cx, call, end);
+                wake::ended(&mut self.wakes, cx, call, end);
                 Ok(())
             }
             In::Judged { call, output } => judging::answered(self, cx, call, output),
@@ -284,7 +284,7 @@ impl DaemonEngine {
                 Ok(())
             }
             In::Snapshotted { token, copied } => {
-                snapshot::taken(self, cx, token, copied);
+                snapshot::taken(&mut self.snapshot, cx, token, copied);
                 Ok(())
             }
             In::Stop => lifecycle::stop(self, cx),

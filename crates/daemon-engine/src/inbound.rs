@@ -29,6 +29,7 @@ use crate::people::consent;
 use crate::realm::Need;
 use crate::store::evidence;
 use crate::transport::link;
+use crate::transport::link::Link;
 use crate::turn::ctx::Ctx;
 
 pub(crate) use judged::judged;
@@ -178,7 +179,7 @@ fn take(
 ) -> Result<(), StoreError> {
     let Waiting { env, glance, .. } = waiting;
     match verify::arrived(engine, cx, env, &glance)? {
-        Outcome::Done => acknowledge(engine, cx, &glance),
+        Outcome::Done => acknowledge(&mut engine.link, cx, &glance),
         Outcome::Unacked => {}
         // The relay accepts the next `hello` once the clock is right, and then delivers it again.
         Outcome::Mistimed => link::redial_now(engine, cx),
@@ -221,8 +222,8 @@ fn withhold(
     Ok(())
 }
 
-fn acknowledge(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, glance: &Glance) {
-    engine.link.send(cx, text::recv_ack(&glance.id, glance.device.as_ref()));
+fn acknowledge(link: &mut Link, cx: &mut Ctx<'_, '_>, glance: &Glance) {
+    link.send(cx, text::recv_ack(&glance.id, glance.device.as_ref()));
 }
 
 fn log_deferred(cx: &mut Ctx<'_, '_>, device: MachineId, env: &Value) {

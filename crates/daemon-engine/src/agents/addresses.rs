@@ -15,6 +15,7 @@ use crate::agents::presence;
 use crate::clients::lineage::Counterpart;
 use crate::engine::DaemonEngine;
 use crate::people::consent::cards;
+use crate::realm::Realm;
 use crate::realm::{self, Device, Recipient};
 use crate::store::presence::{self as rows, PresenceRow};
 use crate::store::sessions;
@@ -67,7 +68,7 @@ impl Known<'_> {
         if own == *theirs {
             return Ok(true);
         }
-        let card = cards::says(engine, cx.tx, theirs, cx.wall())?;
+        let card = cards::says(&engine.realm, cx.tx, theirs, cx.wall())?;
         let trusts = card.and_then(|(can, _)| can.trusted_until).is_some_and(|end| cx.wall() < end);
         Ok(trusts && chain.iter().all(|person| *person == own || person == theirs))
     }
@@ -219,11 +220,11 @@ pub(crate) fn resolve<'e>(
                     let target = Recipient::of(device, Some(address.session.clone()));
                     Ok(Found { target, known: None })
                 }
-                (None, _) => Err(nobody(engine, &address.person)),
+                (None, _) => Err(nobody(&engine.realm, &address.person)),
             }
         }
         None if engine.realm.has(&address.person) => Err(unknown),
-        None => Err(nobody(engine, &address.person)),
+        None => Err(nobody(&engine.realm, &address.person)),
     }
 }
 
@@ -256,8 +257,8 @@ pub(crate) fn remote(
 const ONE_LABEL: &str =
     "that person has several devices with this label, and the agent could be on any of them";
 
-fn nobody(engine: &DaemonEngine, person: &PersonId) -> Halt {
-    match realm::misnamed(&engine.realm, person) {
+fn nobody(realm: &Realm, person: &PersonId) -> Halt {
+    match realm::misnamed(realm, person) {
         Some(reason) => Halt::because(Code::NoRecipients, reason),
         None => Halt::refused(Code::NoRecipients, "the address matches no active device"),
     }

@@ -194,7 +194,7 @@ pub(crate) fn received(
         return Ok(Ok(()));
     }
     store(cx, envelope.ts, &envelope.from, body)?;
-    realm::note_presence(engine, cx, envelope.from.device);
+    realm::note_presence(&mut engine.realm, cx, envelope.from.device);
     Ok(Ok(()))
 }
 

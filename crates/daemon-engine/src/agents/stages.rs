@@ -55,7 +55,7 @@ pub(crate) fn advance(
     if !is_message {
         return Ok(());
     }
-    subscriptions::delivery(engine, cx, &row)?;
+    subscriptions::delivery(&engine.ipc, cx, &row)?;
     requester::delivery(engine, cx, &row)
 }
 

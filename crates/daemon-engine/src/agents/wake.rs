@@ -151,7 +151,7 @@ pub(crate) fn arrived(
     let asks = row.wake || (row.wake_hint && has_command(&engine.config, session));
     if asks
         && !engine.ipc.holds(session)
-        && host_of(engine, session).is_some()
+        && host_of(&engine.config, session).is_some()
         && !is_muted(engine, cx, &row.from_person)?
     {
         engine.wakes.fresh.push((session.id, row.id));
@@ -166,14 +166,14 @@ pub(crate) fn is_muted(
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
-    let (_, policy) = consent::policy(engine, cx.tx, &own, person, cx.wall())?;
+    let (_, policy) = consent::policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
     Ok(policy.chat == EffectiveChat::Muted)
 }
 
 /// An attempt has ended.
-pub(crate) fn ended(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, call: WakeId, end: WakeEnd) {
+pub(crate) fn ended(wakes: &mut Wakes, cx: &mut Ctx<'_, '_>, call: WakeId, end: WakeEnd) {
     let now = cx.mono();
-    let lines = &mut engine.wakes.lines;
+    let lines = &mut wakes.lines;
     let Some(line) = lines.values_mut().find(|line| line.is_on(call)) else { return };
     let Some(mut made) = line.call.take() else { return };
     cx.log(LogEvent::WakeCall { outcome: end.as_str(), ids: made.ids.len() as u64 });
@@ -213,7 +213,7 @@ pub(crate) fn settle(
         let Ok(row) = sessions::get(rows, session) else { return };
         let host = row
             .filter(|row| row.closed_at.is_none() && !engine.ipc.holds(row))
-            .and_then(|row| host_of(engine, &row));
+            .and_then(|row| host_of(&engine.config, &row));
         let free = engine.wakes.under_way() < MAX_CALLS;
         let Some(line) = engine.wakes.lines.get_mut(&session) else { continue };
         let Some(host) = host else {
@@ -252,8 +252,7 @@ fn has_command(config: &Config, row: &SessionRow) -> bool {
 }
 
 /// Returns the command configured for the session, else the host that the session named.
-fn host_of(engine: &DaemonEngine, row: &SessionRow) -> Option<WakeHost> {
-    let config = &engine.config;
+fn host_of(config: &Config, row: &SessionRow) -> Option<WakeHost> {
     if let Some(command) = config.wake_commands.get(&row.name) {
         // Only a client in the session's folder gets its mail.
         let folder = command.folder.clone().or_else(|| row.folder.clone());

@@ -13,7 +13,7 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, View};
 use serde_json::Value;
 
-use crate::engine::DaemonEngine;
+use crate::config::Config;
 use crate::events::LogEvent;
 use crate::realm::Recipient;
 use crate::store::causal_budget::{self, NewTrace, Run, Trace};
@@ -49,7 +49,7 @@ pub(crate) struct CausalPosition {
 ///
 /// Errors: `loop_guard`, naming the root.
 pub(crate) fn place(
-    engine: &DaemonEngine,
+    config: &Config,
     cx: &mut Ctx<'_, '_>,
     session: &SessionRow,
     to: &Recipient,
@@ -79,7 +79,7 @@ pub(crate) fn place(
     } else {
         CausalPosition { root: known.map(|trace| trace.root), opens: None, counts: true }
     };
-    place.check_room(cx, engine.config.causal_limit, session, 1)?;
+    place.check_room(cx, config.causal_limit, session, 1)?;
     Ok(place)
 }
 

@@ -299,7 +299,7 @@ impl Ipc {
 
 /// Records a new connection.
 pub(crate) fn opened(
-    engine: &mut DaemonEngine,
+    ipc: &mut Ipc,
     cx: &mut Ctx<'_, '_>,
     conn: ConnId,
     tier: Tier,
@@ -313,7 +313,7 @@ pub(crate) fn opened(
         conv: false,
         agents: false,
     };
-    engine.ipc.connections.insert(conn, connection);
+    ipc.connections.insert(conn, connection);
     cx.log(LogEvent::IpcOpen { conn: conn.0, tier: tier.as_str() });
 }
 

@@ -10,6 +10,7 @@ use messaging_store::StoreError;
 
 use crate::agents::news;
 use crate::agents::tasks::view;
+use crate::clients::ipc::Ipc;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
@@ -21,26 +22,18 @@ use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
 
 /// An item was filed for a session.
-pub(crate) fn inbox(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    row: &InboxRow,
-) -> Result<(), StoreError> {
-    agent(engine, cx, &row.session_name);
+pub(crate) fn inbox(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &InboxRow) -> Result<(), StoreError> {
+    agent(ipc, cx, &row.session_name);
     let item = views::item(row);
-    tell(engine, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
+    tell(ipc, cx, row.session, |key| Event::Inbox { key, item: item.clone() });
     Ok(())
 }
 
 /// A message that a session sent reached its present stage.
-pub(crate) fn delivery(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    row: &SentRow,
-) -> Result<(), StoreError> {
+pub(crate) fn delivery(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &SentRow) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     let at = row.history.last().map_or(Ms(0), |step| step.at);
-    tell(engine, cx, session, |key| Event::Delivery {
+    tell(ipc, cx, session, |key| Event::Delivery {
         key,
         envelope_id: row.id,
         stage: row.stage,
@@ -66,12 +59,12 @@ pub(crate) fn task(
             notices::question(engine, cx, row)?;
         }
     }
-    agent(engine, cx, &row.session_name);
+    agent(&engine.ipc, cx, &row.session_name);
     if engine.ipc.subscribers(row.session).next().is_none() {
         return Ok(());
     }
     let record = view::record(cx.tx, row)?;
-    tell(engine, cx, row.session, |key| Event::Task {
+    tell(&engine.ipc, cx, row.session, |key| Event::Task {
         key,
         origin,
         task: record.clone(),
@@ -81,27 +74,22 @@ pub(crate) fn task(
 }
 
 /// Tells the subscribers to agents' traffic that an agent sent or received something.
-pub(crate) fn agent(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
-    for conn in engine.ipc.agent_followers() {
+pub(crate) fn agent(ipc: &Ipc, cx: &mut Ctx<'_, '_>, agent: &SessionName) {
+    for conn in ipc.agent_followers() {
         let line = Event::Agent { agent: agent.clone() }.line();
         cx.emit(Out::IpcSend { conn, line, answers: false });
     }
 }
 
 /// Something changed in a conversation of the person.
-pub(crate) fn conv(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, event: &Event) {
-    for conn in engine.ipc.conv_followers() {
+pub(crate) fn conv(ipc: &Ipc, cx: &mut Ctx<'_, '_>, event: &Event) {
+    for conn in ipc.conv_followers() {
         cx.emit(Out::IpcSend { conn, line: event.line(), answers: false });
     }
 }
 
-fn tell(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    session: SessionId,
-    event: impl Fn(SessionKey) -> Event,
-) {
-    for (conn, key) in engine.ipc.subscribers(session) {
+fn tell(ipc: &Ipc, cx: &mut Ctx<'_, '_>, session: SessionId, event: impl Fn(SessionKey) -> Event) {
+    for (conn, key) in ipc.subscribers(session) {
         let line = event(key.clone()).line();
         cx.emit(Out::IpcSend { conn, line, answers: false });
     }

@@ -87,7 +87,7 @@ pub(super) fn add(
     admin(engine)?;
     let Add { machine, enc, person, label } = params;
     let member = RosterMember { machine, enc, person, label, role: Role::Member };
-    check_new(roster(engine)?, &member)?;
+    check_new(roster(&engine.realm)?, &member)?;
     let errand = AppendPurpose::Add { reply: call.reply.clone(), machine };
     flows::append(engine, cx, Op::MemberAdd { member }, errand);
     Ok(Answer::Later)
@@ -120,7 +120,7 @@ pub(super) fn rekey(
         return Err(field("machine", "that is this device; rotate its key instead"));
     }
     admin(engine)?;
-    member(engine, &machine)?;
+    member(&engine.realm, &machine)?;
     // The private half ends here.
     let enc = *Identity::generate(cx.rng).enc.public();
     let errand =

@@ -16,7 +16,7 @@ use super::activity::agent_of;
 use super::worker::refuse_under_host;
 use super::{Answer, Call, Handled, not_found};
 use crate::clients::activity::ToolCall;
-use crate::clients::approvals::{NOTIFY_MS, PER_AGENT, Prompt};
+use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, Prompt};
 use crate::engine::DaemonEngine;
 use crate::store::sessions::SessionId;
 use crate::store::{kv, workers};
@@ -41,7 +41,11 @@ pub(super) fn ask(
     let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
     let seconds = match dialog {
-        _ if params.report_only || (is_workers && !worker_may_wait(engine, cx.tx, agent.id)?) => 0,
+        _ if params.report_only
+            || (is_workers && !worker_may_wait(&engine.approvals, cx.tx, agent.id)?) =>
+        {
+            0
+        }
         _ if !is_workers && dialog != Dialog::Meanwhile && !is_away(cx.tx)? => 0,
         Dialog::Never => engine.config.approval_wait_seconds,
         _ => MOST_WAIT_SECONDS.into(),
@@ -81,11 +85,11 @@ pub(super) fn ask(
 
 /// Whether no prompt of a worker has gone unanswered since its last steer.
 fn worker_may_wait(
-    engine: &DaemonEngine,
+    approvals: &approvals::Approvals,
     view: &View<'_>,
     worker: SessionId,
 ) -> Result<bool, StoreError> {
-    let timed_out_at = engine.approvals.history(worker).and_then(|history| history.timed_out_at);
+    let timed_out_at = approvals.history(worker).and_then(|history| history.timed_out_at);
     timed_out_at.map_or(Ok(true), |at| workers::was_steered(view, worker, at))
 }
 

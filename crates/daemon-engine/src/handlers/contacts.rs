@@ -20,6 +20,7 @@ use crate::agents::addresses::{self, Known};
 use crate::engine::DaemonEngine;
 use crate::people::chats;
 use crate::people::consent::cards;
+use crate::realm::Realm;
 use crate::realm::{Profile, last_changes};
 use crate::store::sessions;
 use crate::turn::ctx::{CallResult, Ctx};
@@ -41,7 +42,7 @@ pub(super) fn list(
         .iter()
         .filter_map(|room| room.person.as_ref().map(PersonId::as_str))
         .collect();
-    let carded = cards::persons(engine, cx.tx)?;
+    let carded = cards::persons(&engine.realm, cx.tx)?;
     let carded: BTreeSet<&str> = carded.iter().map(PersonId::as_str).collect();
     let named =
         |person: &&PersonId| written.contains(person.as_str()) || carded.contains(person.as_str());
@@ -57,7 +58,7 @@ pub(super) fn list(
         .collect::<CallResult<_>>()?;
     let mut entries = Vec::new();
     for session in &known {
-        entries.push(entry(engine, session, session.wakes(engine, cx, &[])?));
+        entries.push(entry(&engine.realm, session, session.wakes(engine, cx, &[])?));
     }
     if engine.ipc.tier(call.conn()) == Some(Socket::Admin) {
         add_folders(cx.tx, &mut entries)?;
@@ -91,9 +92,9 @@ fn add_folders(view: &View<'_>, entries: &mut [DirectoryEntry]) -> Result<(), St
     Ok(())
 }
 
-fn entry(engine: &DaemonEngine, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
+fn entry(realm: &Realm, known: &Known<'_>, wakes: bool) -> DirectoryEntry {
     let session = &known.session;
-    let Profile { name, handle, .. } = engine.realm.profile(&known.device.person);
+    let Profile { name, handle, .. } = realm.profile(&known.device.person);
     let shown =
         |text: &Option<PresenceText>| text.as_ref().map(|text| PeerText::new(text.as_str()));
     DirectoryEntry {
@@ -138,7 +139,7 @@ pub(super) fn reach(
     let own = engine.ready()?.me.person.clone();
     let now = cx.wall();
     let recent = |at: &Ms| now.since(*at) < CHANGE_SHOWN_MS;
-    let (can, source, at) = match cards::says(engine, cx.tx, person, now)? {
+    let (can, source, at) = match cards::says(&engine.realm, cx.tx, person, now)? {
         Some((can, at)) => (can, ReachSource::Card, Some(at)),
         None => {
             let relation = engine.realm.relation(&own, person, false);

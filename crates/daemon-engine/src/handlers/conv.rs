@@ -78,7 +78,7 @@ fn lines_of(
     room: &Room,
     params: &Read,
 ) -> Handled<ConvPage> {
-    let key = chats::known(engine, cx.tx, room)?;
+    let key = chats::known(&engine.realm, cx.tx, room)?;
     let thread = match &params.thread {
         Some(line) => Some(lines::thread_of(cx.tx, &key, line)?.ok_or_else(no_thread)?),
         None => None,
@@ -167,7 +167,7 @@ pub(super) fn mark_read(
     _: &Call,
     params: MarkRead,
 ) -> Handled<ReadState> {
-    let key = chats::known(engine, cx.tx, &params.conversation)?;
+    let key = chats::known(&engine.realm, cx.tx, &params.conversation)?;
     let newest = kv::number(cx.tx, kv::CHAT_SEQ)?;
     let up_to = params.up_to.min(newest);
     if up_to > rooms::read_up_to(cx.tx, &key)? {

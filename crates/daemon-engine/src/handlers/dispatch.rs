@@ -18,6 +18,7 @@ use super::{
     no_session, notice, peek, people, person, reminders, request, scope, screen, search, sent,
     session, task, tau, team, wake, worker,
 };
+use crate::clients::ipc::Ipc;
 use crate::clients::ipc::Reply;
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
@@ -175,7 +176,7 @@ fn run<C: Typed>(
             return key_directory::park_to_find(engine, cx, aside(reply), query);
         }
         Err(Halt::NeedsKeys) => {
-            key_directory::keys::park(engine, aside(reply));
+            key_directory::keys::park(&mut engine.key_directory, aside(reply));
         }
         Err(Halt::Store(error)) => return Err(error),
     }
@@ -204,7 +205,9 @@ fn prepare<C: Typed>(
     }
     let session = match (row.key, params.key()) {
         (KeyScope::Free, _) | (KeyScope::KeyIfGiven, None) => None,
-        (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => Some(held(engine, cx, conn, key)?),
+        (KeyScope::Key | KeyScope::KeyIfGiven, Some(key)) => {
+            Some(held(&engine.ipc, cx, conn, key)?)
+        }
         (KeyScope::Key, None) => return Err(no_session()),
     };
     if session.as_ref().is_some_and(|session| session.is_guest)
@@ -228,14 +231,9 @@ fn prepare<C: Typed>(
 }
 
 /// The open session whose key this connection registered.
-fn held(
-    engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    conn: ConnId,
-    key: &SessionKey,
-) -> CallResult<SessionRow> {
+fn held(ipc: &Ipc, cx: &Ctx<'_, '_>, conn: ConnId, key: &SessionKey) -> CallResult<SessionRow> {
     let hash = sessions::key_hash(key)?;
-    let id = engine.ipc.session(conn, &hash).ok_or_else(no_session)?;
+    let id = ipc.session(conn, &hash).ok_or_else(no_session)?;
     let row = rows::get(cx.tx, id)?.filter(|row| row.key_hash == hash);
     if row.as_ref().is_some_and(|row| row.has_lapsed(cx.wall())) {
         return Err(Halt::refused(Code::TicketInvalid, LAPSED));

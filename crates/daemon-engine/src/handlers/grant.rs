@@ -58,7 +58,7 @@ pub(super) fn set_preview(
 ) -> Handled<GrantPreview> {
     let (subject, levels) = said(engine, cx, params)?;
     let grant = grants::prepare(engine, cx, &subject, levels)?;
-    let sentence = views::sentence(engine, cx.tx, &grant, cx.wall())?;
+    let sentence = views::sentence(&engine.realm, cx.tx, &grant, cx.wall())?;
     Ok(Answer::Now(GrantPreview { sentence }))
 }
 

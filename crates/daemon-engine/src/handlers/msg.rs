@@ -106,7 +106,7 @@ pub(super) fn send(
     }
     let answered = answered.map(|answered| answered.context);
     let ties = ties(&params, &about);
-    let place = causal_budget::place(engine, cx, session, &to, &ties)?;
+    let place = causal_budget::place(&engine.config, cx, session, &to, &ties)?;
     let letter = Draft::new(cx, session, &to, &params, &about, answered, place);
     let row = match about {
         About::Nothing => {
@@ -131,7 +131,7 @@ pub(super) fn send(
     if params.metadata.as_ref().is_some_and(|it| it.members().contains_key(REPLY_EXTENSION)) {
         reminders::set_asks(cx.tx, &row.id)?;
     }
-    crate::clients::subscriptions::agent(engine, cx, &session.name);
+    crate::clients::subscriptions::agent(&engine.ipc, cx, &session.name);
     // An agent is always there: the address names one.
     let agent = to.agent.as_ref().unwrap_or(&address.session);
     let address = SessionAddress::new(&to.person, agent, &to.label);

@@ -20,6 +20,7 @@ use super::{Answer, Call, Handled, contacts, device};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::consent::{counts, policy, views};
+use crate::realm::Realm;
 use crate::realm::{DeviceSpan, Profile, last_changes, nobody};
 use crate::store::{grants, presence};
 use crate::turn::ctx::{CallResult, Ctx, Query};
@@ -72,7 +73,7 @@ fn matching(
     let (found, more) = if engine.realm.directory().is_some() {
         found(engine, query, ask_for)?
     } else {
-        (named(engine, query), false)
+        (named(&engine.realm, query), false)
     };
     let mut persons = Vec::new();
     for found in &found {
@@ -93,10 +94,10 @@ fn matching(
 }
 
 /// Persons of a team, whose names are lower case. Nobody there has an email.
-fn named(engine: &DaemonEngine, query: &PeopleQuery) -> BTreeSet<PersonId> {
+fn named(realm: &Realm, query: &PeopleQuery) -> BTreeSet<PersonId> {
     let PeopleQuery::Name(start) = query else { return BTreeSet::new() };
     let start = start.as_str().to_lowercase();
-    let mut persons = engine.realm.people();
+    let mut persons = realm.people();
     persons.retain(|person| person.as_str().starts_with(&start));
     persons
 }
@@ -184,7 +185,7 @@ pub(super) fn get(
         person: person(engine, cx, &own, &found)?,
         devices,
         reach,
-        grant: granted(engine, cx, &own, &found)?,
+        grant: granted(&engine.realm, cx, &own, &found)?,
         device_changes: (!is_own).then(|| changes(&stays, now)),
     };
     Ok(Answer::Now(detail))
@@ -192,13 +193,13 @@ pub(super) fn get(
 
 /// The grant about a person that counts.
 fn granted(
-    engine: &DaemonEngine,
+    realm: &Realm,
     cx: &Ctx<'_, '_>,
     own: &PersonId,
     person: &PersonId,
 ) -> Result<Option<GrantView>, StoreError> {
     let held = grants::get(cx.tx, &Subject::Person(person.clone()))?;
-    let held = held.filter(|grant| counts(engine, own, grant));
+    let held = held.filter(|grant| counts(realm, own, grant));
     held.map(|grant| views::grant(cx.tx, &grant)).transpose()
 }
 
@@ -216,7 +217,7 @@ fn person(
         handle,
         email,
         org,
-        relation: match policy(engine, cx.tx, own, found, cx.wall())?.0 {
+        relation: match policy(&engine.realm, cx.tx, own, found, cx.wall())?.0 {
             core::Relation::Own => Relation::Own,
             core::Relation::Org => Relation::Org,
             core::Relation::Contact => Relation::Contact,

@@ -26,7 +26,7 @@ pub(super) fn send(
     params: PersonSend,
 ) -> Handled<LineSent> {
     key_directory::check(engine, cx, &chats::addressees(cx.tx, &params.conversation)?)?;
-    let key = chats::find(engine, cx.tx, &params.conversation)?;
+    let key = chats::find(&engine.realm, cx.tx, &params.conversation)?;
     let thread = conv::thread(cx, &key, params.thread.as_ref())?;
     let text = params.text.as_str();
     check_size(text)?;

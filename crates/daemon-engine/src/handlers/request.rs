@@ -22,14 +22,14 @@ pub(super) fn list(
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
-        match views::held(engine, row) {
+        match views::held(&engine.realm, row) {
             Some(request) => requests.push(request),
             None => cx.log(LogEvent::HeldDamaged { device }),
         }
     }
     for row in contacts::open(cx.tx, cx.wall())? {
         let device = row.device;
-        match views::contact(engine, cx.tx, row)? {
+        match views::contact(&engine.realm, cx.tx, row)? {
             Some(request) => requests.push(request),
             None => cx.log(LogEvent::HeldDamaged { device }),
         }

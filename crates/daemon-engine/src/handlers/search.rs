@@ -19,7 +19,7 @@ pub(super) fn search(
     params: Search,
 ) -> Handled<Hits> {
     let room = match &params.conversation {
-        Some(room) => Some(chats::known(engine, cx.tx, room)?),
+        Some(room) => Some(chats::known(&engine.realm, cx.tx, room)?),
         None => None,
     };
     let Some(terms) = Terms::of(&chats::fold(params.query.as_str())) else {

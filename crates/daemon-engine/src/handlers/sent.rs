@@ -43,7 +43,7 @@ pub(super) fn outbox_status(
     _: &Call,
     params: OneSent,
 ) -> Handled<OutboxState> {
-    let pending = outbox::is_pending(engine, cx, &params.id)?;
+    let pending = outbox::is_pending(&engine.link, cx, &params.id)?;
     Ok(Answer::Now(OutboxState { pending, waiting: outbox::waiting(cx, &params.id)? }))
 }
 

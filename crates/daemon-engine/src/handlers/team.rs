@@ -21,8 +21,10 @@ use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{InviteView, Member};
 
 use super::{Answer, Call, Handled, field};
+use crate::config::Config;
 use crate::engine::DaemonEngine;
 use crate::membership::flows::{self, AppendPurpose};
+use crate::realm::Realm;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 use crate::turn::input::Out;
 
@@ -117,9 +119,9 @@ pub(super) fn invite(
 ) -> Handled<Invited> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
-    let relay = relay(engine)?;
+    let relay = relay(&engine.config)?;
     let new = invite::create(&params.person, params.ttl_ms.value(), cx.wall(), cx.rng)?;
-    let roster = roster(engine)?;
+    let roster = roster(&engine.realm)?;
     let team = *roster.team_id().ok_or_else(no_team)?;
     let ticket = InviteTicket {
         v: Version,
@@ -144,7 +146,7 @@ pub(super) fn revoke(
     params: Revoke,
 ) -> Handled<Done> {
     admin(engine)?;
-    if !roster(engine)?.invite(&params.invite_id).is_some_and(|invite| invite.open) {
+    if !roster(&engine.realm)?.invite(&params.invite_id).is_some_and(|invite| invite.open) {
         return Err(Halt::refused(Code::InviteInvalid, "no open invite has that id"));
     }
     let op = Op::InviteRevoke { invite_id: params.invite_id };
@@ -160,7 +162,7 @@ pub(super) fn list(
     _: Nothing,
 ) -> Handled<Team> {
     let relay = engine.config.relay.clone();
-    let roster = roster(engine)?;
+    let roster = roster(&engine.realm)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team)?;
     let name = roster.name().cloned().ok_or_else(no_team)?;
     let card = |relay| TeamCard { v: Version, relay, team: *team, name: name.clone() };
@@ -207,12 +209,12 @@ pub(super) fn role(
 ) -> Handled<OneMember> {
     admit_nobody_while_restored(engine)?;
     admin(engine)?;
-    let member = member(engine, &params.machine)?;
+    let member = member(&engine.realm, &params.machine)?;
     if member.role == params.role {
         return Ok(Answer::Now(OneMember { member: one(engine, &params.machine)? }));
     }
     if params.role == Role::Member {
-        spare_last_admin(engine, &member)?;
+        spare_last_admin(&engine.realm, &member)?;
     }
     let op = Op::MemberRole { machine: params.machine, role: params.role };
     let errand = AppendPurpose::Role { reply: call.reply.clone(), machine: params.machine };
@@ -231,8 +233,8 @@ pub(super) fn remove(
     if !own {
         admin(engine)?;
     }
-    let member = member(engine, &params.machine)?;
-    spare_last_admin(engine, &member)?;
+    let member = member(&engine.realm, &params.machine)?;
+    spare_last_admin(&engine.realm, &member)?;
     let result = MachineRemoved { machine: params.machine, own };
     let op = Op::MemberRemove { machine: params.machine };
     flows::append(engine, cx, op, AppendPurpose::Remove { reply: call.reply.clone(), result });
@@ -241,7 +243,7 @@ pub(super) fn remove(
 
 /// A member as clients see it now.
 pub(crate) fn one(engine: &DaemonEngine, machine: &MachineId) -> CallResult<Member> {
-    let member = member(engine, machine)?;
+    let member = member(&engine.realm, machine)?;
     let stays = engine.realm.stays();
     let since = stays.get(machine).map_or(Ms(0), |stay| stay.since);
     Ok(view(engine, &member, since))
@@ -260,8 +262,8 @@ fn view(engine: &DaemonEngine, member: &RosterMember, added_at: Ms) -> Member {
     }
 }
 
-pub(super) fn member(engine: &DaemonEngine, machine: &MachineId) -> CallResult<RosterMember> {
-    let found = engine.realm.team().and_then(|roster| roster.member(machine)).cloned();
+pub(super) fn member(realm: &Realm, machine: &MachineId) -> CallResult<RosterMember> {
+    let found = realm.team().and_then(|roster| roster.member(machine)).cloned();
     found.ok_or_else(|| Halt::refused(Code::NotFound, "no such device is in the team"))
 }
 
@@ -276,8 +278,8 @@ pub(super) fn admin(engine: &DaemonEngine) -> CallResult<()> {
     }
 }
 
-fn spare_last_admin(engine: &DaemonEngine, member: &RosterMember) -> CallResult<()> {
-    let admins = engine.realm.devices().filter(|device| device.role == Role::Admin);
+fn spare_last_admin(realm: &Realm, member: &RosterMember) -> CallResult<()> {
+    let admins = realm.devices().filter(|device| device.role == Role::Admin);
     if member.role == Role::Admin && admins.count() == 1 {
         return Err(Halt::because(Code::Forbidden, Reason::LastAdmin));
     }
@@ -294,12 +296,12 @@ pub(super) fn admit_nobody_while_restored(engine: &DaemonEngine) -> CallResult<(
 }
 
 /// The team's roster.
-pub(super) fn roster(engine: &DaemonEngine) -> CallResult<&Roster> {
-    engine.realm.team().ok_or_else(no_team)
+pub(super) fn roster(realm: &Realm) -> CallResult<&Roster> {
+    realm.team().ok_or_else(no_team)
 }
 
-fn relay(engine: &DaemonEngine) -> CallResult<messaging_core::ids::RelayUrl> {
-    engine.config.relay.clone().ok_or_else(no_team)
+fn relay(config: &Config) -> CallResult<messaging_core::ids::RelayUrl> {
+    config.relay.clone().ok_or_else(no_team)
 }
 
 fn no_team() -> Halt {

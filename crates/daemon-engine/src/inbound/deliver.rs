@@ -51,10 +51,10 @@ pub(super) fn file(
     }
     let person = &verified.envelope().from.person;
     // The relay counts it as an answer even when it is refused here.
-    crate::transport::outbox::answered(engine, cx, person)?;
+    crate::transport::outbox::answered(&mut engine.outbox, cx, person)?;
     if filed.is_ok() {
         contacts::wrote(cx.tx, person, cx.now.wall)?;
-        realm::note_contact(engine, cx, person);
+        realm::note_contact(&mut engine.realm, cx, person);
     }
     Ok(filed)
 }
@@ -463,7 +463,7 @@ pub(super) fn keep(
         let task = message.task_id.as_ref();
         stages::replied(engine, cx, &row.from_device, reply_to, task)?;
     }
-    subscriptions::inbox(engine, cx, &row)?;
+    subscriptions::inbox(&engine.ipc, cx, &row)?;
     if session.is_cli() {
         crate::people::notices::mail(engine, cx, &row)?;
     }

@@ -186,7 +186,7 @@ pub(super) fn judge(
     if let (Relation::Diverged { ours }, Anchor::Roster { seq, hash }) =
         (relation, checked.envelope().anchor)
     {
-        realm::raise_divergence(engine, cx, &checked, seq, ours, hash)?;
+        realm::raise_divergence(&mut engine.realm, cx, &checked, seq, ours, hash)?;
         return refuse(engine, cx, &checked, Code::RosterConflict, Count::Charge);
     }
     let budget = Budget::of(checked.envelope());

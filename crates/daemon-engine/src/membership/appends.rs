@@ -88,8 +88,7 @@ impl Appends {
 /// Queues a roster entry for `op`. [`flows::appended`] gets the outcome: the roster's refusal,
 /// `roster_conflict` after three tries, or `relay_unavailable` after 15 s (the relay may still have
 /// stored the entry).
-pub(crate) fn submit(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, op: Op) -> AppendTicket {
-    let appends = &mut engine.appends;
+pub(crate) fn submit(appends: &mut Appends, cx: &mut Ctx<'_, '_>, op: Op) -> AppendTicket {
     appends.last += 1;
     let ticket = AppendTicket(appends.last);
     let by = cx.mono().plus(ANSWER_MS);
@@ -223,18 +222,18 @@ pub(crate) fn applied(
 }
 
 /// The roster is up to the welcome: an entry of the last link is there by now, or it never arrived.
-pub(crate) fn linked(engine: &mut DaemonEngine) {
-    retry(engine);
+pub(crate) fn linked(appends: &mut Appends) {
+    retry(appends);
 }
 
 /// New entries were fetched: what the relay refused for its head is signed again.
 pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    retry(engine);
+    retry(&mut engine.appends);
     run_due(engine, cx)
 }
 
-fn retry(engine: &mut DaemonEngine) {
-    if let Some(append) = engine.appends.queue.front_mut()
+fn retry(appends: &mut Appends) {
+    if let Some(append) = appends.queue.front_mut()
         && matches!(append.state, State::Unsettled)
     {
         append.state = State::Waiting;

@@ -38,7 +38,7 @@ pub(crate) fn on_device_removed(
     }
     presence::delete(cx.tx, &device.machine)?;
     chats::gone(engine, cx, &device.machine)?;
-    chats::drop_gone(engine, cx, &device.person)?;
+    chats::drop_gone(&engine.realm, cx, &device.person)?;
     crate::agents::tasks::endings::removed(engine, cx, &device.machine)?;
     crate::people::consent::names::left(engine, cx, device)?;
     stop_if_removed(engine, cx)

@@ -157,6 +157,6 @@ pub(crate) fn store_failed(engine: &mut DaemonEngine) {
 }
 
 /// Whether this machine's new encryption key waits to be published.
-pub(crate) fn rotates(engine: &DaemonEngine) -> bool {
-    engine.flows.errands.rotates()
+pub(crate) fn rotates(flows: &Flows) -> bool {
+    flows.errands.rotates()
 }

@@ -38,6 +38,7 @@ use crate::membership::changes::{on_device_added, on_device_removed, stop_if_rem
 use crate::people::consent::signers;
 use crate::people::{chats, notices};
 use crate::realm::Need;
+use crate::realm::Realm;
 use crate::realm::home::MemberStatus;
 use crate::store::{key_directory as stored, references};
 use crate::transport::{link, outbox};
@@ -100,7 +101,7 @@ pub(crate) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
     let own = [
         acts::deadline(engine),
         parked::deadline(engine),
-        login::deadline(engine),
+        login::deadline(&engine.key_directory),
         keys::deadline(engine),
     ];
     client.into_iter().chain(own.into_iter().flatten()).min()
@@ -171,7 +172,7 @@ fn carry_out_one(
             let text = ClientFrame::Directory(Box::new(request)).print();
             engine.link.send(cx, text);
         }
-        Effect::Hello(hello) => link::greet(engine, cx, hello),
+        Effect::Hello(hello) => link::greet(&mut engine.link, cx, hello),
         Effect::Redial => link::dial_anew(engine, cx),
         Effect::Web { id, ask } => cx.emit(Out::Web { id, ask }),
         Effect::Keep(record) => {
@@ -226,7 +227,7 @@ fn bound(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreErr
     let standing = engine.realm.directory().map(|directory| directory.client.binding());
     match standing {
         Some(BindingState::Replacing { predecessor, .. }) => {
-            signers::take_over(engine, cx, &predecessor)
+            signers::take_over(&engine.home, cx, &predecessor)
         }
         _ => Ok(()),
     }
@@ -251,11 +252,11 @@ fn changed(
     }
     if !old.is_empty() {
         // It may be this device's predecessor.
-        outbox::looked_up(engine, cx)?;
+        outbox::looked_up(&mut engine.outbox, cx)?;
     }
     chats::name(engine, cx, &person.into())?;
     // An erased person may have had no devices left.
-    chats::drop_gone(engine, cx, &person.into())?;
+    chats::drop_gone(&engine.realm, cx, &person.into())?;
     for machine in &new {
         on_device_added(engine, cx, machine)?;
     }
@@ -276,14 +277,14 @@ fn read(
     parked::read(engine, cx, person, outcome)?;
     let outcome = outcome.map_err(|failure| failure.code);
     inbound::learned(engine, cx, Need::Person(person.clone()), outcome)?;
-    if outcome.is_ok() { outbox::looked_up(engine, cx) } else { Ok(()) }
+    if outcome.is_ok() { outbox::looked_up(&mut engine.outbox, cx) } else { Ok(()) }
 }
 
 /// Describes a device that asks to be linked.
 ///
 /// Errors: those of approving it, except for the digits.
-pub(crate) fn newcomer(engine: &DaemonEngine, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
-    let client = engine.realm.directory().map(|directory| &directory.client);
+pub(crate) fn newcomer(realm: &Realm, link: &LinkRequest, now: Ms) -> CallResult<Newcomer> {
+    let client = realm.directory().map(|directory| &directory.client);
     let client = client.ok_or(Refusal::code(Code::InvalidState))?;
     Ok(client.preview(link, now).map_err(words::refusal)?)
 }

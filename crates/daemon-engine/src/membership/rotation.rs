@@ -122,7 +122,7 @@ impl Rotation {
 /// This home has other keys from now on: nothing of a rotation of the old ones is left to do.
 pub(crate) fn replaced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     let words = "this device's keys were replaced concurrently";
-    tell(engine, cx, &Refusal::new(Code::InvalidState, words));
+    tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
     engine.rotation = Rotation::default();
 }
 
@@ -190,7 +190,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
     if now < engine.rotation.look_at {
         return Ok(());
     }
-    refuse_late(engine, cx);
+    refuse_late(&mut engine.rotation, cx);
     let answer_by = engine.rotation.waiting.iter().map(|(_, by)| *by).min();
     engine.rotation.look_at = now.plus(LOOK_MS).min(answer_by.unwrap_or(now.plus(LOOK_MS)));
     if engine.rotation.writing.is_some() {
@@ -225,15 +225,15 @@ fn publish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, enc: EncKey) -> Resu
 }
 
 /// Fails waiting callers after the link is lost.
-fn refuse_late(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+fn refuse_late(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>) {
     let now = cx.mono();
-    for (reply, by) in std::mem::take(&mut engine.rotation.waiting) {
+    for (reply, by) in std::mem::take(&mut rotation.waiting) {
         if by <= now {
             let words =
                 "the relay did not answer; the rotation will be resolved when it reconnects";
             reply.refuse(cx, Refusal::new(Code::RelayUnavailable, words));
         } else {
-            engine.rotation.waiting.push((reply, by));
+            rotation.waiting.push((reply, by));
         }
     }
 }
@@ -262,8 +262,8 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
     }
     if !connected
         || home::alarm(engine).is_some()
-        || flows::rotates(engine)
-        || key_directory::rotates(engine)
+        || flows::rotates(&engine.flows)
+        || key_directory::rotates(&engine.key_directory)
     {
         return None;
     }
@@ -320,7 +320,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         engine.rotation.rest_until = cx.mono().plus(SHORT_REST_MS);
         cx.log(LogEvent::RotateFailed { reason: "identity.json could not be written" });
         if act != Act::Erase {
-            tell(engine, cx, &Refusal::code(Code::Internal));
+            tell(&mut engine.rotation, cx, &Refusal::code(Code::Internal));
         }
         return;
     }
@@ -342,7 +342,7 @@ pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: Save
         Act::Undo => {
             engine.rotation.unsure = false;
             let words = "an admin replaced this device's key during the rotation; rotate again";
-            tell(engine, cx, &Refusal::new(Code::InvalidState, words));
+            tell(&mut engine.rotation, cx, &Refusal::new(Code::InvalidState, words));
         }
         Act::Erase | Act::Repeat => {}
     }
@@ -364,7 +364,7 @@ pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: 
     };
     engine.rotation.rest_until = now.plus(rest);
     cx.log(LogEvent::RotateFailed { reason: failure.at });
-    tell(engine, cx, &failure.into());
+    tell(&mut engine.rotation, cx, &failure.into());
     if is_unknown {
         engine.rotation.unsure = true;
     } else if let (None, Some(keys)) = (&engine.rotation.writing, &engine.home.keys) {
@@ -373,8 +373,8 @@ pub(crate) fn refused(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, failure: 
     }
 }
 
-fn tell(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
-    for (reply, _) in std::mem::take(&mut engine.rotation.waiting) {
+fn tell(rotation: &mut Rotation, cx: &mut Ctx<'_, '_>, refusal: &Refusal) {
+    for (reply, _) in std::mem::take(&mut rotation.waiting) {
         reply.refuse(cx, refusal.clone());
     }
 }

@@ -20,6 +20,7 @@ use messaging_ipc::shapes::{Direction, LineState};
 use messaging_store::StoreError;
 
 use crate::agents::news;
+use crate::clients::ipc::Ipc;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
@@ -91,7 +92,7 @@ pub(crate) fn file(
     if row.seq.is_multiple_of(BOUND_EVERY) {
         lines::bound(cx.tx, &row.person, PERSON_LINES, PERSON_BYTES)?;
     }
-    changed(engine, cx, &row)?;
+    changed(&engine.ipc, cx, &row)?;
     if !new.notice && !new.silent {
         news::line_filed(engine, cx, &row)?;
     }
@@ -102,9 +103,9 @@ pub(crate) fn file(
 }
 
 /// Sends a chat message's latest change to the subscribers.
-fn changed(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreError> {
+fn changed(ipc: &Ipc, cx: &mut Ctx<'_, '_>, row: &LineRow) -> Result<(), StoreError> {
     if let Some(event) = event(&mut Names::default(), cx, row)? {
-        subscriptions::conv(engine, cx, &event);
+        subscriptions::conv(ipc, cx, &event);
     }
     Ok(())
 }

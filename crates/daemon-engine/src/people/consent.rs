@@ -27,6 +27,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
+use crate::realm::Realm;
 use crate::store::grants as rows;
 
 /// The in-memory state of consent.
@@ -72,7 +73,7 @@ pub(crate) fn judge(
     // Only a member verifies envelopes. Without a person, the defaults apply.
     let own = engine.own().map(|(_, person)| person);
     let (relation, policy) = match &own {
-        Some(own) => policy(engine, view, own, from, now)?,
+        Some(own) => policy(&engine.realm, view, own, from, now)?,
         None => {
             let relation = Relation::Stranger;
             (relation, EffectivePolicy::of(relation, None, &[], now))
@@ -89,13 +90,13 @@ pub(crate) fn is_blocked(
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own() else { return Ok(false) };
-    let (_, policy) = policy(engine, cx.tx, &own, person, cx.wall())?;
+    let (_, policy) = policy(&engine.realm, cx.tx, &own, person, cx.wall())?;
     Ok(policy.chat == messaging_core::consent::EffectiveChat::Blocked)
 }
 
 /// Returns the relation of `from` to this person, and the sender's permissions.
 pub(crate) fn policy(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     own: &PersonId,
     from: &PersonId,
@@ -105,23 +106,23 @@ pub(crate) fn policy(
         return Ok((Relation::Own, EffectivePolicy::of(Relation::Own, None, &[], now)));
     }
     let grant = rows::get(view, &Subject::Person(from.clone()))?;
-    let grant = grant.as_deref().filter(|grant| counts(engine, own, grant));
+    let grant = grant.as_deref().filter(|grant| counts(realm, own, grant));
     let channels = rows::of_channels(view, from)?;
     let channels: Vec<&ConsentGrant> =
-        channels.iter().map(|grant| &**grant).filter(|grant| counts(engine, own, grant)).collect();
+        channels.iter().map(|grant| &**grant).filter(|grant| counts(realm, own, grant)).collect();
     let granted = grant.is_some_and(|grant| !grant.is_clear());
-    let relation = engine.realm.relation(own, from, granted);
+    let relation = realm.relation(own, from, granted);
     Ok((relation, EffectivePolicy::of(relation, grant, &channels, now)))
 }
 
 /// Whether a grant counts: the device that signed it is a current one of the person. Spec: §6.9 "Signers"
-pub(crate) fn counts(engine: &DaemonEngine, own: &PersonId, grant: &ConsentGrant) -> bool {
-    is_own(engine, own, &grant.by)
+pub(crate) fn counts(realm: &Realm, own: &PersonId, grant: &ConsentGrant) -> bool {
+    is_own(realm, own, &grant.by)
 }
 
 /// Whether a machine is a current device of the person.
-fn is_own(engine: &DaemonEngine, own: &PersonId, machine: &MachineId) -> bool {
-    engine.realm.device(machine).is_some_and(|device| device.person == *own)
+fn is_own(realm: &Realm, own: &PersonId, machine: &MachineId) -> bool {
+    realm.device(machine).is_some_and(|device| device.person == *own)
 }
 
 /// The persons that a task request's chain names, the root's first. Whether it holds is verified before anything is kept.

@@ -21,6 +21,7 @@ use messaging_store::{StoreError, View};
 use crate::engine::DaemonEngine;
 use crate::people::chats;
 use crate::realm::Profile;
+use crate::realm::Realm;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::{self, NoticeRow};
 use crate::store::rooms::{NoticeOrigin, RoomKey};
@@ -200,7 +201,7 @@ pub(crate) fn view(
             Some(place) => conversation(view, place)?,
             None => None,
         },
-        from: row.person.as_ref().map(|person| from(engine, person)),
+        from: row.person.as_ref().map(|person| from(&engine.realm, person)),
         line,
         device: row.device.map(|device| as_of_now(engine, device)),
         at: row.at,
@@ -213,8 +214,8 @@ fn first_line(text: &str) -> &str {
 }
 
 /// Returns a person's verified name, or else their id.
-pub(crate) fn from(engine: &DaemonEngine, person: &PersonId) -> NoticeFrom {
-    let Profile { name, email, org, .. } = engine.realm.profile(person);
+pub(crate) fn from(realm: &Realm, person: &PersonId) -> NoticeFrom {
+    let Profile { name, email, org, .. } = realm.profile(person);
     // A blank name counts as none.
     let name = name.filter(|name| !name.as_untrusted().trim().is_empty());
     NoticeFrom { name: name.unwrap_or_else(|| PeerText::new(person.as_str())), email, org }

@@ -15,6 +15,7 @@ use crate::events::LogEvent;
 use crate::store::LAYOUT;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
+use crate::turn::input::SaveTokens;
 use crate::turn::input::{Copied, Out, SaveToken};
 
 /// The copy that there is, or that is on its way.
@@ -84,24 +85,24 @@ pub(crate) fn done(
     if engine.snapshot.held.take().is_none() {
         return Ok(false);
     }
-    let token = drop_it(engine, cx);
+    let token = drop_it(&mut engine.save_tokens, cx);
     engine.snapshot.leaving = Some((token, reply));
     Ok(true)
 }
 
 /// The copy is whole, or could not be made.
 pub(crate) fn taken(
-    engine: &mut DaemonEngine,
+    snapshot: &mut Snapshot,
     cx: &mut Ctx<'_, '_>,
     token: SaveToken,
     copied: Option<Copied>,
 ) {
-    let Some(held) = engine.snapshot.held.as_mut().filter(|held| held.token == token) else {
+    let Some(held) = snapshot.held.as_mut().filter(|held| held.token == token) else {
         return;
     };
     let (asked, at) = (held.asked.take(), held.at);
     let Some(Copied { folder, files }) = copied else {
-        engine.snapshot.held = None;
+        snapshot.held = None;
         if let Some(reply) = asked {
             let words = "the snapshot could not be written; its partial files were deleted";
             reply.refuse(cx, Refusal::new(Code::Internal, words));
@@ -121,8 +122,8 @@ pub(crate) fn taken(
 }
 
 /// Something was deleted.
-pub(crate) fn saved(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
-    let Some((_, reply)) = engine.snapshot.leaving.take_if(|(leaving, _)| *leaving == token) else {
+pub(crate) fn saved(snapshot: &mut Snapshot, cx: &mut Ctx<'_, '_>, token: SaveToken, ok: bool) {
+    let Some((_, reply)) = snapshot.leaving.take_if(|(leaving, _)| *leaving == token) else {
         return;
     };
     if ok {
@@ -147,12 +148,12 @@ pub(crate) fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
             let words = "the snapshot was released before it was complete";
             reply.refuse(cx, Refusal::new(Code::DaemonUnavailable, words));
         }
-        drop_it(engine, cx);
+        drop_it(&mut engine.save_tokens, cx);
     }
 }
 
-fn drop_it(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> SaveToken {
-    let token = engine.save_tokens.next();
+fn drop_it(save_tokens: &mut SaveTokens, cx: &mut Ctx<'_, '_>) -> SaveToken {
+    let token = save_tokens.next();
     cx.log(LogEvent::SnapshotReleased {});
     cx.emit(Out::DropSnapshot { token });
     token

@@ -22,6 +22,7 @@ use crate::membership::rotation;
 use crate::realm::home::{MemberStatus, RESTORED, TWO_HISTORIES, alarm};
 use crate::realm::{self, Device, Directory};
 use crate::store::{LAYOUT, inbox, outbox};
+use crate::transport::link::Link;
 use crate::transport::link::LinkState;
 use crate::turn::ctx::Ctx;
 
@@ -91,7 +92,7 @@ pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
 
 /// The daemon in one glance, from memory alone.
 pub(crate) fn health(engine: &DaemonEngine) -> DaemonHealth {
-    let relay = relay_state(engine);
+    let relay = relay_state(&engine.link);
     let connected = relay == RelayState::Connected;
     let alarm = alarm(engine).map(|alarm| match alarm {
         DaemonAlarm::Restored => HealthAlarm::Restored,
@@ -262,15 +263,15 @@ fn relay(engine: &DaemonEngine) -> RelayView {
     let since = engine.link.state().1;
     RelayView {
         url: engine.relay().cloned(),
-        state: relay_state(engine),
+        state: relay_state(&engine.link),
         since: (since.0 > 0).then_some(since),
         last_error: error.map(|error| error.words.to_owned()),
         last_error_at: error.map(|error| error.at),
     }
 }
 
-fn relay_state(engine: &DaemonEngine) -> RelayState {
-    match engine.link.state().0 {
+fn relay_state(link: &Link) -> RelayState {
+    match link.state().0 {
         LinkState::Connected => RelayState::Connected,
         LinkState::Connecting => RelayState::Connecting,
         LinkState::Offline => RelayState::Offline,

@@ -74,7 +74,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
         engine.timers.minute = now.plus(MINUTE_MS);
         engine.timers.leavings = Some(now);
         engine.timers.postponed |= !may_expire;
-        outbox::unstick(engine, cx)?;
+        outbox::unstick(&mut engine.outbox, cx)?;
         sessions::sweep(engine, cx)?;
         suggestions::forget_gone(cx.tx)?;
         grants::tell_again(engine, cx)?;
@@ -83,7 +83,7 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
             expire(engine, cx)?;
         }
         notices::watch(engine, cx)?;
-        watch_log(engine, cx);
+        watch_log(&mut engine.timers, cx);
         engine.budgets.forget_full(now);
         engine.pace.forget_full(now);
     }
@@ -131,14 +131,14 @@ pub(crate) fn checkpoint(timers: &mut Timers, rows: &View<'_>) {
 }
 
 /// Checkpoints a large log once no reader holds it, and warns of a very large one.
-fn watch_log(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
+fn watch_log(timers: &mut Timers, cx: &mut Ctx<'_, '_>) {
     let bytes = cx.tx.log_bytes();
-    engine.timers.swept |= engine.timers.unfolded || bytes > LARGE_LOG;
+    timers.swept |= timers.unfolded || bytes > LARGE_LOG;
     let is_told = bytes > VERY_LARGE_LOG;
-    if is_told && !engine.timers.told_large {
+    if is_told && !timers.told_large {
         cx.log(LogEvent::StoreLogLarge { bytes });
     }
-    engine.timers.told_large = is_told;
+    timers.told_large = is_told;
 }
 
 const MINUTE_MS: u64 = 60_000;

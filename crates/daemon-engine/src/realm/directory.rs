@@ -17,7 +17,6 @@ use messaging_directory_client::{AlarmKind, BindingState, DirectoryClient, Pins}
 use messaging_store::{StoreError, View};
 
 use super::{Authority, Device, Profile, Realm};
-use crate::engine::DaemonEngine;
 use crate::store::key_directory as stored;
 use crate::turn::ctx::Ctx;
 
@@ -254,8 +253,8 @@ pub(crate) enum Need {
 
 /// Records an exchange with a person. With very many persons, the client watches and caches the
 /// most recent ones, from its next step on.
-pub(crate) fn note_contact(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, person: &PersonId) {
-    if let Some(directory) = engine.realm.directory_mut()
+pub(crate) fn note_contact(realm: &mut Realm, cx: &Ctx<'_, '_>, person: &PersonId) {
+    if let Some(directory) = realm.directory_mut()
         && let Ok(person) = HostedPerson::parse(person.as_str())
     {
         directory.client.deal(&person, cx.wall());
@@ -263,9 +262,9 @@ pub(crate) fn note_contact(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, person: 
 }
 
 /// A presence of a device came: it is connected.
-pub(crate) fn note_presence(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>, device: MachineId) {
+pub(crate) fn note_presence(realm: &mut Realm, cx: &Ctx<'_, '_>, device: MachineId) {
     let now = cx.mono();
-    if let Some(directory) = engine.realm.directory_mut() {
+    if let Some(directory) = realm.directory_mut() {
         directory.hear(device, now);
     }
 }

@@ -295,11 +295,11 @@ fn place(engine: &DaemonEngine) -> Option<RelayUrl> {
 }
 
 /// Greets the relay as a device of a hosted person.
-pub(crate) fn greet(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
+pub(crate) fn greet(link: &mut Link, cx: &mut Ctx<'_, '_>, hello: HostedHello) {
     let text = ClientFrame::HostedHello(hello).print();
-    engine.link.send(cx, text);
+    link.send(cx, text);
     let by = cx.mono().plus(GREETING_MS);
-    engine.link.become_phase(cx, Phase::Greeting { by });
+    link.become_phase(cx, Phase::Greeting { by });
 }
 
 /// Ends this connection and dials again at once: that is no failure.

@@ -93,7 +93,7 @@ pub(crate) fn prepare(
             return Err(Refusal::rate_limited(wait).into());
         }
     } else {
-        outbox::check_open(engine, cx.tx)?;
+        outbox::check_open(&engine.link, cx.tx)?;
     }
     let sealed = seal_letter(
         engine,
@@ -108,7 +108,7 @@ pub(crate) fn prepare(
         },
     )?;
     // It was sealed to an older view, and waits for a newer one.
-    let late = key_directory::is_late(engine, &mail.to.person);
+    let late = key_directory::is_late(&engine.key_directory, &mail.to.person);
     let code = late.map(|_| Code::DirectoryUnavailable);
     let row = record(mail, sealed.id, sealed.ts, sealed.exp, (Stage::Accepted, code));
     let kept = engine.config.retention.sent_text;
@@ -320,14 +320,15 @@ pub(crate) fn queue(
             created_at: sealed.ts,
             exp: sealed.exp,
             envelope: sealed.envelope.text.as_str(),
-            fresh_needed: key_directory::is_late(engine, person) == Some(Freshness::First),
+            fresh_needed: key_directory::is_late(&engine.key_directory, person)
+                == Some(Freshness::First),
             misdated: engine.clock.is_suspect(),
             keys: &sealed.keys,
         },
     )?;
     // Automatic answers go to any sender.
     if kind != SealedType::Receipt {
-        realm::note_contact(engine, cx, person);
+        realm::note_contact(&mut engine.realm, cx, person);
     }
     engine.outbox.added();
     Ok(())

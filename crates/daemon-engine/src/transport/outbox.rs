@@ -27,6 +27,7 @@ use crate::people::chats;
 use crate::store::judging;
 use crate::store::outbox::{self, OutboxRow};
 use crate::transport::link;
+use crate::transport::link::Link;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
 /// A summary of the outbox rows, in memory.
@@ -77,25 +78,25 @@ pub(crate) fn linked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<
     engine.outbox.changed = true;
     reseal::misdated(engine, cx)?;
     for code in RELEASED {
-        release(engine, cx, code)?;
+        release(&mut engine.outbox, cx, code)?;
     }
     Ok(())
 }
 
 /// Releases mail that waited for a lookup. Mail that the relay deferred keeps its retry time.
-pub(crate) fn looked_up(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    release(engine, cx, Code::DirectoryUnavailable)
+pub(crate) fn looked_up(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    release(outbox, cx, Code::DirectoryUnavailable)
 }
 
 /// A person wrote, which ends the relay's pacing of mail to them: that mail is tried again now.
 pub(crate) fn answered(
-    engine: &mut DaemonEngine,
+    outbox: &mut Outbox,
     cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
     let (code, now) = (Code::RateLimited, cx.wall());
     if outbox::has_put_off(cx.tx, code, now)? {
-        engine.outbox.changed |= outbox::release_to(cx.tx, person, code, now)? > 0;
+        outbox.changed |= outbox::release_to(cx.tx, person, code, now)? > 0;
     }
     Ok(())
 }
@@ -108,19 +109,15 @@ pub(crate) fn waiting(cx: &Ctx<'_, '_>, id: &Ulid) -> Result<Option<Waiting>, St
 }
 
 /// Whether the relay's answer to a message or a chat copy is imminent.
-pub(crate) fn is_pending(
-    engine: &DaemonEngine,
-    cx: &Ctx<'_, '_>,
-    id: &Ulid,
-) -> Result<bool, StoreError> {
-    Ok(engine.link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
+pub(crate) fn is_pending(link: &Link, cx: &Ctx<'_, '_>, id: &Ulid) -> Result<bool, StoreError> {
+    Ok(link.takes_mail() && outbox::holds(cx.tx, id, cx.wall())?.contains(&None))
 }
 
 /// Releases the mail that was deferred with `code`.
-fn release(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
+fn release(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>, code: Code) -> Result<(), StoreError> {
     if outbox::has_put_off(cx.tx, code, cx.wall())? {
         outbox::release(cx.tx, code, cx.wall())?;
-        engine.outbox.changed = true;
+        outbox.changed = true;
     }
     Ok(())
 }
@@ -210,7 +207,7 @@ pub(crate) fn acked(
     engine.outbox.changed = true;
     if std::mem::take(&mut engine.outbox.failing) {
         // The relay can store again, so retry everything now.
-        release(engine, cx, Code::Internal)?;
+        release(&mut engine.outbox, cx, Code::Internal)?;
     }
     relayed(engine, cx, id)
 }
@@ -261,7 +258,7 @@ pub(crate) fn nacked(
             // Later mail to the same device waits behind this, whatever the code.
             let wait = wait.min(LONGEST_WAIT_MS);
             outbox::put_off(cx.tx, row.seq, nack.code, cx.wall().plus(wait))?;
-            if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(engine, cx, &id) }
+            if row.code == Some(nack.code) { Ok(()) } else { chats::put_off(&engine.ipc, cx, &id) }
         }
         Code::Internal | Code::RelayUnavailable => {
             // Mail that is refused again keeps its own back-off. Otherwise all of it would be
@@ -281,16 +278,16 @@ pub(crate) fn nacked(
 }
 
 /// New entries were fetched: what was refused for its head goes once more.
-pub(crate) fn synced(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    release(engine, cx, Code::RosterConflict)
+pub(crate) fn synced(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+    release(outbox, cx, Code::RosterConflict)
 }
 
 /// Releases mail whose retry time was set while the clock was ahead.
-pub(crate) fn unstick(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
+pub(crate) fn unstick(outbox: &mut Outbox, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let latest = cx.wall().plus(LONGEST_WAIT_MS);
     if outbox::waits_past(cx.tx, latest)? {
         outbox::release_past(cx.tx, latest, cx.wall())?;
-        engine.outbox.changed = true;
+        outbox.changed = true;
     }
     Ok(())
 }
@@ -332,11 +329,11 @@ fn end(
 
 /// Silently withdraws an envelope that the relay has not acknowledged.
 pub(crate) fn withdraw(
-    engine: &mut DaemonEngine,
+    outbox: &mut Outbox,
     cx: &mut Ctx<'_, '_>,
     id: &Ulid,
 ) -> Result<(), StoreError> {
-    engine.outbox.in_flight.remove(id);
+    outbox.in_flight.remove(id);
     match outbox::by_id(cx.tx, id)? {
         Some(row) => outbox::delete(cx.tx, row.seq),
         None => Ok(()),
@@ -346,8 +343,8 @@ pub(crate) fn withdraw(
 /// Refuses new mail that could not go out.
 ///
 /// Errors: `not_member` while the relay turns this device away; as [`check_room`].
-pub(crate) fn check_open(engine: &DaemonEngine, view: &View<'_>) -> CallResult<()> {
-    if engine.link.is_turned_away() {
+pub(crate) fn check_open(link: &Link, view: &View<'_>) -> CallResult<()> {
+    if link.is_turned_away() {
         return Err(Halt::because(Code::NotMember, Reason::TurnedAway));
     }
     check_room(view)

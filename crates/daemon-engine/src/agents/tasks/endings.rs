@@ -75,7 +75,7 @@ pub(crate) fn blocked(
 ) -> Result<(), StoreError> {
     let mut untold: Vec<Ulid> = Vec::new();
     for (envelope, task) in queue::task_updates(cx.tx, person)? {
-        outbox::withdraw(engine, cx, &envelope)?;
+        outbox::withdraw(&mut engine.outbox, cx, &envelope)?;
         untold.push(task);
     }
     untold.sort();

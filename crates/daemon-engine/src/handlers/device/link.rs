@@ -44,7 +44,7 @@ pub(in crate::handlers) fn approve_preview(
     _: &Call,
     params: ApprovePreview,
 ) -> Handled<ApproveAsk> {
-    let newcomer = key_directory::newcomer(engine, &read(&params.link)?, cx.wall())?;
+    let newcomer = key_directory::newcomer(&engine.realm, &read(&params.link)?, cx.wall())?;
     Ok(Answer::Now(ApproveAsk {
         device: newcomer.device,
         label: newcomer.label,

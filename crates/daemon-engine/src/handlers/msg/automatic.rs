@@ -47,13 +47,14 @@ pub(in crate::handlers) fn reply(
         ),
         ..Send::new(key.clone(), Target::Agent(address), json::decode(&parts).map_err(invalid)?)
     };
-    let place = causal_budget::place(engine, cx, session, &to, &ties(&params, &About::Nothing))?;
+    let place =
+        causal_budget::place(&engine.config, cx, session, &to, &ties(&params, &About::Nothing))?;
     let context = Some(item.context_id.clone());
     let draft = Draft::new(cx, session, &to, &params, &About::Nothing, context, place);
     let prepared = outbound::prepare(engine, cx, &draft.mail(&draft.payload()))?;
     let sent = outbound::send(engine, cx, prepared)?;
     // The agent did not write it, so its refusal is no news.
     news::forget_sent(cx.tx, &sent)?;
-    subscriptions::agent(engine, cx, &session.name);
+    subscriptions::agent(&engine.ipc, cx, &session.name);
     Ok(())
 }

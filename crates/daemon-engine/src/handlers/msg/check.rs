@@ -35,10 +35,10 @@ pub(in crate::handlers) fn check(
         if !answered.as_ref().is_some_and(|answered| answered.was_received_from(&to)) {
             check_scope(engine, cx, session, &to)?;
         }
-        let position = causal_budget::place(engine, cx, session, &to, &links)?;
+        let position = causal_budget::place(&engine.config, cx, session, &to, &links)?;
         position.check_room(cx, engine.config.causal_limit, session, params.to.len() as u64)?;
         if !engine.is_me(&to.device) {
-            outbox::check_open(engine, cx.tx)?;
+            outbox::check_open(&engine.link, cx.tx)?;
             continue;
         }
         local += 1;

@@ -60,6 +60,6 @@ fn has_other_devices(
 ) -> CallResult<bool> {
     let persons = chats::addressees(cx.tx, room)?;
     key_directory::check(engine, cx, &persons)?;
-    chats::find(engine, cx.tx, room)?;
+    chats::find(&engine.realm, cx.tx, room)?;
     Ok(!chats::machines(engine, &persons).is_empty())
 }

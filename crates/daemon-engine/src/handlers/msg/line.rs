@@ -54,7 +54,7 @@ pub(super) fn send(
         lineage::check_send(cx.tx, session, Counterpart::Other)?;
     }
     key_directory::check(engine, cx, &chats::addressees(cx.tx, room)?)?;
-    let key = chats::find(engine, cx.tx, room)?;
+    let key = chats::find(&engine.realm, cx.tx, room)?;
     let thread = conv::thread(cx, &key, params.reply_to.as_ref())?;
     check_size(text)?;
     call.refuse_secrets(cx)?;

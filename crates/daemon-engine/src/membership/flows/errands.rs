@@ -109,7 +109,7 @@ pub(crate) fn append(
     op: Op,
     errand: AppendPurpose,
 ) {
-    let ticket = appends::submit(engine, cx, op);
+    let ticket = appends::submit(&mut engine.appends, cx, op);
     engine.flows.errands.waiting.insert(ticket, errand);
 }
 

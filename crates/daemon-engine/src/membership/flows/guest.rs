@@ -34,7 +34,9 @@ use super::{pairing, recovery};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
+use crate::membership::flows::Flows;
 use crate::realm;
+use crate::realm::Realm;
 use crate::realm::home::MemberStatus;
 use crate::transport::link;
 use crate::turn::ctx::Ctx;
@@ -267,7 +269,7 @@ pub(super) fn saved(
         Step::Configuring(waited) if waited == token => {
             // A configuration that could not be written is written at the next start.
             pairing::outgrown(engine, cx);
-            welcome(engine, cx, guest);
+            welcome(&mut engine.realm, cx, guest);
             Ok(())
         }
         _ => {
@@ -361,7 +363,7 @@ fn lost(
                 } else if cx.mono().since(guest.since) >= 2 * CLOCK_SKEW_MS {
                     // The relay accepts an entry only within the clock skew of its time, which may
                     // have been ahead. After that it cannot arrive.
-                    return end(engine, cx, guest);
+                    return end(&mut engine.flows, cx, guest);
                 }
                 guest.step = Step::Resting { until: cx.mono().plus(LONGEST_REST_MS) };
                 engine.flows.guest = Some(guest);
@@ -418,14 +420,14 @@ fn fail(
         engine.flows.guest = Some(guest);
         return Ok(());
     }
-    end(engine, cx, guest)
+    end(&mut engine.flows, cx, guest)
 }
 
 /// Forgets a guest that has no place in the team.
-fn end(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
+fn end(flows: &mut Flows, cx: &mut Ctx<'_, '_>, guest: Guest) -> Result<(), StoreError> {
     if let Goal::Claim { .. } = guest.goal {
         // It began nothing, but may have interrupted the settling of an earlier try.
-        engine.flows.look = true;
+        flows.look = true;
         return Ok(());
     }
     if let Some(reply) = guest.reply {
@@ -463,12 +465,12 @@ fn adopt(
 }
 
 /// Answers the caller, once everything is written.
-fn welcome(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, guest: Guest) {
+fn welcome(realm: &mut Realm, cx: &mut Ctx<'_, '_>, guest: Guest) {
     let Guest { goal, intent, reply, .. } = guest;
     let Some(reply) = reply else { return };
     let Intent { team, person, label, machine: device, .. } = intent;
     match goal {
-        Goal::Join { .. } => match engine.realm.device(&device) {
+        Goal::Join { .. } => match realm.device(&device) {
             Some(me) => {
                 let role = me.role;
                 reply.result(cx, &Joined { team, device, person, label, role });

@@ -16,6 +16,7 @@ use super::{pairing, recovery};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
+use crate::realm::home::Home;
 use crate::realm::home::MemberStatus;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
@@ -28,7 +29,7 @@ pub(crate) fn found(
     relay_key: Option<Hash>,
 ) -> CallResult<()> {
     check_free(engine)?;
-    let keys = founders_keys(engine, cx)?;
+    let keys = founders_keys(&engine.home, cx)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let chain = Roster::from_entries([&genesis])?;
     let team = *chain.team_id().ok_or_else(unfounded)?;
@@ -46,18 +47,15 @@ pub(crate) fn found(
 }
 
 /// The keys of a new team's founder: those that were prepared for it, else the home's.
-pub(super) fn founders_keys(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-) -> CallResult<IdentityFile> {
-    let prepared = pairing::founding_keys(engine)?.map(|held| held.identity());
-    Ok(prepared.unwrap_or_else(|| own_keys(engine, cx)))
+pub(super) fn founders_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> CallResult<IdentityFile> {
+    let prepared = pairing::founding_keys(home)?.map(|held| held.identity());
+    Ok(prepared.unwrap_or_else(|| own_keys(home, cx)))
 }
 
 /// The keys that the home has, or new ones. Existing keys are used again and never overwritten: they may be the only copy
 /// of an admin's.
-pub(super) fn own_keys(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> IdentityFile {
-    engine.home.keys.clone().unwrap_or_else(|| IdentityFile::generate(cx.rng))
+pub(super) fn own_keys(home: &Home, cx: &mut Ctx<'_, '_>) -> IdentityFile {
+    home.keys.clone().unwrap_or_else(|| IdentityFile::generate(cx.rng))
 }
 
 /// Signs the first entry of a team whose only member and admin has these keys.
@@ -106,7 +104,7 @@ pub(crate) fn join(
     if ticket.expires <= cx.wall() {
         return Err(Halt::refused(Code::InviteInvalid, "the invite ticket has expired"));
     }
-    let keys = own_keys(engine, cx);
+    let keys = own_keys(&engine.home, cx);
     let intent = Intent {
         relay: ticket.relay.clone(),
         relay_key,

@@ -13,6 +13,7 @@ use super::joining::{check_free, own_keys};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::pairing::{PairingFile, Place, Purpose};
+use crate::realm::home::Home;
 use crate::realm::home::MemberStatus;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
@@ -94,7 +95,7 @@ pub(crate) fn cancel(
 }
 
 fn keep(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, reply: Reply, purpose: Purpose) {
-    let pairing = Box::new(PairingFile { purpose, keys: own_keys(engine, cx).identity });
+    let pairing = Box::new(PairingFile { purpose, keys: own_keys(&engine.home, cx).identity });
     let token = engine.save_tokens.next();
     cx.emit(Out::SavePairing { token, pairing: pairing.clone() });
     engine.flows.keeping = Some(Keeping { token, reply, act: Act::Write(pairing) });
@@ -142,8 +143,8 @@ pub(crate) fn outgrown(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 /// The keys that a team is founded with: those that wait for it.
 ///
 /// Errors: `invalid_state` while keys wait for an admin.
-pub(super) fn founding_keys(engine: &DaemonEngine) -> CallResult<Option<&PairingFile>> {
-    match &engine.home.pairing {
+pub(super) fn founding_keys(home: &Home) -> CallResult<Option<&PairingFile>> {
+    match &home.pairing {
         Some(PairingFile { purpose: Purpose::Pair(_), .. }) => Err(pairing_waits()),
         held => Ok(held.as_ref()),
     }
@@ -152,8 +153,8 @@ pub(super) fn founding_keys(engine: &DaemonEngine) -> CallResult<Option<&Pairing
 /// The keys that an admin may have admitted.
 ///
 /// Errors: `invalid_state` without any, and while founding keys wait.
-pub(super) fn waiting(engine: &DaemonEngine) -> CallResult<(&PairingFile, &Place)> {
-    match &engine.home.pairing {
+pub(super) fn waiting(home: &Home) -> CallResult<(&PairingFile, &Place)> {
+    match &home.pairing {
         Some(held) => Ok((held, held.place().ok_or_else(founding_waits)?)),
         None => {
             let words = "this device has no pending keys; start with team.pair";

@@ -50,7 +50,7 @@ pub(crate) fn create_personal(
             "config.json names a team's relay, but the database has no team; restore messaging.db";
         return Err(Halt::refused(Code::InvalidState, words));
     }
-    let keys = founders_keys(engine, cx)?;
+    let keys = founders_keys(&engine.home, cx)?;
     let genesis = genesis(&keys, &params.team, &params.person, &params.label, cx.wall())?;
     let roster = Roster::from_entries([&genesis])?;
     let created = Created {

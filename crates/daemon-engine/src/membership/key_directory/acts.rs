@@ -19,6 +19,7 @@ use super::words::refusal;
 use super::{carry_out, drive, introduce, step, waking};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
+use crate::membership::key_directory::KeyDirectory;
 use crate::membership::rotation;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
@@ -100,8 +101,8 @@ pub(crate) fn begin(
     // A change of the account is not begun only to wait for a relay that is down.
     let is_change =
         matches!(purpose, Purpose::Approve(..) | Purpose::Remove(_) | Purpose::Erase(_));
-    if is_change && parked::given_up_at(engine, cx.mono()) <= cx.mono() {
-        return Ok(Err(refusal(parked::unanswered(engine).into())));
+    if is_change && parked::given_up_at(&engine.link, cx.mono()) <= cx.mono() {
+        return Ok(Err(refusal(parked::unanswered(&engine.link).into())));
     }
     introduce(engine, cx)?;
     let mut out = Vec::new();
@@ -122,7 +123,7 @@ pub(crate) fn begin(
 /// The searches, each with the time at which its caller stops waiting.
 fn searches(engine: &DaemonEngine) -> impl Iterator<Item = (JobId, Mono)> {
     engine.key_directory.acts.0.iter().filter_map(|(job, purpose)| match purpose {
-        Purpose::Find(_, since) => Some((*job, parked::given_up_at(engine, *since))),
+        Purpose::Find(_, since) => Some((*job, parked::given_up_at(&engine.link, *since))),
         _ => None,
     })
 }
@@ -136,7 +137,7 @@ pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let late: Vec<_> = searches(engine).filter(|(_, by)| *by <= cx.mono()).collect();
     for (job, _) in late {
-        ended(engine, cx, job, Err(parked::unanswered(engine).into()))?;
+        ended(engine, cx, job, Err(parked::unanswered(&engine.link).into()))?;
         drive(engine, cx, |client, step| client.cancel(step, job))?;
     }
     Ok(())
@@ -176,7 +177,7 @@ fn done(
     purpose: Purpose,
     done: Done,
 ) -> Result<(), StoreError> {
-    let logged = entry(engine, &done);
+    let logged = entry(&engine.home, &done);
     match (purpose, logged) {
         (Purpose::Find(call, _), _) => {
             let Done::Found(found) = done else {
@@ -218,8 +219,8 @@ fn done(
 }
 
 /// Whether something at the directory is done for this device's rotation.
-pub(crate) fn rotates(engine: &DaemonEngine) -> bool {
-    engine.key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
+pub(crate) fn rotates(key_directory: &KeyDirectory) -> bool {
+    key_directory.acts.0.values().any(|purpose| matches!(purpose, Purpose::Rotate))
 }
 
 /// Returns an alarm's name for the log.

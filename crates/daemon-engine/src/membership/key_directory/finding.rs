@@ -15,6 +15,7 @@ use super::parked::ParkedCall;
 use super::words;
 use crate::engine::DaemonEngine;
 use crate::realm::Directory;
+use crate::realm::Realm;
 use crate::store::{channels, grants};
 use crate::turn::ctx::{CallResult, Ctx, Halt, Query};
 
@@ -39,16 +40,13 @@ fn meet_all<'p>(
 ) -> CallResult<()> {
     let tried = &engine.key_directory.parked.learned.read;
     let persons = persons.into_iter().filter(|person| !tried.contains_key(*person));
-    let unread = unread(engine, persons);
+    let unread = unread(&engine.realm, persons);
     if unread.is_empty() { Ok(()) } else { Err(Halt::NeedsLookup(unread, fresh)) }
 }
 
 /// Lists the persons among these who were never looked up.
-fn unread<'p>(
-    engine: &DaemonEngine,
-    persons: impl IntoIterator<Item = &'p PersonId>,
-) -> Vec<HostedPerson> {
-    let Some(directory) = engine.realm.directory() else { return Vec::new() };
+fn unread<'p>(realm: &Realm, persons: impl IntoIterator<Item = &'p PersonId>) -> Vec<HostedPerson> {
+    let Some(directory) = realm.directory() else { return Vec::new() };
     let hosted = persons.into_iter().filter_map(|it| HostedPerson::parse(it.as_str()).ok());
     hosted.filter(|person| !directory.has_read(person)).collect()
 }
@@ -59,7 +57,7 @@ pub(crate) fn look_up<'p>(
     cx: &mut Ctx<'_, '_>,
     persons: impl IntoIterator<Item = &'p PersonId>,
 ) -> Result<(), StoreError> {
-    let unread = unread(engine, persons);
+    let unread = unread(&engine.realm, persons);
     if unread.is_empty() {
         return Ok(());
     }

@@ -14,6 +14,7 @@ use super::{drive, replacing};
 use crate::engine::DaemonEngine;
 use crate::handlers;
 use crate::identity::IdentityFile;
+use crate::membership::key_directory::KeyDirectory;
 use crate::membership::rotation;
 use crate::people::notices;
 use crate::store::{kv, references};
@@ -38,8 +39,8 @@ impl Making {
 }
 
 /// Puts a call aside until this home has keys.
-pub(crate) fn park(engine: &mut DaemonEngine, call: ParkedCall) {
-    engine.key_directory.making.waiting.push(call);
+pub(crate) fn park(key_directory: &mut KeyDirectory, call: ParkedCall) {
+    key_directory.making.waiting.push(call);
 }
 
 /// Whether this home needs new keys: it has never had any, or they are being replaced. Lost keys
@@ -109,7 +110,7 @@ pub(super) fn saved(
     for call in std::mem::take(&mut engine.key_directory.making.waiting) {
         call.reply.refuse(cx, Refusal::code(Code::Internal));
     }
-    replacing::failed(engine, cx);
+    replacing::failed(&mut engine.key_directory, cx);
     Ok(())
 }
 
@@ -129,7 +130,7 @@ fn settle(
     let old = engine.home.machine.replace(machine);
     if let Some(old) = old {
         references::follow(cx.tx, &old, &machine, None)?;
-        super::succession::begin(engine, cx, old)?;
+        super::succession::begin(&engine.realm, cx, old)?;
         // Peers would refuse envelopes that the old keys signed.
         outbox::abandon(engine, cx)?;
         rotation::replaced(engine, cx);

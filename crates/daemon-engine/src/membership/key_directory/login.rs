@@ -21,6 +21,8 @@ use super::{acts, drive, words};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::membership::key_directory::KeyDirectory;
+use crate::realm::home::Home;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::Out;
@@ -103,7 +105,7 @@ pub(crate) fn look(
         engine.key_directory.logins.0.push((reply.clone(), until));
         return None;
     }
-    Some(view(engine, client.login()))
+    Some(view(&engine.home, client.login()))
 }
 
 /// A sign-in went on.
@@ -130,11 +132,11 @@ pub(super) fn told(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, state: &Logi
     }
     if let LoginState::Pending { purpose, shown } = state
         && let Some(asker) = engine.key_directory.acts.shown()
-        && let Some(start) = start(engine, *purpose, shown)
+        && let Some(start) = start(&engine.home, *purpose, shown)
     {
         asker.show(cx, start);
     }
-    let view = view(engine, state);
+    let view = view(&engine.home, state);
     for (reply, _) in std::mem::take(&mut engine.key_directory.logins.0) {
         reply.result(cx, &view);
     }
@@ -147,7 +149,7 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     if engine.key_directory.logins.0.iter().all(|(_, until)| *until > now) {
         return;
     }
-    let view = view(engine, client.login());
+    let view = view(&engine.home, client.login());
     let is_over = |(_, until): &mut (Reply, Mono)| *until <= now;
     for (reply, _) in engine.key_directory.logins.0.extract_if(.., is_over) {
         reply.result(cx, &view);
@@ -155,19 +157,19 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
 }
 
 /// When the next call has waited long enough.
-pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
-    engine.key_directory.logins.0.iter().map(|(_, until)| *until).min()
+pub(super) fn deadline(key_directory: &KeyDirectory) -> Option<Mono> {
+    key_directory.logins.0.iter().map(|(_, until)| *until).min()
 }
 
 /// A sign-in as a client of this daemon sees it. One that has no code yet is none.
-fn view(engine: &DaemonEngine, state: &LoginState) -> shapes::LoginState {
+fn view(home: &Home, state: &LoginState) -> shapes::LoginState {
     match state {
         LoginState::Idle | LoginState::Starting { .. } => shapes::LoginState::Idle,
-        LoginState::Pending { purpose, shown } => start(engine, *purpose, shown)
+        LoginState::Pending { purpose, shown } => start(home, *purpose, shown)
             .map_or(shapes::LoginState::Idle, shapes::LoginState::Pending),
         LoginState::Done { purpose, done } => {
             let purpose = named(*purpose);
-            match entry(engine, done) {
+            match entry(home, done) {
                 Some((person, device, seq)) => {
                     shapes::LoginState::Done { purpose, person: person.into(), device, seq }
                 }
@@ -188,23 +190,23 @@ fn failed(purpose: shapes::LoginPurpose, code: Code, words: &str) -> shapes::Log
 }
 
 /// The entry that something at the directory ended with: whose log it is in, the device that it is about, and its number.
-pub(super) fn entry(engine: &DaemonEngine, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
+pub(super) fn entry(home: &Home, done: &Done) -> Option<(HostedPerson, MachineId, u64)> {
     match done {
         Done::Entry { person, device, seq }
         | Done::Replacing(Replacing::Done { person, device, seq, .. }) => {
             Some((person.clone(), *device, seq.0))
         }
-        Done::Erased { person, seq, .. } => Some((person.clone(), engine.home.machine?, seq.0)),
+        Done::Erased { person, seq, .. } => Some((person.clone(), home.machine?, seq.0)),
         _ => None,
     }
 }
 
-fn start(engine: &DaemonEngine, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
+fn start(home: &Home, purpose: LoginPurpose, shown: &Shown) -> Option<LoginStart> {
     Some(LoginStart {
         purpose: named(purpose),
         verification_uri: PeerText::new(shown.verification_uri.as_str()),
         user_code: PeerText::new(shown.user_code.as_str()),
-        fingerprint: fingerprint(engine.home.machine.as_ref()?),
+        fingerprint: fingerprint(home.machine.as_ref()?),
         expires: shown.expires,
         interval: shown.interval_s,
     })

@@ -19,7 +19,9 @@ use super::{drive, succession};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
 use crate::handlers;
+use crate::membership::key_directory::KeyDirectory;
 use crate::realm::host::Access;
+use crate::transport::link::Link;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::{CallResult, Ctx, Halt};
 
@@ -127,8 +129,8 @@ pub(crate) fn check<'p>(
 
 /// Returns the freshness that this call's mail to a person must wait for; `None` if the record is
 /// fresh. Spec: §15.9
-pub(crate) fn is_late(engine: &DaemonEngine, person: &PersonId) -> Option<Freshness> {
-    engine.key_directory.parked.learned.late.get(person).copied()
+pub(crate) fn is_late(key_directory: &KeyDirectory, person: &PersonId) -> Option<Freshness> {
+    key_directory.parked.learned.late.get(person).copied()
 }
 
 /// Whether queued mail to a person may be sent: this device is bound and their record is fresh.
@@ -144,7 +146,7 @@ pub(crate) fn may_go_out(
     else {
         return Ok(true);
     };
-    if succession::holds_back(engine, cx.tx, person)? {
+    if succession::holds_back(&engine.realm, cx.tx, person)? {
         return Ok(false);
     }
     // Erasure is permanent.
@@ -189,12 +191,12 @@ fn resume(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreEr
     let now = cx.mono();
     let (ready, waiting) =
         std::mem::take(&mut engine.key_directory.parked.calls).into_iter().partition::<Vec<_>, _>(
-            |parked| parked.waits.is_empty() || given_up_at(engine, parked.since) <= now,
+            |parked| parked.waits.is_empty() || given_up_at(&engine.link, parked.since) <= now,
         );
     engine.key_directory.parked.calls = waiting;
     for mut parked in ready {
         for person in std::mem::take(&mut parked.waits) {
-            parked.learned.read.insert(person.into(), Err(unanswered(engine)));
+            parked.learned.read.insert(person.into(), Err(unanswered(&engine.link)));
         }
         again(engine, cx, parked.call, parked.learned)?;
     }
@@ -234,19 +236,25 @@ pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 
 /// Returns the next timeout of a parked call.
 pub(super) fn deadline(engine: &DaemonEngine) -> Option<Mono> {
-    engine.key_directory.parked.calls.iter().map(|parked| given_up_at(engine, parked.since)).min()
+    engine
+        .key_directory
+        .parked
+        .calls
+        .iter()
+        .map(|parked| given_up_at(&engine.link, parked.since))
+        .min()
 }
 
 /// When a call that has waited for the directory `since` goes on without it.
-pub(super) fn given_up_at(engine: &DaemonEngine, since: Mono) -> Mono {
-    let down = engine.link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
+pub(super) fn given_up_at(link: &Link, since: Mono) -> Mono {
+    let down = link.silent_since().map(|at| at.plus(RECONNECT_MS).max(since));
     let late = since.plus(WAIT_MS);
     down.map_or(late, |down| down.min(late))
 }
 
 /// Why such a call has no answer.
-pub(super) fn unanswered(engine: &DaemonEngine) -> Failure {
-    let at = if engine.link.silent_since().is_some() { "relay" } else { "directory" };
+pub(super) fn unanswered(link: &Link) -> Failure {
+    let at = if link.silent_since().is_some() { "relay" } else { "directory" };
     Failure::new(Code::DirectoryUnavailable, at)
 }
 

@@ -17,6 +17,7 @@ use super::acts;
 use super::login::{self, Asker};
 use crate::clients::ipc::Reply;
 use crate::engine::DaemonEngine;
+use crate::membership::key_directory::KeyDirectory;
 use crate::store::kv;
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::Ctx;
@@ -152,8 +153,8 @@ pub(super) fn made(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<()
 }
 
 /// The new keys could not be written.
-pub(super) fn failed(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
-    for asked in std::mem::take(&mut engine.key_directory.replacing.0) {
+pub(super) fn failed(key_directory: &mut KeyDirectory, cx: &mut Ctx<'_, '_>) {
+    for asked in std::mem::take(&mut key_directory.replacing.0) {
         asked.reply.refuse(cx, Refusal::code(Code::Internal));
     }
 }

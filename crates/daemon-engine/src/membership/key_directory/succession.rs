@@ -8,7 +8,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
-use crate::engine::DaemonEngine;
+use crate::realm::Realm;
 use crate::store::{kv, outbox};
 use crate::turn::ctx::Ctx;
 
@@ -22,11 +22,11 @@ struct Predecessor {
 /// Records that new keys replace a device. Keys that were never reachable have no tasks, so their
 /// own predecessor still counts.
 pub(super) fn begin(
-    engine: &DaemonEngine,
+    realm: &Realm,
     cx: &mut Ctx<'_, '_>,
     device: MachineId,
 ) -> Result<(), StoreError> {
-    if engine.realm.device(&device).is_none() {
+    if realm.device(&device).is_none() {
         return Ok(());
     }
     let old = Predecessor { device, until: cx.wall() };
@@ -36,12 +36,11 @@ pub(super) fn begin(
 
 /// Whether what goes to a person waits for the old device's removal: all of it then, so that it keeps its order.
 pub(super) fn holds_back(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     person: &PersonId,
 ) -> Result<bool, StoreError> {
     let Some(text) = kv::get(view, kv::PREDECESSOR)? else { return Ok(false) };
     let old: Predecessor = serde_json::from_str(&text).map_err(|_| StoreError::Corrupt)?;
-    Ok(engine.realm.device(&old.device).is_some()
-        && outbox::is_about_task_of(view, person, old.until)?)
+    Ok(realm.device(&old.device).is_some() && outbox::is_about_task_of(view, person, old.until)?)
 }

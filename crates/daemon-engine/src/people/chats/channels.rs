@@ -22,9 +22,11 @@ use serde_json::Value;
 
 use super::post::{self, Copy};
 use super::{NewLine, file};
+use crate::clients::ipc::Ipc;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
+use crate::realm::Realm;
 use crate::realm::{Device, Recipient, nobody};
 use crate::store::channels::{self, ChannelRow};
 use crate::store::rooms::{self, RoomKey};
@@ -51,7 +53,7 @@ pub(crate) fn create(
     let mut persons = vec![own.person.clone()];
     persons.extend_from_slice(others);
     let persons = listed(persons)?;
-    all_reached(engine, others)?;
+    all_reached(&engine.realm, others)?;
     let record = ChannelRecord {
         id: cx.ulid(),
         name: name.clone(),
@@ -83,7 +85,7 @@ pub(crate) fn invite(
     let own = own(engine)?.person;
     let held = held(cx, local)?;
     let persons = listed(persons.to_vec())?;
-    all_reached(engine, &persons)?;
+    all_reached(&engine.realm, &persons)?;
     let (record, added) =
         held.record.invite(&own, &persons).map_err(|failure| match failure.code {
             Code::Forbidden => {
@@ -99,8 +101,8 @@ pub(crate) fn invite(
     let everybody: Vec<Recipient> = members.iter().chain(&invited).cloned().collect();
     post::check_pace(engine, cx, &everybody)?;
     let change = cx.ulid();
-    let whole = whole(engine, &record)?;
-    let text = format!("{} added {}", engine.realm.who(&own), names(engine, &persons));
+    let whole = whole(&engine.realm, &record)?;
+    let text = format!("{} added {}", engine.realm.who(&own), names(&engine.realm, &persons));
     let letters = vec![(members, ChannelOp::Invite { persons }), (invited, whole)];
     let copies = sealed(engine, cx, &change, &record, letters)?;
     let room = RoomKey::Channel(record.id);
@@ -144,7 +146,7 @@ pub(crate) fn remove(
     let targets = post::machines(engine, &held.record.persons);
     post::check_pace(engine, cx, &targets)?;
     let change = cx.ulid();
-    let text = format!("{} removed {}", engine.realm.who(&own), names(engine, &persons));
+    let text = format!("{} removed {}", engine.realm.who(&own), names(&engine.realm, &persons));
     let letters = vec![(targets, ChannelOp::Remove { persons })];
     let copies = sealed(engine, cx, &change, &record, letters)?;
     let room = RoomKey::Channel(record.id);
@@ -170,7 +172,7 @@ pub(crate) fn leave(
     let copies = sealed(engine, cx, &change, &held.record, letters)?;
     // No local chat message tracks these copies.
     post::send_unrecorded(engine, cx, copies)?;
-    forget(engine, cx, &held, &own)?;
+    forget(&engine.ipc, cx, &held, &own)?;
     Ok(())
 }
 
@@ -230,8 +232,8 @@ fn offer(
         return Ok(false);
     }
     let change = cx.ulid();
-    let copies =
-        whole(engine, record).and_then(|op| sealed(engine, cx, &change, record, vec![(to, op)]));
+    let copies = whole(&engine.realm, record)
+        .and_then(|op| sealed(engine, cx, &change, record, vec![(to, op)]));
     if let Ok(copies) = split_refusal(copies)? {
         post::send_unrecorded(engine, cx, copies)?;
     }
@@ -239,8 +241,8 @@ fn offer(
 }
 
 /// Returns the whole record, without persons who have left the realm.
-fn whole(engine: &DaemonEngine, record: &ChannelRecord) -> CallResult<ChannelOp> {
-    let persons = record.persons.iter().filter(|person| !engine.realm.is_gone(person));
+fn whole(realm: &Realm, record: &ChannelRecord) -> CallResult<ChannelOp> {
+    let persons = record.persons.iter().filter(|person| !realm.is_gone(person));
     let persons = listed(persons.cloned().collect())?;
     Ok(ChannelOp::Create { persons, creator: record.creator.clone() })
 }
@@ -260,8 +262,8 @@ fn listed(persons: Vec<PersonId>) -> Result<Persons, Halt> {
     })
 }
 
-fn all_reached(engine: &DaemonEngine, persons: &[PersonId]) -> CallResult<()> {
-    if persons.iter().all(|person| engine.realm.has(person)) { Ok(()) } else { Err(nobody()) }
+fn all_reached(realm: &Realm, persons: &[PersonId]) -> CallResult<()> {
+    if persons.iter().all(|person| realm.has(person)) { Ok(()) } else { Err(nobody()) }
 }
 
 /// Seals the operation for each group of devices.
@@ -371,7 +373,7 @@ pub(crate) fn apply(
         Verdict::Post => return Ok(Ok(Applied::Post(room))),
         Verdict::Deleted => {
             if let Some(held) = &held {
-                forget(engine, cx, held, &by)?;
+                forget(&engine.ipc, cx, held, &by)?;
             }
             return Ok(Ok(Applied::Done));
         }
@@ -393,9 +395,9 @@ pub(crate) fn apply(
             channels::set_persons(cx.tx, &record)?;
             match &conv.op {
                 ChannelOp::Invite { persons } if added.is_empty() => {
-                    format!("{who} added {}", names(engine, persons))
+                    format!("{who} added {}", names(&engine.realm, persons))
                 }
-                _ => format!("{who} added {}", names(engine, &added)),
+                _ => format!("{who} added {}", names(&engine.realm, &added)),
             }
         }
         Verdict::Left { record } => {
@@ -404,7 +406,7 @@ pub(crate) fn apply(
         }
         Verdict::Removed { record, removed } => {
             channels::set_persons(cx.tx, &record)?;
-            format!("{who} removed {}", names(engine, &removed))
+            format!("{who} removed {}", names(&engine.realm, &removed))
         }
     };
     let at = envelope.ts.min(cx.wall());
@@ -415,7 +417,7 @@ pub(crate) fn apply(
 /// Deletes a channel that this person has left, with its messages, and records the departure.
 /// [`forget_rest`] deletes a long history in steps; it is hidden meanwhile.
 fn forget(
-    engine: &DaemonEngine,
+    ipc: &Ipc,
     cx: &mut Ctx<'_, '_>,
     held: &ChannelRow,
     by: &PersonId,
@@ -436,7 +438,7 @@ fn forget(
         change: ConvChange::Channel,
         deleted: Some(True),
     };
-    subscriptions::conv(engine, cx, &event);
+    subscriptions::conv(ipc, cx, &event);
     Ok(())
 }
 
@@ -447,11 +449,11 @@ pub(crate) fn forget_rest(cx: &mut Ctx<'_, '_>) -> Result<bool, StoreError> {
 
 /// A machine left the realm: a person who is out of it is in no channel any more.
 pub(crate) fn drop_gone(
-    engine: &DaemonEngine,
+    realm: &Realm,
     cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    if !engine.realm.is_gone(person) {
+    if !realm.is_gone(person) {
         return Ok(());
     }
     for held in channels::all(cx.tx)? {
@@ -463,8 +465,8 @@ pub(crate) fn drop_gone(
 }
 
 /// Persons in a sentence.
-fn names(engine: &DaemonEngine, persons: &[PersonId]) -> String {
-    list(persons.iter().map(|person| engine.realm.who(person)).collect())
+fn names(realm: &Realm, persons: &[PersonId]) -> String {
+    list(persons.iter().map(|person| realm.who(person)).collect())
 }
 
 fn list(persons: Vec<String>) -> String {

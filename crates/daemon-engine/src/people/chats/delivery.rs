@@ -12,6 +12,7 @@ use messaging_store::StoreError;
 
 use super::{NewLine, changed, file};
 use crate::agents::news;
+use crate::clients::ipc::Ipc;
 use crate::engine::DaemonEngine;
 use crate::store::channels;
 use crate::store::copies::{self, CopyRow, CopyState};
@@ -41,17 +42,13 @@ pub(crate) fn advance(
 }
 
 /// Tells a chat message's subscribers that the relay deferred one of its copies.
-pub(crate) fn put_off(
-    engine: &DaemonEngine,
-    cx: &mut Ctx<'_, '_>,
-    envelope: &Ulid,
-) -> Result<(), StoreError> {
+pub(crate) fn put_off(ipc: &Ipc, cx: &mut Ctx<'_, '_>, envelope: &Ulid) -> Result<(), StoreError> {
     let Some(copy) = copies::get(cx.tx, envelope)? else { return Ok(()) };
     let row = lines::get(cx.tx, &copy.line)?;
     let Some(mut row) = row.filter(|row| row.state == Some(LineState::Sent)) else { return Ok(()) };
     row.change_seq = lines::next_seq(cx.tx)?;
     lines::set_state(cx.tx, &row)?;
-    changed(engine, cx, &row)
+    changed(ipc, cx, &row)
 }
 
 /// Adds to a line why it waits, or why it was refused.
@@ -182,13 +179,13 @@ pub(super) fn review(
     if row.notice {
         refused_change(engine, cx, &row, person, &others)
     } else {
-        state(engine, cx, row, &others)
+        state(&engine.ipc, cx, row, &others)
     }
 }
 
 /// Returns a chat message's delivery state: delivered to all, failed for some, or pending.
 fn state(
-    engine: &DaemonEngine,
+    ipc: &Ipc,
     cx: &mut Ctx<'_, '_>,
     mut row: LineRow,
     others: &[&CopyRow],
@@ -223,7 +220,7 @@ fn state(
     row.refused = refused;
     row.change_seq = lines::next_seq(cx.tx)?;
     lines::set_state(cx.tx, &row)?;
-    changed(engine, cx, &row)
+    changed(ipc, cx, &row)
 }
 
 /// Whether a person gets no copy: all their devices refused it, or they declined the request on

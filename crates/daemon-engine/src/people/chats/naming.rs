@@ -23,7 +23,7 @@ pub(crate) fn name(
         let Some(text) = named(&row.text, person.as_str(), &name) else { continue };
         (row.text, row.change_seq) = (text, lines::next_seq(cx.tx)?);
         lines::set_text(cx.tx, &row, &fold(&row.text))?;
-        changed(engine, cx, &row)?;
+        changed(&engine.ipc, cx, &row)?;
     }
     Ok(())
 }

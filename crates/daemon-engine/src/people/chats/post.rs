@@ -168,7 +168,7 @@ pub(super) fn check_pace(
     if wait > 0 {
         return Err(Refusal::rate_limited(wait).into());
     }
-    outbox::check_open(engine, cx.tx)
+    outbox::check_open(&engine.link, cx.tx)
 }
 
 /// Builds the metadata of a channel operation.

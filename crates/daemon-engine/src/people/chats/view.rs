@@ -10,8 +10,8 @@ use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::{ChatLine, ConversationKind, ConversationView};
 use messaging_store::{StoreError, View};
 
-use crate::engine::DaemonEngine;
 use crate::realm;
+use crate::realm::Realm;
 use crate::store::channels::{self, ChannelRow};
 use crate::store::lines::LineRow;
 use crate::store::rooms::{self, RoomKey};
@@ -57,10 +57,10 @@ pub(crate) fn addressees(view: &View<'_>, room: &Room) -> Result<Vec<PersonId>, 
 /// The room that a client names, to write in.
 ///
 /// Errors: `not_found` for a person without a device, and a channel that is not held.
-pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn find(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     match room {
-        Room::Dm(person) if engine.realm.has(person) => Ok(RoomKey::Dm(person.clone())),
-        Room::Dm(person) => Err(match realm::misnamed(&engine.realm, person) {
+        Room::Dm(person) if realm.has(person) => Ok(RoomKey::Dm(person.clone())),
+        Room::Dm(person) => Err(match realm::misnamed(realm, person) {
             Some(reason) => Halt::because(Code::NotFound, reason),
             None => realm::nobody(),
         }),
@@ -74,14 +74,14 @@ pub(crate) fn find(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallR
 /// Resolves a conversation for reading, including one with a person who has left.
 ///
 /// Errors: as [`find`].
-pub(crate) fn known(engine: &DaemonEngine, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
+pub(crate) fn known(realm: &Realm, view: &View<'_>, room: &Room) -> CallResult<RoomKey> {
     if let Room::Dm(person) = room {
         let key = RoomKey::Dm(person.clone());
         if rooms::last(view, &key)?.is_some() {
             return Ok(key);
         }
     }
-    find(engine, view, room)
+    find(realm, view, room)
 }
 
 /// A line as clients see it.

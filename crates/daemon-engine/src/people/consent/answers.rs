@@ -192,7 +192,7 @@ fn class(
 ) -> Result<Result<ConsentClass, Code>, StoreError> {
     let now = cx.wall();
     let Some((_, own)) = engine.own() else { return Ok(Err(engine.realm.stranger())) };
-    if policy(engine, cx.tx, &own, &row.person, now)?.1.chat == EffectiveChat::Blocked {
+    if policy(&engine.realm, cx.tx, &own, &row.person, now)?.1.chat == EffectiveChat::Blocked {
         return Ok(Err(Code::Declined));
     }
     if answer == Answer::Once {

@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 use super::{counts, is_own, policy};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::realm::Realm;
 use crate::realm::Recipient;
 use crate::store::cards::{self, Asks};
 use crate::store::{grants, kv};
@@ -59,13 +60,13 @@ fn sign(
         return Ok(None);
     }
     let now = cx.wall();
-    let (relation, policy) = policy(engine, cx.tx, own, to, now)?;
+    let (relation, policy) = policy(&engine.realm, cx.tx, own, to, now)?;
     if !exchanges(relation, &policy) {
         return Ok(None);
     }
     let Some(realm) = ready.realm.id() else { return Ok(None) };
     let grant = grants::get(cx.tx, &Subject::Person(to.clone()))?;
-    let grant = grant.filter(|grant| counts(engine, own, grant));
+    let grant = grant.filter(|grant| counts(&engine.realm, own, grant));
     // Higher than the last number even if the clock went back, or the receiver would keep the old
     // card.
     let last = kv::number(cx.tx, kv::CARD_SEQ)?;
@@ -127,7 +128,7 @@ pub(crate) fn wanted(
     let person = &envelope.from.person;
     let Some((_, own)) = engine.own() else { return Ok(()) };
     let grant = grants::get(cx.tx, &Subject::Person(person.clone()))?;
-    let says = grant.is_some_and(|grant| counts(engine, &own, &grant));
+    let says = grant.is_some_and(|grant| counts(&engine.realm, &own, &grant));
     if !says || !may_ask(cx, person, Asks::In)? {
         return Ok(());
     }
@@ -179,7 +180,7 @@ fn take(
         return Ok(Err(engine.realm.stranger()));
     };
     let now = cx.wall();
-    let (relation, policy) = policy(engine, cx.tx, &own, from, now)?;
+    let (relation, policy) = policy(&engine.realm, cx.tx, &own, from, now)?;
     if !exchanges(relation, &policy) {
         return Ok(Err(Code::Refused));
     }
@@ -187,11 +188,11 @@ fn take(
         Ok(card) => card,
         Err(failure) => return Ok(Err(failure.code)),
     };
-    if !is_own(engine, from, &card.by) {
+    if !is_own(&engine.realm, from, &card.by) {
         return Ok(Err(engine.realm.stranger()));
     }
     // One of a device that was removed counts as absent, whatever its number.
-    let held = held(engine, cx.tx, from)?;
+    let held = held(&engine.realm, cx.tx, from)?;
     if held.is_none_or(|held| card.seq > held.seq) {
         cards::put(cx.tx, &card, now)?;
     }
@@ -200,11 +201,11 @@ fn take(
 
 /// The card of a person, while the device that signed it is one of theirs.
 fn held(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     person: &PersonId,
 ) -> Result<Option<VerifiedCard>, StoreError> {
-    Ok(cards::get(view, person)?.filter(|card| is_own(engine, person, &card.by)))
+    Ok(cards::get(view, person)?.filter(|card| is_own(realm, person, &card.by)))
 }
 
 /// A person refused what this machine sent them: their card is not what they think any more, and they are asked afresh.
@@ -229,18 +230,18 @@ pub(crate) fn rejected(
 
 /// Returns the permissions on a person's card and its date, without expired trust.
 pub(crate) fn says(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     person: &PersonId,
     now: Ms,
 ) -> Result<Option<(CardCan, Ms)>, StoreError> {
-    Ok(held(engine, view, person)?.map(|card| shown(&card, now)))
+    Ok(held(realm, view, person)?.map(|card| shown(&card, now)))
 }
 
 /// The persons whose cards are held and count.
-pub(crate) fn persons(engine: &DaemonEngine, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
+pub(crate) fn persons(realm: &Realm, view: &View<'_>) -> Result<Vec<PersonId>, StoreError> {
     let all = cards::all(view)?.into_iter();
-    let counting = all.filter(|card| is_own(engine, &card.from, &card.by));
+    let counting = all.filter(|card| is_own(realm, &card.from, &card.by));
     Ok(counting.map(|card| card.from.clone()).collect())
 }
 

@@ -173,7 +173,7 @@ pub(crate) fn send(
     text: &str,
 ) -> CallResult<Ulid> {
     let (own, now) = (engine.ready()?.me.person.clone(), cx.wall());
-    if policy(engine, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
+    if policy(&engine.realm, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
         return Err(Halt::refused(
             Code::InvalidState,
             "you have blocked this person; unblock them first",

@@ -14,6 +14,7 @@ use super::{cards, counts, sync};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
+use crate::realm::home::Home;
 use crate::store::grants::{self, Lapsed, LapsedLevels};
 use crate::turn::ctx::Ctx;
 
@@ -45,11 +46,11 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 /// Re-signs every level of the grants of this device's predecessor. The person's other devices get
 /// them once they are reachable.
 pub(crate) fn take_over(
-    engine: &DaemonEngine,
+    home: &Home,
     cx: &mut Ctx<'_, '_>,
     predecessor: &MachineId,
 ) -> Result<(), StoreError> {
-    let Some(keys) = &engine.home.keys else { return Ok(()) };
+    let Some(keys) = &home.keys else { return Ok(()) };
     let mut kept = 0;
     for grant in grants::all(cx.tx)?.into_iter().filter(|grant| grant.by == *predecessor) {
         let again = resign(&grant, &keys.identity.signing, cx.wall().max(grant.ts), true);
@@ -73,8 +74,10 @@ fn sign_anew(
 ) -> Result<(Vec<VerifiedGrant>, Vec<Subject>), StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(Default::default()) };
     let own = &ready.me.person;
-    let orphans: Vec<VerifiedGrant> =
-        grants::all(cx.tx)?.into_iter().filter(|grant| !counts(engine, own, grant)).collect();
+    let orphans: Vec<VerifiedGrant> = grants::all(cx.tx)?
+        .into_iter()
+        .filter(|grant| !counts(&engine.realm, own, grant))
+        .collect();
     if orphans.is_empty() {
         return Ok(Default::default());
     }

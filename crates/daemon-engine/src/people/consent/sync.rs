@@ -190,7 +190,7 @@ fn merge(
         Ok(grant) => grant,
         Err(failure) => return Ok(Err(failure.code)),
     };
-    if !counts(engine, own, &grant) {
+    if !counts(&engine.realm, own, &grant) {
         return Ok(Err(engine.realm.stranger()));
     }
     // One from the future would win over every later change.
@@ -210,7 +210,7 @@ fn merge(
         Some(grant) => grant,
         None => return Ok(Ok(None)),
     };
-    let current = |by: &MachineId| is_own(engine, own, by);
+    let current = |by: &MachineId| is_own(&engine.realm, own, by);
     if held.is_some_and(|held| prefer(&grant, &held, current) != Ordering::Greater) {
         return Ok(Ok(None));
     }

@@ -18,6 +18,7 @@ use super::answers::Answered;
 use super::{requests, sentences};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
+use crate::realm::Realm;
 use crate::store::channels;
 use crate::store::contacts::ContactRow;
 use crate::store::grants::Lapsed;
@@ -66,7 +67,7 @@ fn subject(view: &View<'_>, subject: &Subject) -> Result<GrantSubject, StoreErro
 
 /// The sentence of a grant that was prepared and is not kept.
 pub(crate) fn sentence(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     grant: &VerifiedGrant,
     now: Ms,
@@ -74,12 +75,12 @@ pub(crate) fn sentence(
     let (own, levels) = (&grant.person, grant.levels());
     let (channel, who, relation) = match &grant.subject {
         Subject::Person(person) if person == own => {
-            let in_directory = engine.realm.directory().is_some();
+            let in_directory = realm.directory().is_some();
             return Ok(sentences::discoverable(levels.discoverable, in_directory));
         }
         Subject::Person(person) => {
-            let relation = engine.realm.relation(own, person, !grant.is_clear());
-            (None, engine.realm.who(person), relation)
+            let relation = realm.relation(own, person, !grant.is_clear());
+            (None, realm.who(person), relation)
         }
         // Members are judged individually; this shows the default for colleagues.
         Subject::Channel(channel) => {
@@ -91,13 +92,13 @@ pub(crate) fn sentence(
 }
 
 /// The label of a sender's device. Of an erased person nothing is known any more: theirs is called as one without a name.
-fn label(engine: &DaemonEngine, device: &MachineId) -> Option<Label> {
-    engine.realm.label_of(device).or_else(|| Label::parse("device").ok())
+fn label(realm: &Realm, device: &MachineId) -> Option<Label> {
+    realm.label_of(device).or_else(|| Label::parse("device").ok())
 }
 
 /// A held ask; none for one of which nothing whole is left to show. It can still be declined.
-pub(crate) fn held(engine: &DaemonEngine, row: HeldRow) -> Option<RequestView> {
-    let (shown, label) = row.shown.clone().zip(label(engine, &row.device))?;
+pub(crate) fn held(realm: &Realm, row: HeldRow) -> Option<RequestView> {
+    let (shown, label) = row.shown.clone().zip(label(realm, &row.device))?;
     let view = HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),
@@ -121,15 +122,15 @@ pub(crate) fn held(engine: &DaemonEngine, row: HeldRow) -> Option<RequestView> {
 
 /// Describes a contact request. The sender's name comes from the realm, never from the text.
 pub(crate) fn contact(
-    engine: &DaemonEngine,
+    realm: &Realm,
     view: &View<'_>,
     row: ContactRow,
 ) -> Result<Option<RequestView>, StoreError> {
     let text = requests::text(view, &row)?;
-    let Some((text, label)) = text.zip(label(engine, &row.device)) else {
+    let Some((text, label)) = text.zip(label(realm, &row.device)) else {
         return Ok(None);
     };
-    let NoticeFrom { name, email, org } = notices::from(engine, &row.person);
+    let NoticeFrom { name, email, org } = notices::from(realm, &row.person);
     Ok(Some(RequestView::Contact {
         id: row.id,
         person: row.person,
@@ -156,11 +157,11 @@ pub(crate) fn suggestion(row: SuggestionRow) -> RequestView {
 }
 
 /// The sentence that identifies a sender in a directory, where anybody can choose any name.
-fn verified(engine: &DaemonEngine, person: &PersonId) -> String {
+fn verified(realm: &Realm, person: &PersonId) -> String {
     if !person.is_hosted() {
         return String::new();
     }
-    format!(" Verified sender: {}.", notices::from(engine, person).verified())
+    format!(" Verified sender: {}.", notices::from(realm, person).verified())
 }
 
 /// Describes the effect of an answer.
@@ -181,8 +182,8 @@ pub(crate) fn preview(
                     ItemKind::Task => RequestKind::Task,
                 },
                 sentence: sentences::asks(&engine.realm.who(&person), &ask.to, answer, count)
-                    + &verified(engine, &person),
-                from: notices::from(engine, &person),
+                    + &verified(&engine.realm, &person),
+                from: notices::from(&engine.realm, &person),
                 agent: Some(ask.from),
                 to: Some(ask.to),
                 count: count as u64,
@@ -191,8 +192,8 @@ pub(crate) fn preview(
         Answered::Contact(row) => Ok(AnswerPreview {
             kind: RequestKind::Contact,
             sentence: sentences::contact(&engine.realm.who(&row.person), answer)
-                + &verified(engine, &row.person),
-            from: notices::from(engine, &row.person),
+                + &verified(&engine.realm, &row.person),
+            from: notices::from(&engine.realm, &row.person),
             agent: None,
             to: None,
             count: 1,
@@ -202,7 +203,7 @@ pub(crate) fn preview(
             Ok(AnswerPreview {
                 kind: RequestKind::Suggestion,
                 sentence: sentences::suggestion(&row.agent, &row.email),
-                from: notices::from(engine, &own),
+                from: notices::from(&engine.realm, &own),
                 agent: Some(row.agent),
                 to: None,
                 count: 1,

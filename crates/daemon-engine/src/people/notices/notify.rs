@@ -12,6 +12,7 @@ use messaging_store::{StoreError, View};
 
 use crate::engine::DaemonEngine;
 use crate::people::consent;
+use crate::realm::Realm;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::lines;
 use crate::store::notices::NoticeRow;
@@ -45,7 +46,7 @@ pub(super) fn of(
                 Some(Conversation::Agent { agent, .. }) => Some(agent),
                 _ => line.as_ref().and_then(|line| line.agent.as_ref()),
             };
-            let person = name(engine, from);
+            let person = name(&engine.realm, from);
             let who = agent.map_or(person.clone(), |agent| format!("{person}/{agent}"));
             match &notice.conversation {
                 _ if notice.category == NoticeCategory::Request => {
@@ -79,8 +80,8 @@ pub(super) fn of(
 }
 
 /// Returns a person's verified email address, or else their id. A directory's display name could imitate anyone.
-fn name(engine: &DaemonEngine, person: &PersonId) -> String {
-    let email = engine.realm.profile(person).email;
+fn name(realm: &Realm, person: &PersonId) -> String {
+    let email = realm.profile(person).email;
     email.map_or_else(|| person.to_string(), |email| email.one_line(254))
 }
 

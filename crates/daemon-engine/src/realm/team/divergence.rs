@@ -10,8 +10,8 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, View};
 use serde::{Deserialize, Serialize};
 
-use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::realm::Realm;
 use crate::store::{evidence, kv};
 use crate::turn::ctx::Ctx;
 
@@ -67,7 +67,7 @@ fn proves(envelope: &str, roster: &Roster) -> bool {
 /// Raises the alarm for a verified envelope, and stores the envelope as evidence. There is one
 /// alarm per signer and position.
 pub(crate) fn raise(
-    engine: &mut DaemonEngine,
+    realm: &mut Realm,
     cx: &mut Ctx<'_, '_>,
     envelope: &Checked,
     seq: u64,
@@ -76,7 +76,7 @@ pub(crate) fn raise(
 ) -> Result<(), StoreError> {
     let from = &envelope.envelope().from;
     let (device, person) = (from.device, from.person.clone());
-    let Some(team) = engine.realm.as_team_mut() else { return Ok(()) };
+    let Some(team) = realm.as_team_mut() else { return Ok(()) };
     let standing = &mut team.divergence;
     let known =
         |alarm: &Divergence| alarm.device == device && alarm.seq == seq && alarm.theirs == theirs;

@@ -87,23 +87,23 @@ pub(crate) fn enter(
             changed(engine, cx, &applied)?;
             Ok(Entered::Applied)
         }
-        Err(failure) => judge_refused(engine, cx, raw, failure),
+        Err(failure) => judge_refused(&mut engine.realm, cx, raw, failure),
     }
 }
 
 /// Classifies an entry that did not extend the chain. Spec: §4 "Sequencing and forks"
 fn judge_refused(
-    engine: &mut DaemonEngine,
+    realm: &mut Realm,
     cx: &mut Ctx<'_, '_>,
     raw: &Value,
     failure: Failure,
 ) -> Result<Entered, StoreError> {
     let seq = raw.get("seq").and_then(Value::as_u64).unwrap_or(0);
-    let next = engine.realm.head().map_or(0, |head| head.seq + 1);
+    let next = realm.head().map_or(0, |head| head.seq + 1);
     if seq > next {
         return Ok(Entered::Gap);
     }
-    if let Some(roster) = engine.realm.team()
+    if let Some(roster) = realm.team()
         && seq < next
     {
         if holds(roster, seq, raw) {

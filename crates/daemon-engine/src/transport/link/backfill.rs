@@ -53,7 +53,7 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
     }
     let next = engine.realm.team().and_then(|roster| roster.entries_after(Some(after)).first());
     let Some(next) = next else {
-        return over(engine);
+        return over(&mut engine.link);
     };
     let (entry, now) = (next.canonical().as_str(), cx.mono());
     let wait = engine.link.wait_for(entry.len() as u64, now);
@@ -99,15 +99,15 @@ pub(super) fn refused(
     if nack.code != Code::RosterConflict {
         return Ok(());
     }
-    over(engine);
+    over(&mut engine.link);
     roster::contradicted(engine, cx, after.saturating_add(1))
 }
 
 /// The relay lacks nothing, or nothing that can be given back.
-pub(super) fn over(engine: &mut DaemonEngine) {
-    engine.link.lack = None;
+pub(super) fn over(link: &mut Link) {
+    link.lack = None;
     // Reported for as long as it lasts.
-    engine.link.last_error = engine.link.last_error.filter(|error| error.words != BEHIND);
+    link.last_error = link.last_error.filter(|error| error.words != BEHIND);
 }
 
 /// Between two tries to give the same entry back.

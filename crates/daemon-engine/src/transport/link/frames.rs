@@ -16,6 +16,7 @@ use crate::events::LogEvent;
 use crate::inbound;
 use crate::membership::{appends, flows, key_directory};
 use crate::people::notices::{self, Alert};
+use crate::transport::link::Link;
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 use crate::turn::input::LinkId;
@@ -145,7 +146,7 @@ pub(crate) fn ready(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(
     }
     engine.presence.linked();
     outbox::linked(engine, cx)?;
-    appends::linked(engine);
+    appends::linked(&mut engine.appends);
     engine.consent.mark_due();
     engine.rotation.changed();
     inbound::resume(engine, cx)
@@ -158,7 +159,9 @@ fn served(
 ) -> Result<(), StoreError> {
     match frame {
         RelayFrame::Roster(page) => roster::page(engine, cx, page),
-        RelayFrame::RosterOk(ok) if gave_back(engine, &ok.req) => backfill::taken(engine, cx, &ok),
+        RelayFrame::RosterOk(ok) if gave_back(&engine.link, &ok.req) => {
+            backfill::taken(engine, cx, &ok)
+        }
         RelayFrame::RosterOk(ok) => appends::accepted(engine, cx, &ok),
         RelayFrame::Ack(id) => outbox::acked(engine, cx, &id),
         RelayFrame::Nack(nack) => nacked(engine, cx, &nack),
@@ -203,8 +206,8 @@ fn warned(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, code: Code) -> Result
 }
 
 /// Whether `req` named an entry that was given back to the relay.
-fn gave_back(engine: &DaemonEngine, req: &Req) -> bool {
-    engine.link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
+fn gave_back(link: &Link, req: &Req) -> bool {
+    link.lack.as_ref().is_some_and(|lack| lack.awaits(req))
 }
 
 fn nacked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, nack: &Nack) -> Result<(), StoreError> {
@@ -212,7 +215,7 @@ fn nacked(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, nack: &Nack) -> Resul
         let wait = if nack.code == Code::RateLimited { Wait::Long } else { Wait::Usual };
         return fail(engine, cx, "the relay refused to send roster entries", wait);
     }
-    if gave_back(engine, &nack.id) {
+    if gave_back(&engine.link, &nack.id) {
         return backfill::refused(engine, cx, nack);
     }
     if key_directory::refused(engine, cx, nack)? {

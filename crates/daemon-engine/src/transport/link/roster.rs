@@ -16,6 +16,7 @@ use crate::engine::DaemonEngine;
 use crate::inbound;
 use crate::membership::appends;
 use crate::realm::{self, Entered};
+use crate::transport::link::Link;
 use crate::transport::outbox;
 use crate::turn::ctx::Ctx;
 
@@ -59,10 +60,10 @@ pub(super) fn catch_up(
         // Waiting deliveries are verified meanwhile.
         return if engine.link.is_ready() { Ok(()) } else { ready(engine, cx) };
     }
-    backfill::over(engine);
+    backfill::over(&mut engine.link);
     match relation {
         HeadRelation::Ahead => {
-            ask(engine, cx, own, head.seq);
+            ask(&mut engine.link, cx, own, head.seq);
             Ok(())
         }
         HeadRelation::Consistent => ready(engine, cx),
@@ -80,7 +81,7 @@ pub(super) fn contradicted(
     engine.link.report(cx, CONTRADICTS);
     ready(engine, cx)?;
     if engine.link.is_ready() {
-        probe(engine, cx, seq, seq);
+        probe(&mut engine.link, cx, seq, seq);
     }
     Ok(())
 }
@@ -93,7 +94,7 @@ pub(crate) fn sync_to(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, target: u
         Some(Sync { plan, .. }) => plan.target = plan.target.max(target),
         None => {
             let own = engine.realm.head().map_or(0, |head| head.seq);
-            ask(engine, cx, own, target);
+            ask(&mut engine.link, cx, own, target);
         }
     }
 }
@@ -113,24 +114,24 @@ fn sync_past_head(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) {
     sync_to(engine, cx, own.saturating_add(1));
 }
 
-fn ask(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: u64, target: u64) {
+fn ask(link: &mut Link, cx: &mut Ctx<'_, '_>, after: u64, target: u64) {
     let pages = target.saturating_sub(after).div_ceil(ROSTER_PAGE_ENTRIES as u64).max(1);
     let plan = Plan { after, target, asked: target, pages, probe: false };
-    request(engine, cx, plan);
+    request(link, cx, plan);
 }
 
 /// Asks for the relay's entry at `seq`: should this chain have another one there, members were shown two histories.
-fn probe(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, seq: u64, asked: u64) {
+fn probe(link: &mut Link, cx: &mut Ctx<'_, '_>, seq: u64, asked: u64) {
     let after = seq.saturating_sub(1);
-    request(engine, cx, Plan { after, target: seq, asked, pages: 1, probe: true });
+    request(link, cx, Plan { after, target: seq, asked, pages: 1, probe: true });
 }
 
-fn request(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, plan: Plan) {
-    let req = engine.link.req();
+fn request(link: &mut Link, cx: &mut Ctx<'_, '_>, plan: Plan) {
+    let req = link.req();
     let frame = ClientFrame::RosterSync(RosterSync { req: req.clone(), after: Some(plan.after) });
-    engine.link.send(cx, frame.print());
+    link.send(cx, frame.print());
     let by = cx.mono().plus(PAGE_MS);
-    engine.link.sync = Some(Sync { req, by, plan });
+    link.sync = Some(Sync { req, by, plan });
 }
 
 /// Entries came: a page that was asked for, or a broadcast.
@@ -169,7 +170,7 @@ fn take_page(
             Entered::Refused(Failure { code: Code::RosterConflict, .. }) => {
                 // It follows another entry than this chain's last one.
                 let own = engine.realm.head().map_or(0, |head| head.seq);
-                probe(engine, cx, own, plan.asked);
+                probe(&mut engine.link, cx, own, plan.asked);
                 return Ok(());
             }
             Entered::Gap | Entered::Refused(_) => {
@@ -187,11 +188,11 @@ fn take_page(
     }
     let last = page.entries.last().and_then(|raw| raw.get("seq")).and_then(Value::as_u64);
     if plan.after < plan.target && page.more && last == Some(plan.after) && plan.pages > 1 {
-        request(engine, cx, Plan { pages: plan.pages - 1, ..plan });
+        request(&mut engine.link, cx, Plan { pages: plan.pages - 1, ..plan });
         return Ok(());
     }
     if plan.after < plan.target && plan.asked < plan.target {
-        ask(engine, cx, plan.after, plan.target);
+        ask(&mut engine.link, cx, plan.after, plan.target);
         return Ok(());
     }
     if plan.after < plan.asked && !plan.probe {
@@ -205,7 +206,7 @@ fn finish(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, asked: u64) -> Result
     if let Phase::Welcomed { roster_first: true, .. } = engine.link.phase {
         return ready(engine, cx);
     }
-    outbox::synced(engine, cx)?;
+    outbox::synced(&mut engine.outbox, cx)?;
     appends::synced(engine, cx)?;
     inbound::synced(engine, cx, asked)
 }

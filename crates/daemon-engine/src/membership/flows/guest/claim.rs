@@ -29,7 +29,7 @@ pub(crate) fn claim(
     wait_ms: u64,
 ) -> Done<()> {
     check_free(engine)?;
-    let (held, place) = pairing::waiting(engine)?;
+    let (held, place) = pairing::waiting(&engine.home)?;
     let intent = Intent {
         relay: place.relay.clone(),
         relay_key: place.relay_key,
@@ -66,7 +66,7 @@ pub(super) fn lost(
         if let Some(reply) = guest.reply.take() {
             reply.result(cx, &Claimed::Waiting);
         }
-        return end(engine, cx, guest);
+        return end(&mut engine.flows, cx, guest);
     }
     let words = engine.link.last_error().map_or("the relay is not responding", |error| error.words);
     fail(engine, cx, guest, Refusal::new(Code::RelayUnavailable, words))

@@ -17,6 +17,7 @@ use crate::engine::DaemonEngine;
 use crate::identity::IdentityFile;
 use crate::membership::flows::recovery;
 use crate::transport::link;
+use crate::transport::link::Link;
 use crate::turn::ctx::Ctx;
 
 /// Answers the relay's challenge with the guest's request.
@@ -107,7 +108,7 @@ fn greet(
     match hello {
         Ok(RosterHello { team, machine, ts, sig }) => {
             let hello = ClientFrame::Hello(Hello { team, machine, ts, sig });
-            let talk = say(engine, cx, talk, &hello);
+            let talk = say(&mut engine.link, cx, talk, &hello);
             guest.step = Step::Greeting { talk };
             engine.flows.guest = Some(guest);
             Ok(())
@@ -141,7 +142,7 @@ fn ask_page(
         proof,
         after: guest.chain.head().map(|head| head.seq),
     };
-    let talk = say(engine, cx, talk, &ClientFrame::Join(join));
+    let talk = say(&mut engine.link, cx, talk, &ClientFrame::Join(join));
     guest.step = Step::Paging { req, talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -223,7 +224,7 @@ fn append(
     }
     let req = engine.link.req();
     let frame = ClientFrame::RosterAppend(RosterAppend { req: req.clone(), entry });
-    let talk = say(engine, cx, talk, &frame);
+    let talk = say(&mut engine.link, cx, talk, &frame);
     guest.step = Step::Appending { req, next: Box::new(next), talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -292,7 +293,7 @@ fn sync(
     }
     let req = engine.link.req();
     let sync = RosterSync { req: req.clone(), after: known };
-    let talk = say(engine, cx, talk, &ClientFrame::RosterSync(sync));
+    let talk = say(&mut engine.link, cx, talk, &ClientFrame::RosterSync(sync));
     guest.step = Step::Syncing { req, head, talk };
     engine.flows.guest = Some(guest);
     Ok(())
@@ -339,8 +340,8 @@ fn take_place(
     fail(engine, cx, guest, Refusal::new(Code::Forbidden, words))
 }
 
-fn say(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -> Talk {
-    engine.link.send(cx, frame.print());
+fn say(link: &mut Link, cx: &mut Ctx<'_, '_>, talk: Talk, frame: &ClientFrame) -> Talk {
+    link.send(cx, frame.print());
     Talk { frames: talk.frames + 1, by: cx.mono().plus(REPLY_MS), ..talk }
 }
 

@@ -100,7 +100,8 @@ pub fn await_uploads(
 ) -> Result<Option<String>, Error> {
     let mut follow = |file: &StoredFile| {
         let mut daemon = Connection::open(place, &Request::Watch { id: file.id })?;
-        let (mut done, mut stalled_at) = (0, None);
+        let mut done = 0;
+        let mut stalled_at = None;
         loop {
             let mut waiting = None;
             match daemon.reply()? {
@@ -150,7 +151,8 @@ pub fn fetch(
         place,
         &Request::Get { id: file.id, key: file.key, size: file.size, from },
     )?;
-    let (mut done, mut piece) = (Layout(file.size).offset(from), vec![0; PIECE]);
+    let mut done = Layout(file.size).offset(from);
+    let mut piece = vec![0; PIECE];
     loop {
         let mut waiting = None;
         match daemon.reply()? {
@@ -207,9 +209,12 @@ fn put(
     let before @ (size, _) = version()?;
     let mut daemon = Connection::open(place, &Request::Put { size, upload })?;
     daemon.reply()?;
-    let (mut hash, mut piece, mut done) = (Sha256::new(), vec![0; PIECE], 0);
+    let mut hash = Sha256::new();
+    let mut piece = vec![0; PIECE];
+    let mut done = 0;
     for length in pieces(size) {
-        let (piece, is_last) = (&mut piece[..length], done + length as u64 == size);
+        let piece = &mut piece[..length];
+        let is_last = done + length as u64 == size;
         reader.read_exact(piece).map_err(|why| {
             if why.kind() == io::ErrorKind::UnexpectedEof { changed() } else { unreadable(why) }
         })?;
@@ -225,8 +230,8 @@ fn put(
         observer(Progress { name: &file.name, bytes: done, size, waiting: None });
     }
     let Reply::Stored { id, key } = daemon.reply()? else { return Err(interrupted()) };
-    let (name, media_type) =
-        (PeerText::new(&file.name), file.media_type.as_ref().map(PeerText::new));
+    let name = PeerText::new(&file.name);
+    let media_type = file.media_type.as_ref().map(PeerText::new);
     Ok(StoredFile { id, key, size, sha256: Hex(hash.finalize().into()), name, media_type })
 }
 

@@ -77,7 +77,9 @@ impl FakeDaemon {
             while let Ok(stream) =
                 runtime.block_on(listener.accept()).and_then(local::into_blocking)
             {
-                let (greeting, script, log) = (greeting(), Arc::clone(&script), Arc::clone(&log));
+                let greeting = greeting();
+                let script = Arc::clone(&script);
+                let log = Arc::clone(&log);
                 std::thread::spawn(move || serve(stream, &greeting, &*script, &log));
             }
         });

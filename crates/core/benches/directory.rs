@@ -98,10 +98,13 @@ fn log(c: &mut Criterion) {
     const SIZE: u64 = 100_000;
     let leaf = |number: u64| leaf_hash(&number.to_be_bytes());
     let log = MerkleLog::of((0..SIZE).map(leaf));
-    let (index, first) = (61_803, 38_197);
+    let index = 61_803;
+    let first = 38_197;
     let path = log.prove_inclusion(index, SIZE).expect("a path");
     let proof = log.prove_consistency(first, SIZE).expect("a proof");
-    let (start, root, one) = (log.root_at(first).expect("a size"), log.root(), leaf(index));
+    let start = log.root_at(first).expect("a size");
+    let root = log.root();
+    let one = leaf(index);
     assert!(verify_inclusion(index, SIZE, &one, &path, &root));
     assert!(verify_consistency(first, SIZE, &start, &root, &proof));
     c.bench_function("log_prove_inclusion", |b| {

@@ -80,9 +80,12 @@ fn log() {
     let ours = MerkleLog::of((0..SIZE).map(|number| leaf_hash(&data(number))));
     let mut theirs = MemoryBackedTree::<Sha256, [u8; 8]>::new();
     (0..SIZE).for_each(|number| theirs.push(data(number)));
-    let (index, first) = (61_803u64, 38_197u64);
-    let (place, added) = (61_803usize, 61_803usize);
-    let (root, their_root) = (ours.root(), theirs.root());
+    let index = 61_803u64;
+    let first = 38_197u64;
+    let place = 61_803usize;
+    let added = 61_803usize;
+    let root = ours.root();
+    let their_root = theirs.root();
     assert_eq!(root.as_slice(), their_root.as_bytes().as_slice(), "one tree");
 
     row(
@@ -197,7 +200,8 @@ fn map() {
     row("P11 the same on two cores", ratio(9, update, || hashed(hashes)), 0.7, "");
 
     row("P12 memory of a person", each, 200.0, " B");
-    let (leaves, root) = (map.leaves(), map.root());
+    let leaves = map.leaves();
+    let root = map.root();
     let mut starts: Vec<f64> = (0..5)
         .map(|_| timed(&mut || drop(black_box(PersonMap::resume(black_box(&leaves), &root)))))
         .map(|time| time.as_secs_f64())

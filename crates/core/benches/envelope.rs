@@ -80,7 +80,8 @@ fn view(parties: [&Party; 2]) -> TableView {
 }
 
 fn ours(c: &mut Criterion) {
-    let (bob, alice) = (party("bob", "builder", 1), party("alice", "reviewer", 2));
+    let bob = party("bob", "builder", 1);
+    let alice = party("alice", "reviewer", 2);
     let view = view([&bob, &alice]);
     let own = SelfRef { device: &alice.end.device, person: &alice.end.person };
     let key = PublicKey::of(&bob.end.device).unwrap();
@@ -102,8 +103,8 @@ fn ours(c: &mut Criterion) {
         group.bench_function("signature verdict", |b| {
             b.iter(|| checked.signature_verdict(black_box(&key)))
         });
-        let (base, written) =
-            (BaseTable::default(), Written::recognise(sealed.text.as_str()).unwrap());
+        let base = BaseTable::default();
+        let written = Written::recognise(sealed.text.as_str()).unwrap();
         group.bench_function("precompute a key", |b| {
             b.iter(|| PrecomputedKey::new(black_box(&key), &base))
         });

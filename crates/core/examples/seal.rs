@@ -30,7 +30,8 @@ impl Random for SystemRandom {
 
 /// A device's roster entry, and the address of one of its agents.
 fn device(keys: &Identity, person: &str, role: Role) -> Result<(Member, End), Box<dyn Error>> {
-    let (machine, person) = (*keys.machine(), RosterPerson::parse(person)?);
+    let machine = *keys.machine();
+    let person = RosterPerson::parse(person)?;
     let end = End { person: (&person).into(), device: machine, agent: Some("api".parse()?) };
     let label = Label::parse("laptop")?;
     Ok((Member { machine, enc: *keys.enc.public(), person, role, label }, end))
@@ -39,7 +40,8 @@ fn device(keys: &Identity, person: &str, role: Role) -> Result<(Member, End), Bo
 fn main() -> Result<(), Box<dyn Error>> {
     let rng = &mut SystemRandom(File::open("/dev/urandom")?);
     let now = Ms(UNIX_EPOCH.elapsed()?.as_millis().try_into()?);
-    let (alice, bob) = (Identity::generate(rng), Identity::generate(rng));
+    let alice = Identity::generate(rng);
+    let bob = Identity::generate(rng);
     let (admin, from) = device(&alice, "alice", Role::Admin)?;
     let (member, to) = device(&bob, "bob", Role::Member)?;
 

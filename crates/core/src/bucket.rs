@@ -19,7 +19,8 @@ impl TokenBucket {
     /// A full bucket of `capacity` tokens refilled over `period_ms`; both at least 1.
     #[must_use]
     pub fn new(capacity: u64, period_ms: u64, now: Mono) -> Self {
-        let (capacity, period_ms) = (capacity.max(1), period_ms.max(1));
+        let capacity = capacity.max(1);
+        let period_ms = period_ms.max(1);
         Self { capacity, period_ms, level: Self::full(capacity, period_ms), at: now }
     }
 
@@ -95,7 +96,8 @@ mod tests {
             steps in prop::collection::vec((0u64..5_000, 1u64..5), 1..200)
         ) {
             let mut bucket = TokenBucket::new(10, 1_000, Mono(0));
-            let (mut now, mut taken) = (Mono(0), 0u64);
+            let mut now = Mono(0);
+            let mut taken = 0u64;
             for (wait, tokens) in steps {
                 now = now.plus(wait);
                 if bucket.take(tokens, now).is_ok() { taken += tokens; }

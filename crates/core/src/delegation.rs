@@ -80,7 +80,8 @@ impl DelegationSummary {
     /// The summary of a chain, whose grants are not verified here; `None` for an empty one.
     #[must_use]
     pub fn of(grants: &[DelegationGrant]) -> Option<Self> {
-        let (root, last) = (grants.first()?, grants.last()?);
+        let root = grants.first()?;
+        let last = grants.last()?;
         let mut addresses = Vec::with_capacity(grants.len().saturating_add(1));
         addresses.push(root.from.clone());
         addresses.extend(grants.iter().map(|grant| grant.to.clone()));

@@ -142,10 +142,12 @@ pub fn by_content(mut parts: Value) -> Value {
 /// Writes a size in the largest unit that leaves at least 1.
 #[must_use]
 pub fn size_text(bytes: u64) -> String {
-    let (mut tenths, mut unit) = (bytes.saturating_mul(10), None);
+    let mut tenths = bytes.saturating_mul(10);
+    let mut unit = None;
     for next in ["KiB", "MiB", "GiB", "TiB"] {
         if tenths >= 10_240 {
-            (tenths, unit) = (tenths / 1_024, Some(next));
+            tenths /= 1_024;
+            unit = Some(next);
         }
     }
     unit.map_or_else(

@@ -45,7 +45,8 @@ pub fn create(
     if ttl_ms == 0 || ttl_ms > TTL_MS {
         return Err(Failure::invalid("ttlMs"));
     }
-    let (id, seed) = (random::ulid(now, rng), random::bytes(rng));
+    let id = random::ulid(now, rng);
+    let seed = random::bytes(rng);
     let expires = now.plus(ttl_ms);
     let invite_pub = *SigningKey::from_seed(&seed).machine();
     let op = Op::InviteCreate { invite_id: id, invite_pub, person: person.clone(), expires };

@@ -73,8 +73,10 @@ mod tests {
 
     #[test]
     fn what_a_key_signed_is_read_and_is_its_own() {
-        let (key, other) = (SigningKey::from_seed(&[1; 32]), SigningKey::from_seed(&[2; 32]));
-        let (header, claims) = (json!({"alg": "EdDSA"}), json!({"a": "b", "n": 1}));
+        let key = SigningKey::from_seed(&[1; 32]);
+        let other = SigningKey::from_seed(&[2; 32]);
+        let header = json!({"alg": "EdDSA"});
+        let claims = json!({"a": "b", "n": 1});
         let text = sign(&header, &claims, &key);
         let token = Jws::read(&text, 1_000).unwrap();
         assert_eq!((&token.header, &token.claims), (&header, &claims));

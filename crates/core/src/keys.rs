@@ -309,7 +309,8 @@ mod tests {
         for low_byte in 0xed..=0xff {
             for top in [0x7f, 0xff] {
                 let mut bytes = [0xff; 32];
-                (bytes[0], bytes[31]) = (low_byte, top);
+                bytes[0] = low_byte;
+                bytes[31] = top;
                 assert_eq!(PublicKey::of(&MachineId::from_bytes(&bytes)), None);
             }
         }

@@ -74,7 +74,8 @@ mod tests {
     #[test]
     fn thirty_of_a_pair_and_sixty_of_a_machine() {
         let mut guard = LoopGuard::new();
-        let (device, here) = (machine(1), name("api"));
+        let device = machine(1);
+        let here = name("api");
         let full = Err(Failure::new(Code::LoopGuard, "to.agent"));
         for _ in 0..30 {
             assert_eq!(guard.count(&device, &name("a"), &here, Mono(5)), Ok(()));
@@ -100,7 +101,8 @@ mod tests {
             steps in prop::collection::vec((0..200_u32, 0..20_000_u64), 1..400),
         ) {
             let mut guard = LoopGuard::new();
-            let (mut now, mut taken) = (Mono(0), Vec::new());
+            let mut now = Mono(0);
+            let mut taken = Vec::new();
             for (claimed, step) in steps {
                 now = now.plus(step);
                 let sender = name(&format!("s{claimed}"));

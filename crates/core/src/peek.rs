@@ -78,7 +78,8 @@ fn without_quotes(text: &str, received: &[String]) -> String {
     let own: BTreeSet<&str> = windows(text).map(|(_, window)| window).collect();
     let theirs = received.iter().flat_map(|message| windows(utf16_cut(message, READ_UNITS)));
     let quoted: BTreeSet<&str> = theirs.filter_map(|(_, it)| own.get(it).copied()).collect();
-    let (mut out, mut done) = (String::new(), 0);
+    let mut out = String::new();
+    let mut done = 0;
     for (at, window) in windows(text).filter(|(_, window)| quoted.contains(window)) {
         if at > done || done == 0 {
             out.extend([text.get(done..at).unwrap_or_default(), OMITTED]);

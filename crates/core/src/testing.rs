@@ -95,7 +95,8 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_bytes() {
-        let (mut a, mut b) = (SeededRandom::new(7), SeededRandom::new(7));
+        let mut a = SeededRandom::new(7);
+        let mut b = SeededRandom::new(7);
         assert_eq!(random::bytes::<100>(&mut a), random::bytes::<100>(&mut b));
         let mut c = SeededRandom::new(8);
         assert_ne!(random::bytes::<16>(&mut a), random::bytes::<16>(&mut c));

@@ -74,7 +74,8 @@ impl<K: Ord> Windows<K> {
     /// Windows of at most `most` events in `span_ms` milliseconds a key; both at least 1.
     #[must_use]
     pub fn new(most: usize, span_ms: u64) -> Self {
-        let (most, span_ms) = (most.max(1), span_ms.max(1));
+        let most = most.max(1);
+        let span_ms = span_ms.max(1);
         Self { most, span_ms, by_key: BTreeMap::new(), sweep_at: Mono(0) }
     }
 
@@ -92,7 +93,8 @@ impl<K: Ord> Windows<K> {
             self.by_key.retain(|_, window| !window.is_idle(now));
             self.sweep_at = now.plus(self.span_ms);
         }
-        let (most, span_ms) = (self.most, self.span_ms);
+        let most = self.most;
+        let span_ms = self.span_ms;
         self.by_key.entry(key).or_insert_with(|| Window::new(most, span_ms)).take(now)
     }
 
@@ -157,7 +159,8 @@ mod tests {
             steps in prop::collection::vec(0..30_u64, 1..200),
         ) {
             let mut window = Window::new(most, span);
-            let (mut now, mut taken) = (Mono(0), Vec::<Mono>::new());
+            let mut now = Mono(0);
+            let mut taken = Vec::<Mono>::new();
             for step in steps {
                 now = now.plus(step);
                 let recent = taken.iter().filter(|time| now.since(**time) < span).count();
@@ -183,7 +186,8 @@ mod tests {
             steps in prop::collection::vec((0..4_u8, 0..20_u64), 1..300),
         ) {
             let mut windows = Windows::new(3, 60);
-            let (mut now, mut taken) = (Mono(0), Vec::<(u8, Mono)>::new());
+            let mut now = Mono(0);
+            let mut taken = Vec::<(u8, Mono)>::new();
             for (key, step) in steps {
                 now = now.plus(step);
                 if windows.take(key, now).is_ok() {

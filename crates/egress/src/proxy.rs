@@ -182,7 +182,8 @@ impl Direct {
             return Some(Self::Net { net, bits: if net.is_ipv4() { 32 } else { 128 } });
         }
         if let Some((net, bits)) = text.split_once('/') {
-            let (net, bits) = (bare(net)?, bits.parse().ok()?);
+            let net = bare(net)?;
+            let bits = bits.parse().ok()?;
             return (bits <= if net.is_ipv4() { 32 } else { 128 })
                 .then_some(Self::Net { net, bits });
         }

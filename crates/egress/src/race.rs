@@ -83,7 +83,8 @@ mod tests {
         let address =
             |((ip, _), port): (&(&str, Peer), u16)| SocketAddr::new(ip.parse().unwrap(), port);
         let addresses: Vec<_> = peers.iter().zip(0..).map(address).collect();
-        let (began, started) = (Instant::now(), RefCell::new(Vec::new()));
+        let began = Instant::now();
+        let started = RefCell::new(Vec::new());
         let attempt = |address: SocketAddr| {
             started.borrow_mut().push((address.port(), began.elapsed().as_millis()));
             async move {

@@ -190,7 +190,9 @@ mod tests {
             let mut cuts: Vec<usize> = cuts.into_iter().filter(|cut| *cut <= bytes.len()).collect();
             cuts.sort_unstable();
             cuts.push(bytes.len());
-            let (mut lines, mut got, mut from) = (Lines::new(100), Vec::new(), 0);
+            let mut lines = Lines::new(100);
+            let mut got = Vec::new();
+            let mut from = 0;
             for cut in cuts {
                 lines.push(&bytes[from..cut]);
                 from = cut;

@@ -114,8 +114,8 @@ impl Connection {
         params: &Params,
     ) -> Result<(Rows, u64), tokio_postgres::Error> {
         let params = params.iter().map(|param| &**param as &dyn ToSql);
-        let (mut stream, mut rows) =
-            (pin!(self.client.query_raw(statement, params).await?), Vec::new());
+        let mut stream = pin!(self.client.query_raw(statement, params).await?);
+        let mut rows = Vec::new();
         while let Some(row) = stream.try_next().await? {
             rows.push(
                 (0..row.len())

@@ -115,10 +115,8 @@ impl From<tokio_postgres::Error> for Error {
     fn from(error: tokio_postgres::Error) -> Self {
         let Some(code) = error.code().map(|state| state.code()) else {
             // The library shows the kind of its own errors only as text.
-            let (kind, io) = (
-                error.to_string(),
-                error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>()),
-            );
+            let kind = error.to_string();
+            let io = error.source().and_then(|cause| cause.downcast_ref::<std::io::Error>());
             let is_reset = io.is_some_and(|io| io.kind() != std::io::ErrorKind::InvalidData);
             return match () {
                 () if kind.contains("TLS") && !is_reset => Self::Tls,

@@ -154,8 +154,8 @@ impl Database {
         let inline =
             |table: &String| format!("ALTER TABLE {table} SET (toast_tuple_target = 8160);");
         connection.script(&tables(connection)?.iter().map(inline).collect::<String>())?;
-        let (generation, min_reader) =
-            (layout.generation.to_string(), layout.min_reader.to_string());
+        let generation = layout.generation.to_string();
+        let min_reader = layout.min_reader.to_string();
         let insert = format!("INSERT INTO {}(key, value) VALUES (?1, ?2)", layout.records);
         for (key, value) in [("generation", &*generation), ("min_reader", &*min_reader)]
             .iter()

@@ -61,13 +61,12 @@ struct Queued {
 
 impl Session {
     pub(crate) fn new(connection: Connection, term: Vec<Value>, tables: Vec<String>) -> Self {
-        let (statements, queue) = Default::default();
         Self(RefCell::new(State {
             connection,
             term,
             tables,
-            statements,
-            queue,
+            statements: Default::default(),
+            queue: Default::default(),
             transaction: Transaction::None,
             renewed: None,
         }))
@@ -101,7 +100,8 @@ impl Remote for Session {
         };
         self.guarded(|state| {
             let prepared = state.prepare(sql)?;
-            let (statement, tables) = (prepared.statement.clone(), prepared.tables);
+            let statement = prepared.statement.clone();
+            let tables = prepared.tables;
             let key = (tables != 0 && is_small(&params)).then(|| format!("{params:?}"));
             if let Some(rows) = key.as_ref().and_then(|key| prepared.results.get(key)) {
                 return Ok(rows.clone());
@@ -212,8 +212,8 @@ impl Remote for Session {
 impl State {
     fn prepare(&mut self, sql: &str) -> Result<&mut Prepared, Error> {
         if !self.statements.contains_key(sql) {
-            let (statement, tables) =
-                (self.connection.prepare(sql)?, sql::tables_of(sql, &self.tables));
+            let statement = self.connection.prepare(sql)?;
+            let tables = sql::tables_of(sql, &self.tables);
             self.statements
                 .insert(sql.to_owned(), Prepared { statement, tables, results: HashMap::new() });
         }

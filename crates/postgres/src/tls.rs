@@ -34,7 +34,8 @@ pub(crate) struct Tls {
 
 impl Tls {
     pub(crate) fn connector(&self) -> Result<MakeRustlsConnect, Error> {
-        let (provider, mut roots) = (ring::default_provider(), RootCertStore::empty());
+        let provider = ring::default_provider();
+        let mut roots = RootCertStore::empty();
         if self.check != Check::Nothing {
             let found = self
                 .roots

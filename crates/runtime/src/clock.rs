@@ -118,7 +118,8 @@ mod tests {
     #[test]
     fn the_monotonic_clock_never_goes_back_and_deadlines_are_measured_on_it() {
         let clock = SystemClock::start();
-        let (first, second) = (clock.now(), clock.now());
+        let first = clock.now();
+        let second = clock.now();
         assert!(second.mono >= first.mono);
         assert!(second.wall > Ms(1_700_000_000_000));
         assert_eq!(clock.until(Mono(0)), Duration::ZERO);
@@ -133,7 +134,8 @@ mod tests {
         let before = steady();
         let uptime = std::fs::read_to_string("/proc/uptime").unwrap();
         let uptime: f64 = uptime.split_whitespace().next().unwrap().parse().unwrap();
-        let (before, after) = (before.as_secs_f64() - 1.0, steady().as_secs_f64() + 1.0);
+        let before = before.as_secs_f64() - 1.0;
+        let after = steady().as_secs_f64() + 1.0;
         assert!(before <= uptime && uptime <= after, "{before} {uptime} {after}");
     }
 }

@@ -82,7 +82,8 @@ impl Invocation<'_> {
             .spawn()
             .map_err(|_| Failure::NotStarted)?;
         let group = child.id().and_then(Tree::adopt).ok_or(Failure::NotStarted)?;
-        let (input, output) = (child.stdin.take(), child.stdout.take());
+        let input = child.stdin.take();
+        let output = child.stdout.take();
         // A command may read nothing. After an error its output is incomplete, and its reader refuses that.
         let tell = async { input?.write_all(self.input.as_bytes()).await.ok() };
         let mut printed = Vec::new();
@@ -120,7 +121,9 @@ mod tests {
         let variables = inherited(|name| std::env::var_os(name));
         let run = async |line: &str, time| {
             let argv = [&std::env::var("ComSpec").unwrap(), "/c", line].map(str::to_owned);
-            let (argv, variables, folder) = (&argv, &variables, &std::env::temp_dir());
+            let argv = &argv;
+            let variables = &variables;
+            let folder = &std::env::temp_dir();
             Invocation { argv, variables, folder, input: "", time, output_bytes: 99, drains: true }
                 .run()
                 .await

@@ -100,7 +100,8 @@ mod tests {
     #[test]
     fn a_private_file_is_replaced_and_synced_in_private_folders() {
         let root = tempfile::tempdir().unwrap();
-        let (folder, file) = (root.path().join("a/b"), root.path().join("a/b/c"));
+        let folder = root.path().join("a/b");
+        let file = root.path().join("a/b/c");
         for text in ["one", "two"] {
             create_private_folders(&folder).unwrap();
             replace(&file, text.as_bytes()).unwrap();
@@ -119,7 +120,8 @@ mod tests {
     fn a_held_folder_never_replaces_a_name() {
         let root = tempfile::tempdir().unwrap();
         let folder = Folder::open(&root.path().join("a")).unwrap().child("b").unwrap();
-        let (one, two) = (folder.file("one").unwrap(), folder.file("two").unwrap());
+        let one = folder.file("one").unwrap();
+        let two = folder.file("two").unwrap();
         assert_eq!(
             folder.rename_new("one", "two").unwrap_err().kind(),
             io::ErrorKind::AlreadyExists

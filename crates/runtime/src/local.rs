@@ -59,7 +59,8 @@ mod tests {
         let mut client = dial(&path, Duration::from_secs(10)).unwrap();
         let mut server = into_blocking(listener.accept().await.unwrap()).unwrap();
         let exchange = move || {
-            let (limit, mut read) = (Some(Duration::from_millis(1)), [0; 2]);
+            let limit = Some(Duration::from_millis(1));
+            let mut read = [0; 2];
             client.write_all(b"hi").and_then(|()| server.read_exact(&mut read)).unwrap();
             assert_eq!(&read, b"hi");
             client.set_read_timeout(limit).and(client.set_write_timeout(limit)).unwrap();

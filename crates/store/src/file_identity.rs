@@ -32,7 +32,8 @@ impl Store {
         let path = PathBuf::from(path);
         // The log is made with the first read.
         self.view().row("SELECT count(*) FROM sqlite_schema", (), |_| Ok(()))?;
-        let (file, log) = (identity(&path), identity(&beside(&path, "-wal")));
+        let file = identity(&path);
+        let log = identity(&beside(&path, "-wal"));
         let (Some(file), Some(log)) = (file, log) else { return Err(StoreError::Gone) };
         self.place = Some(FileIdentity { path, file, log });
         Ok(())

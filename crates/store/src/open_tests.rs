@@ -187,7 +187,8 @@ fn stores_of_others_are_refused_and_unchanged() {
 
 #[test]
 fn a_log_left_by_a_killed_owner_is_not_folded_into_a_refused_store() {
-    let (from, to) = (Folder::new(), Folder::new());
+    let from = Folder::new();
+    let to = Folder::new();
     let other =
         from.raw("PRAGMA journal_mode=wal; PRAGMA wal_autocheckpoint=0; CREATE TABLE queue(x);");
     fs::copy(from.db(), to.db()).unwrap();

@@ -24,7 +24,8 @@ impl View<'_> {
             Ok::<_, StoreError>(found.and_then(|n| u64::try_from(n).ok()).unwrap_or(0))
         };
         let page = number("PRAGMA page_size")?;
-        let (all, free) = (number("PRAGMA page_count")?, number("PRAGMA freelist_count")?);
+        let all = number("PRAGMA page_count")?;
+        let free = number("PRAGMA freelist_count")?;
         let used = all.saturating_sub(free).saturating_mul(page);
         Ok(FileBytes { used, free: free.saturating_mul(page) })
     }

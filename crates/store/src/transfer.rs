@@ -34,7 +34,8 @@ impl Store {
 
     /// Replaces all rows with those of `from`, in one transaction. Returns their number.
     pub fn replace_rows(&self, from: View<'_>, layout: &Layout) -> Result<usize, OpenError> {
-        let (tables, mut count) = (tables(layout)?, 0);
+        let tables = tables(layout)?;
+        let mut count = 0;
         self.write(|tx| {
             for table in &tables {
                 tx.execute(&format!("DELETE FROM {}", table.name), ())?;
@@ -78,7 +79,8 @@ impl Store {
 impl Table {
     /// Returns the rows that follow `after`, in the order of the primary key.
     fn page(&self, view: View<'_>, after: Option<&[Value]>) -> Result<Rows, StoreError> {
-        let (columns, keys) = (self.columns.join(", "), self.columns[..self.keys].join(", "));
+        let columns = self.columns.join(", ");
+        let keys = self.columns[..self.keys].join(", ");
         let filter =
             after.map_or(String::new(), |_| format!("WHERE ({keys}) > ({})", marks(self.keys)));
         view.rows(

@@ -146,7 +146,8 @@ impl<M: Machine> Loop<M> {
     /// A loop over an open store, and a machine that was loaded from it.
     pub fn new(store: Store, machine: M, rng: impl Random + Send + 'static) -> Self {
         let room = WalReserve::of(store.conn());
-        let (rng, ledger) = (Box::new(rng), Ledger::default());
+        let rng = Box::new(rng);
+        let ledger = Ledger::default();
         Self { machine, store, rng, ledger, room, stopwatch: None }
     }
 

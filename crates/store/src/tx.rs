@@ -53,7 +53,8 @@ impl<'a> View<'a> {
         params: impl Params,
         read: impl FnOnce(&Row<'_>) -> rusqlite::Result<T>,
     ) -> Result<Option<T>, StoreError> {
-        let (mut read, mut first) = (Some(read), None);
+        let mut read = Some(read);
+        let mut first = None;
         self.each(sql, params, |row| {
             first = read.take().map(|read| read(row)).transpose()?;
             Ok(false)
@@ -342,7 +343,9 @@ mod tests {
             inputs in prop::collection::vec((0..3_usize, any::<bool>()), 0..5),
         ) {
             let store = Store::memory(&Layout::PLAIN, &[]).unwrap();
-            let (view, mut ledger, mut kept) = (store.view(), Ledger::default(), Vec::new());
+            let view = store.view();
+            let mut ledger = Ledger::default();
+            let mut kept = Vec::new();
             for (n, (writes, fails)) in (0_i64..).zip(inputs) {
                 ledger.begin_input(true, true);
                 for _ in 0..writes {

@@ -72,7 +72,8 @@ mod tests {
 
     /// Rows are added, and room is made behind each; how often the log's file got longer, and how long it was at most.
     fn add(store: &Store, room: &mut WalReserve, rows: u32) -> (u32, u64) {
-        let (mut grew, mut longest) = (0, store.view().log_bytes());
+        let mut grew = 0;
+        let mut longest = store.view().log_bytes();
         for _ in 0..rows {
             let before = store.view().log_bytes();
             store.write(|tx| tx.execute("INSERT INTO t VALUES (randomblob(2000))", ())).unwrap();

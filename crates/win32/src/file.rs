@@ -34,14 +34,16 @@ pub fn unlock(file: &File) -> io::Result<()> {
 
 /// Renames a file durably, unless the new name exists.
 pub fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
-    let (from, to) = (wide(from)?, wide(to)?);
+    let from = wide(from)?;
+    let to = wide(to)?;
     // SAFETY: both texts end in a NUL.
     check(unsafe { MoveFileExW(from.as_ptr(), to.as_ptr(), MOVEFILE_WRITE_THROUGH) })
 }
 
 /// Returns the bytes that this user may still write to the disk of a folder.
 pub fn free_bytes(folder: &Path) -> io::Result<u64> {
-    let (folder, mut free) = (wide(folder)?, 0);
+    let folder = wide(folder)?;
+    let mut free = 0;
     // SAFETY: the text ends in a NUL, and the other two results are optional.
     check(unsafe { GetDiskFreeSpaceExW(folder.as_ptr(), &raw mut free, null_mut(), null_mut()) })?;
     Ok(free)
@@ -71,7 +73,8 @@ pub fn pipe_server(pipe: BorrowedHandle<'_>) -> io::Result<u32> {
 
 /// Returns how many bytes wait in a pipe.
 pub fn pipe_bytes(pipe: BorrowedHandle<'_>) -> io::Result<u32> {
-    let (pipe, mut bytes) = (pipe.as_raw_handle(), 0);
+    let pipe = pipe.as_raw_handle();
+    let mut bytes = 0;
     // SAFETY: the handle is open, and nothing is written but `bytes`.
     check(unsafe { PeekNamedPipe(pipe, null_mut(), 0, null_mut(), &raw mut bytes, null_mut()) })?;
     Ok(bytes)

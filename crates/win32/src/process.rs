@@ -76,7 +76,8 @@ impl Process {
     #[must_use]
     pub fn parent(&self) -> Option<u32> {
         let mut basic = Basic::default();
-        let (handle, into) = (self.0.as_raw_handle(), (&raw mut basic).cast());
+        let handle = self.0.as_raw_handle();
+        let into = (&raw mut basic).cast();
         // SAFETY: the handle is open, and the structure has the size and the type of its class.
         let status = unsafe {
             NtQueryInformationProcess(
@@ -92,7 +93,8 @@ impl Process {
 
     /// Returns the file of its program.
     pub fn program(&self) -> io::Result<PathBuf> {
-        let (mut path, mut length) = (vec![0; 32_768], 32_768);
+        let mut path = vec![0; 32_768];
+        let mut length = 32_768;
         let handle = self.0.as_raw_handle();
         // SAFETY: the handle is open, and the buffer has `length` units.
         check(unsafe {
@@ -121,7 +123,8 @@ impl Job {
         } else {
             JOB_OBJECT_LIMIT_BREAKAWAY_OK
         };
-        let (class, limits) = (JobObjectExtendedLimitInformation, (&raw const limits).cast());
+        let class = JobObjectExtendedLimitInformation;
+        let limits = (&raw const limits).cast();
         // SAFETY: `job` keeps the handle open, and the structure has the size and the type of its class.
         check(unsafe { SetInformationJobObject(handle, class, limits, size::<Limits>()) })?;
         let rights = PROCESS_SET_QUOTA | PROCESS_TERMINATE | PROCESS_SUSPEND_RESUME;
@@ -154,7 +157,8 @@ impl Job {
     /// Counts the members that run.
     pub fn members(&self) -> io::Result<u32> {
         let mut found = Accounting::default();
-        let (job, into) = (self.0.as_raw_handle(), (&raw mut found).cast());
+        let job = self.0.as_raw_handle();
+        let into = (&raw mut found).cast();
         let class = JobObjectBasicAccountingInformation;
         // SAFETY: the handle is open, and the structure has the size and the type of its class.
         check(unsafe {
@@ -167,7 +171,8 @@ impl Job {
     #[must_use]
     pub fn allows_breakaway() -> bool {
         let mut found = Limits::default();
-        let (class, into) = (JobObjectExtendedLimitInformation, (&raw mut found).cast());
+        let class = JobObjectExtendedLimitInformation;
+        let into = (&raw mut found).cast();
         // SAFETY: null names this process's job, and the structure has the size and the type of its class. A failure leaves zeros.
         unsafe { QueryInformationJobObject(null_mut(), class, into, size::<Limits>(), null_mut()) };
         found.BasicLimitInformation.LimitFlags & JOB_OBJECT_LIMIT_BREAKAWAY_OK != 0

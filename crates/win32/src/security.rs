@@ -48,14 +48,17 @@ impl Drop for Local {
 /// Returns the identifier of this process's user.
 pub fn user() -> io::Result<String> {
     // SAFETY: the call has no arguments, and its handle needs no closing.
-    let (process, mut handle) = (unsafe { GetCurrentProcess() }, null_mut());
+    let process = unsafe { GetCurrentProcess() };
+    let mut handle = null_mut();
     // SAFETY: `handle` outlives the call.
     check(unsafe { OpenProcessToken(process, TOKEN_QUERY, &raw mut handle) })?;
     // SAFETY: the handle is new.
     let _token = unsafe { own(handle) }?;
     // The structure is followed by its identifier, which has at most 68 bytes.
-    let (mut found, mut length) = ([TOKEN_USER::default(); 8], 0);
-    let (into, room) = (found.as_mut_ptr().cast(), size::<[TOKEN_USER; 8]>());
+    let mut found = [TOKEN_USER::default(); 8];
+    let mut length = 0;
+    let into = found.as_mut_ptr().cast();
+    let room = size::<[TOKEN_USER; 8]>();
     // SAFETY: the token is open, and the buffer has this size and the structure's alignment.
     check(unsafe { GetTokenInformation(handle, TokenUser, into, room, &raw mut length) })?;
     // SAFETY: the call has pointed it into `found`.
@@ -64,8 +67,10 @@ pub fn user() -> io::Result<String> {
 
 /// Reads the access list of an open file or folder. `None` if it has none, which allows everything.
 pub fn access_list(file: &File) -> io::Result<Option<Vec<Entry>>> {
-    let (mut list, mut descriptor) = (null_mut(), Local(null_mut()));
-    let (file, what) = (file.as_raw_handle(), DACL_SECURITY_INFORMATION);
+    let mut list = null_mut();
+    let mut descriptor = Local(null_mut());
+    let file = file.as_raw_handle();
+    let what = DACL_SECURITY_INFORMATION;
     // SAFETY: the handle is open, and only the two results that are asked for are written.
     status(unsafe {
         GetSecurityInfo(
@@ -102,8 +107,11 @@ pub fn access_list(file: &File) -> io::Result<Option<Vec<Entry>>> {
 
 /// Replaces an access list, and stops inheritance from above. What is below inherits the new list.
 pub fn protect(path: &Path, sddl: &str) -> io::Result<()> {
-    let (path, descriptor) = (wide(path)?, descriptor(sddl)?);
-    let (mut is_present, mut list, mut is_default) = (0, null_mut(), 0);
+    let path = wide(path)?;
+    let descriptor = descriptor(sddl)?;
+    let mut is_present = 0;
+    let mut list = null_mut();
+    let mut is_default = 0;
     // SAFETY: the descriptor is valid, and the three results outlive the call.
     check(unsafe {
         GetSecurityDescriptorDacl(descriptor.0, &mut is_present, &mut list, &mut is_default)
@@ -128,7 +136,8 @@ pub fn protect(path: &Path, sddl: &str) -> io::Result<()> {
 
 /// Creates a folder that has its access list from the start.
 pub fn create_folder(path: &Path, sddl: &str) -> io::Result<()> {
-    let (path, descriptor) = (wide(path)?, descriptor(sddl)?);
+    let path = wide(path)?;
+    let descriptor = descriptor(sddl)?;
     let attributes = SECURITY_ATTRIBUTES {
         nLength: size::<SECURITY_ATTRIBUTES>(),
         lpSecurityDescriptor: descriptor.0,
@@ -151,7 +160,8 @@ pub fn create_pipe(options: &ServerOptions, name: &str, sddl: &str) -> io::Resul
 }
 
 fn descriptor(sddl: &str) -> io::Result<Local> {
-    let (sddl, mut descriptor) = (wide(sddl)?, Local(null_mut()));
+    let sddl = wide(sddl)?;
+    let mut descriptor = Local(null_mut());
     // SAFETY: the text ends in a NUL, and the size is optional.
     check(unsafe { FromSddl(sddl.as_ptr(), SDDL_REVISION_1, &raw mut descriptor.0, null_mut()) })?;
     Ok(descriptor)

@@ -81,7 +81,9 @@ impl<'de> Visitor<'de> for PartVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Part, A::Error> {
         let mut content = None;
-        let (mut metadata, mut filename, mut media_type) = (None, None, None);
+        let mut metadata = None;
+        let mut filename = None;
+        let mut media_type = None;
         while let Some(name) = map.next_key::<alloc::borrow::Cow<'de, str>>()? {
             let found = match &*name {
                 "text" => Content::Text(map.next_value()?),

@@ -24,9 +24,12 @@ impl Timestamp {
     pub fn of(at: Ms) -> Self {
         const END: u64 = 253_402_300_799_999;
         let at = at.0.min(END);
-        let (seconds, ms) = (at / 1_000, at % 1_000);
+        let seconds = at / 1_000;
+        let ms = at % 1_000;
         let (year, month, day) = civil(seconds / 86_400);
-        let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
+        let hour = seconds / 3_600 % 24;
+        let minute = seconds / 60 % 60;
+        let second = seconds % 60;
         Self(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z"))
     }
 
@@ -76,7 +79,8 @@ impl JsonSchema for Timestamp {
 /// The calendar repeats every 400 years; counting years from March puts the leap day last.
 fn civil(days: u64) -> (u64, u64, u64) {
     let days = days.saturating_add(719_468);
-    let (era, day_of_era) = (days / 146_097, days % 146_097);
+    let era = days / 146_097;
+    let day_of_era = days % 146_097;
     let year_of_era = (day_of_era
         .saturating_sub(day_of_era / 1_460)
         .saturating_add(day_of_era / 36_524)
@@ -207,7 +211,8 @@ mod tests {
 
         #[test]
         fn a_day_later_is_the_next_date(day in 0..2_932_895_u64) {
-            let (a, b) = (civil(day), civil(day + 1));
+            let a = civil(day);
+            let b = civil(day + 1);
             prop_assert!(b > a);
             prop_assert!(a.2 <= u64::from(days_in(u32::try_from(a.0).unwrap(), u32::try_from(a.1).unwrap())));
         }

@@ -114,7 +114,8 @@ impl MerkleLog {
             return None;
         }
         let mut path = Vec::with_capacity(32);
-        let (mut from, mut to) = (0u64, size);
+        let mut from = 0u64;
+        let mut to = size;
         let mut down = Vec::with_capacity(32);
         while to.saturating_sub(from) > 1 {
             let middle = from.saturating_add(split(to.saturating_sub(from)));
@@ -139,7 +140,8 @@ impl MerkleLog {
         if first == 0 || first > size || size > self.size() {
             return None;
         }
-        let (mut from, mut to) = (0u64, size);
+        let mut from = 0u64;
+        let mut to = size;
         let mut down = Vec::with_capacity(32);
         // Down the edge of the first tree, until a subtree is wholly in it.
         while first < to {
@@ -164,7 +166,8 @@ impl MerkleLog {
 
     /// The root of the leaves from `from` to before `to`, which stand as a subtree in some tree of the log.
     fn subtree(&self, from: u64, to: u64) -> Option<NodeHash> {
-        let (mut from, mut full) = (from, Vec::with_capacity(32));
+        let mut from = from;
+        let mut full = Vec::with_capacity(32);
         // From the left: the largest full subtrees that fit.
         while from < to {
             let level = to.saturating_sub(from).ilog2();

@@ -50,7 +50,9 @@ fn every_flipped_bit_of_a_person_is_refused() {
         log.append(&entry, &realm.rules(), None).unwrap();
     }
 
-    let (sth, head, kept) = (realm.sth(), realm.head(), KeptHeads::new());
+    let sth = realm.sth();
+    let head = realm.head();
+    let kept = KeptHeads::new();
     for account in ["alice", "nobody"] {
         for changed in flipped(&json!(realm.person_head(account))) {
             let Ok(changed) = PersonHead::read(&changed) else { continue };

@@ -112,7 +112,9 @@ pub(crate) fn request<'a>(
 
 /// A direct line from bob to alice, sealed with the ephemeral key and the nonce of the known answers.
 pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
-    let (bob, alice, payload) = (bob(), alice(), line(text));
+    let bob = bob();
+    let alice = alice();
+    let payload = line(text);
     let request = request(
         &bob,
         &bob.end,

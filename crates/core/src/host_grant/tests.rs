@@ -60,7 +60,8 @@ fn a_method_grant_is_for_one_method_and_its_very_parameters() {
 
 #[test]
 fn a_host_scope_grant_is_for_the_hosts_methods_only() {
-    let (params, grant) = (json!({}), sign_as("jelly-act+jwt", &host_claims()));
+    let params = json!({});
+    let grant = sign_as("jelly-act+jwt", &host_claims());
     assert!(key().verify_grant(Some(&grant), &call("conv.list", "view", &params)).is_ok());
     assert!(key().verify_grant(Some(&grant), &call("conv.read", "view", &params)).is_err());
     let mut narrowed = host_claims();
@@ -90,7 +91,8 @@ fn a_grant_is_spent_once_and_a_hosts_stays_on_its_connection() {
     let grant =
         |scope, jti: &str| Grant { scope, jti: jti.into(), exp: S + 60, dev: None, mbr: None };
     let mut ledger = GrantLedger::default();
-    let (once, host) = (grant(GrantScope::Method, "a"), grant(GrantScope::Host, "b"));
+    let once = grant(GrantScope::Method, "a");
+    let host = grant(GrantScope::Host, "b");
     assert!(ledger.spend(&once, 1, NOW).is_ok());
     assert!(ledger.spend(&once, 1, NOW).is_err());
     assert!(ledger.spend(&host, 1, NOW).is_ok());

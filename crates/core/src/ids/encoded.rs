@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn order_is_that_of_the_text() {
-        let (low, high) = (Hash::from_bytes(&[0xff; 32]), Hash::from_bytes(&[0x69; 32]));
+        let low = Hash::from_bytes(&[0xff; 32]);
+        let high = Hash::from_bytes(&[0x69; 32]);
         assert_eq!(low < high, low.as_str() < high.as_str());
         assert!(low < high, "'_' sorts before 'a' whatever the bytes say");
     }

@@ -128,7 +128,8 @@ mod tests {
 
         #[test]
         fn ids_sort_by_millisecond(a in 0u64..1 << 48, b in 0u64..1 << 48, x: [u8; 10], y: [u8; 10]) {
-            let (first, second) = (Ulid::from_parts(Ms(a), x), Ulid::from_parts(Ms(b), y));
+            let first = Ulid::from_parts(Ms(a), x);
+            let second = Ulid::from_parts(Ms(b), y);
             if a != b { prop_assert_eq!(a < b, first < second); }
         }
     }

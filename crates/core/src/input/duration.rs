@@ -33,7 +33,8 @@ impl fmt::Display for DurationError {
                 f.write_str("a duration with m for minutes or mo for months; M could be either")
             }
             Self::Outside(least, most) => {
-                let ((least, from), (most, to)) = (largest_unit(least), largest_unit(most));
+                let (least, from) = largest_unit(least);
+                let (most, to) = largest_unit(most);
                 write!(f, "a duration from {least}{from} to {most}{to}")
             }
         }

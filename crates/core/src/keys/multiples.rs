@@ -30,8 +30,10 @@ pub(super) struct Product<'a> {
 impl<const WIDTH: usize> Multiples<WIDTH> {
     pub(super) fn of(point: EdwardsPoint) -> Self {
         const { assert!(2 <= WIDTH && WIDTH <= 8, "a digit is an i8") };
-        let (rows, each) = (DIGITS / SPAN, 1 << (WIDTH - 2));
-        let (mut all, mut first) = (Vec::with_capacity(rows * each), point);
+        let rows = DIGITS / SPAN;
+        let each = 1 << (WIDTH - 2);
+        let mut all = Vec::with_capacity(rows * each);
+        let mut first = point;
         for _ in 0..rows {
             let twice = first + first;
             all.extend(successors(Some(first), |odd| Some(odd + twice)).take(each));
@@ -70,7 +72,9 @@ pub(super) fn sum(products: &[Product<'_>]) -> EdwardsPoint {
 /// one is not zero.
 fn non_adjacent_form(scalar: &Scalar, width: usize) -> [i8; DIGITS] {
     let byte = |at: usize| i32::from(scalar.as_bytes().get(at).copied().unwrap_or(0));
-    let (mut digits, mut at, mut carry) = ([0; DIGITS], 0, 0);
+    let mut digits = [0; DIGITS];
+    let mut at = 0;
+    let mut carry = 0;
     while let Some(digit) = digits.get_mut(at) {
         let bits = (byte(at / 8) | byte(at / 8 + 1) << 8) >> (at % 8);
         let window = (bits & ((1 << width) - 1)) + carry;
@@ -95,7 +99,8 @@ mod tests {
     #[test]
     fn every_run_of_ones_carries_to_its_end() {
         let point = EdwardsPoint::mul_base(&Scalar::from(7_u8)) + EIGHT_TORSION[1];
-        let (narrow, wide) = (Multiples::<5>::of(point), Multiples::<8>::of(point));
+        let narrow = Multiples::<5>::of(point);
+        let wide = Multiples::<8>::of(point);
         for power in successors(Some(Scalar::ONE), |power| Some(power + power)).take(253) {
             for scalar in [power, power - Scalar::ONE, -power] {
                 assert_eq!(sum(&[narrow.times(&scalar)]), point * scalar);
@@ -110,7 +115,8 @@ mod tests {
             let [a, b, p, q] = bytes.map(Scalar::from_bytes_mod_order);
             let p = EdwardsPoint::mul_base(&p) + EIGHT_TORSION[torsion];
             let q = EdwardsPoint::mul_base(&q);
-            let (of_p, of_q) = (Multiples::<5>::of(p), Multiples::<8>::of(q));
+            let of_p = Multiples::<5>::of(p);
+            let of_q = Multiples::<8>::of(q);
             prop_assert_eq!(sum(&[of_p.times(&a), of_q.times(&b)]), p * a + q * b);
         }
     }

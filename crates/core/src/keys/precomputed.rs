@@ -78,7 +78,8 @@ mod tests {
     /// The verdict, which has to be the library's strict one.
     #[track_caller]
     fn verdict(key: &PublicKey, text: &[u8], sig: &[u8; 64]) -> bool {
-        let (sig, (head, tail)) = (Sig::from_bytes(sig), text.split_at(text.len() / 3));
+        let sig = Sig::from_bytes(sig);
+        let (head, tail) = text.split_at(text.len() / 3);
         let ours = PrecomputedKey::new(key, &BASE).verify_pieces(&[head, &[], tail], &sig);
         assert_eq!(ours, key.verify_bytes(text, &sig));
         ours
@@ -122,9 +123,12 @@ mod tests {
 
     #[test]
     fn an_r_in_another_encoding_is_refused() {
-        let (mut past_p, mut negative_zero) = ([0xff; 32], [0; 32]);
-        (past_p[0], past_p[31]) = (0xee, 0x7f);
-        (negative_zero[0], negative_zero[31]) = (1, 0x80);
+        let mut past_p = [0xff; 32];
+        let mut negative_zero = [0; 32];
+        past_p[0] = 0xee;
+        past_p[31] = 0x7f;
+        negative_zero[0] = 1;
+        negative_zero[31] = 0x80;
         for r in [past_p, negative_zero] {
             let (key, sig) = crafted(EIGHT_TORSION[0], 0, r, 0);
             assert!(!verdict(&key, &[0], &sig));
@@ -145,7 +149,8 @@ mod tests {
             prop_assert!(!verdict(&key, &text, &flipped));
 
             // S + L, as S + (L − 1) + 1: the same scalar, written otherwise.
-            let (mut unreduced, mut carry) = (sig, 1);
+            let mut unreduced = sig;
+            let mut carry = 1;
             for (byte, more) in unreduced[32..].iter_mut().zip((-Scalar::ONE).to_bytes()) {
                 [*byte, carry] = (u16::from(*byte) + u16::from(more) + u16::from(carry)).to_le_bytes();
             }

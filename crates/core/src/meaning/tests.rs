@@ -39,7 +39,8 @@ fn meaning(from: &End, to: &End, class: Class, payload: &Value) -> Result<&'stat
 
 #[track_caller]
 fn agents(payload: &Value, expected: Result<&str, Code>) {
-    let (bob, alice) = (end("bob", Some("api")), end("alice", Some("ui")));
+    let bob = end("bob", Some("api"));
+    let alice = end("alice", Some("ui"));
     assert_eq!(meaning(&bob, &alice, Class::Contact, payload), expected, "{payload}");
 }
 
@@ -111,7 +112,8 @@ fn between_agents_it_is_mail_or_a_task() {
         agents(&conv(hi(), kind.clone()), REFUSED);
         agents(&conv(task(), kind), REFUSED);
     }
-    let (bob, alice) = (end("bob", None), end("alice", Some("ui")));
+    let bob = end("bob", None);
+    let alice = end("alice", Some("ui"));
     assert_eq!(meaning(&bob, &alice, Class::Contact, &hi()), REFUSED);
     let bob = end("bob", Some("api"));
     assert_eq!(meaning(&bob, &alice, Class::Request, &hi()), REFUSED);
@@ -261,7 +263,8 @@ fn a_card_is_one_datum_between_two_persons() {
 
 #[test]
 fn the_views_hold_what_was_sent() {
-    let (bob, alice) = (end("bob", None), end("alice", None));
+    let bob = end("bob", None);
+    let alice = end("alice", None);
     let ends = Ends { from: &bob, to: &alice, class: Class::Request };
     let raw = conv(message(json!([{"text": "may I?"}])), json!({"kind": "request"}));
     let read: MessagePayload = decode(&raw).unwrap();

@@ -373,7 +373,8 @@ mod tests {
             ["<", "<-", "<m", "</", "<messagin ", "<\u{200b}", "<systemx", "ᐸ\u{301}", "< < 1"]
         {
             let reads = |n: usize| counted(|| drop(dangerous(&unit.repeat(n))));
-            let (short, long) = (reads(200), reads(2_000));
+            let short = reads(200);
+            let long = reads(2_000);
             assert!(short > 0 && long <= short * 11, "{unit}: {short}, {long}");
         }
     }

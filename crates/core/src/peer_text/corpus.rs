@@ -119,7 +119,8 @@ fn unlabelled(text: &str) -> String {
 
 #[test]
 fn no_attack_of_the_corpus_breaks_the_fence() {
-    let (hand, generated) = (by_hand(), generated());
+    let hand = by_hand();
+    let generated = generated();
     assert!(hand.len() >= 40 && generated.len() >= 200, "{} {}", hand.len(), generated.len());
     for (at, attack) in hand.iter().chain(&generated).enumerate() {
         let seen = seen(at, attack);
@@ -184,7 +185,9 @@ fn page() -> String {
         for attack in &attacks {
             let seen = seen(at, attack);
             at += 1;
-            let (name, sent, seen) = (shown(&attack.name), shown(&attack.text), shown(&seen));
+            let name = shown(&attack.name);
+            let sent = shown(&attack.text);
+            let seen = shown(&seen);
             page += &format!("{at}. {name}\n   sent: {sent}\n   seen: {seen}\n");
         }
         page += "~~~~\n";

@@ -22,7 +22,8 @@ const FLAGS: [&str; 3] = [
 /// Returns the hidden code points at the start of `rest` that are well-formed after `before`, if there are any.
 pub(super) fn well_formed<'a>(before: &str, rest: &'a str) -> Option<&'a str> {
     let mut ahead = rest.chars();
-    let (c, next) = (ahead.next()?, ahead.next().filter(|next| !is_hidden(*next)));
+    let c = ahead.next()?;
+    let next = ahead.next().filter(|next| !is_hidden(*next));
     let last = before.chars().next_back()?;
     let fits = match c {
         '\u{fe0e}' | EMOJI_STYLE => {

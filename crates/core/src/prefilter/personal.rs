@@ -45,7 +45,8 @@ fn has_number(text: &str) -> bool {
 
 /// Whether `fits` accepts the symbols up to the end of some group, as in `4111 1111 1111 1111`.
 fn grouped(text: &[u8], is_symbol: fn(&u8) -> bool, fits: fn(&[u8]) -> bool) -> bool {
-    let (mut symbols, mut gap) = (Vec::new(), 0);
+    let mut symbols = Vec::new();
+    let mut gap = 0;
     for (byte, next) in text.iter().zip(text.iter().skip(1).chain(b"\n")).take(48) {
         if is_symbol(byte) {
             symbols.push(*byte);

@@ -112,7 +112,8 @@ fn every_signed_member_counts() {
 
 #[test]
 fn the_two_forms_do_not_mix() {
-    let (team, hosted) = (roster_frame(), hosted_frame());
+    let team = roster_frame();
+    let hosted = hosted_frame();
     for (frame, others) in [(&team, &hosted), (&hosted, &team)] {
         for (name, value) in others.as_object().unwrap() {
             if frame.get(name).is_none() {

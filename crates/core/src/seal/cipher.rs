@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn what_does_not_open_stays_sealed() {
-        let (right, wrong) = (Zeroizing::new([1; 32]), Zeroizing::new([2; 32]));
+        let right = Zeroizing::new([1; 32]);
+        let wrong = Zeroizing::new([2; 32]);
         let sealed = encrypt(&right, &[3; 12], b"header", b"text".to_vec()).unwrap();
         assert_eq!(sealed.len(), 4 + TAG);
         let mut buffer = Zeroizing::new(sealed.clone());

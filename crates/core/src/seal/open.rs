@@ -65,7 +65,8 @@ pub fn reopen(
     let sealed = checked.envelope().sealed().ok_or(failure)?;
     let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(failure)?)?);
     let key = cipher::sealing_key(&EncSecret::from_bytes(ephemeral), recipient)?;
-    let (nonce, header) = (sealed.nonce.to_bytes(), checked.header_text());
+    let nonce = sealed.nonce.to_bytes();
+    let header = checked.header_text();
     if !cipher::decrypt(&key, &nonce, header.as_bytes(), &mut buffer) {
         return Err(failure);
     }

@@ -62,7 +62,8 @@ fn what_was_sealed_opens_for_its_recipient_alone() {
     let sealed = sealed_line("hi").envelope;
     let opened_by_alice = alice_opens(sealed.clone()).unwrap();
     assert_eq!(opened_by_alice.raw, line("hi"));
-    let (old, current) = (alice().identity.enc, EncSecret::from_bytes([0x77; 32]));
+    let old = alice().identity.enc;
+    let current = EncSecret::from_bytes([0x77; 32]);
     assert_eq!(opened(sealed.clone(), &[&current, &old]).unwrap().key, 1);
     assert_eq!(opened(sealed.clone(), &[&current]), Err(Code::BadSignature));
     assert_eq!(opened(sealed.clone(), &[]), Err(Code::BadSignature));
@@ -73,7 +74,9 @@ fn what_was_sealed_opens_for_its_recipient_alone() {
 
 #[test]
 fn a_fresh_ephemeral_key_or_nonce_gives_another_body() {
-    let (bob, alice, payload) = (bob(), alice(), line("hi"));
+    let bob = bob();
+    let alice = alice();
+    let payload = line("hi");
     let request = request(
         &bob,
         &bob.end,
@@ -157,7 +160,8 @@ fn short_bodies_and_low_order_keys_fail_to_open() {
 
 /// Seals any plaintext as a `message` from bob to alice.
 fn seal_text(plaintext: impl Into<Vec<u8>>) -> Value {
-    let (bob, alice) = (bob(), alice());
+    let bob = bob();
+    let alice = alice();
     let mut header = sealed_line("hi").envelope.as_object().unwrap().clone();
     for member in ["body", "sig", "epk", "nonce"] {
         header.remove(member);
@@ -197,7 +201,8 @@ fn what_is_inside_must_be_a_strict_payload_of_its_type() {
 
 #[test]
 fn the_plaintext_limit_holds_at_both_ends() {
-    let (bob, alice) = (bob(), alice());
+    let bob = bob();
+    let alice = alice();
     let frame = jcs::canonical(&line("")).unwrap().len();
     for (text, unit) in [("x", 1), ("é", 2), ("\u{1}", 6)] {
         let fitting = (PLAINTEXT_BYTES - frame) / unit;
@@ -224,7 +229,9 @@ fn the_plaintext_limit_holds_at_both_ends() {
 
 #[test]
 fn a_request_that_breaks_a_rule_is_not_sealed() {
-    let (bob, alice, payload) = (bob(), alice(), line("hi"));
+    let bob = bob();
+    let alice = alice();
+    let payload = line("hi");
     let recipient = *alice.identity.enc.public();
     let good = request(&bob, &bob.end, &alice.end, recipient, SealedType::Message, &payload);
     let code =
@@ -254,7 +261,8 @@ fn a_request_that_breaks_a_rule_is_not_sealed() {
 
 #[test]
 fn the_class_follows_from_the_ends_and_the_payload() {
-    let (bob, alice) = (bob(), alice());
+    let bob = bob();
+    let alice = alice();
     let class = |to: &End, payload: &Value| {
         let request =
             request(&bob, &bob.end, to, *alice.identity.enc.public(), SealedType::Message, payload);
@@ -311,7 +319,8 @@ fn lines() -> impl Strategy<Value = Value> {
 proptest! {
     #[test]
     fn whatever_is_sealed_opens_again(payload in lines(), ephemeral: [u8; 32], nonce: [u8; 12]) {
-        let (bob, alice) = (bob(), alice());
+        let bob = bob();
+        let alice = alice();
         let request =
             request(&bob, &bob.end, &alice.end, *alice.identity.enc.public(), SealedType::Message, &payload);
         let sealed = seal(&request, ephemeral, nonce).unwrap();
@@ -356,7 +365,8 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
     let mut task = with("taskId", ulid.clone());
     task["kind"] = json!("task");
     task["message"]["contextId"] = ulid.clone();
-    let (bob, alice) = (bob(), alice());
+    let bob = bob();
+    let alice = alice();
     for payload in [
         with("taskId", ulid),
         with("messageId", json!("m")),

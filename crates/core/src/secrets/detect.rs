@@ -15,7 +15,8 @@ use super::text::{
 /// The earliest kind of which `text` holds a credential.
 pub(super) fn find(text: &[u8]) -> Option<Kind> {
     let mut found: Option<Kind> = None;
-    let (mut before, mut rest) = (None, text);
+    let mut before = None;
+    let mut rest = text;
     while let Some((byte, more)) = rest.split_first() {
         for detector in starting_with(*byte) {
             if found.is_some_and(|kind| kind <= detector.kind) {
@@ -25,7 +26,8 @@ pub(super) fn find(text: &[u8]) -> Option<Kind> {
                 found = Some(detector.kind);
             }
         }
-        (before, rest) = (Some(*byte), more);
+        before = Some(*byte);
+        rest = more;
     }
     found
 }

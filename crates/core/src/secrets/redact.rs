@@ -14,7 +14,8 @@ use super::kinds::Kind;
 #[must_use]
 pub fn redact(text: &str) -> String {
     let mut out = Vec::with_capacity(text.len());
-    let (mut before, mut rest) = (None, text.as_bytes());
+    let mut before = None;
+    let mut rest = text.as_bytes();
     let mut saw_key = false;
     while let Some((byte, more)) = rest.split_first() {
         let (kind, after) = match detect::at(before, rest) {
@@ -27,14 +28,16 @@ pub fn redact(text: &str) -> String {
                 }
                 None => {
                     out.push(*byte);
-                    (before, rest) = (Some(*byte), more);
+                    before = Some(*byte);
+                    rest = more;
                     continue;
                 }
             },
         };
         saw_key |= kind == Kind::PrivateKey;
         out.extend(["[redacted ", kind.as_str(), "]"].iter().flat_map(|part| part.bytes()));
-        (before, rest) = (Some(b']'), after);
+        before = Some(b']');
+        rest = after;
     }
     String::from_utf8_lossy(&out).into_owned()
 }

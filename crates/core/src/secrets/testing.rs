@@ -45,7 +45,8 @@ pub fn table() -> Vec<(Kind, [String; 2], [String; 2])> {
     let ant = ["sk-", "ant-"].concat();
     let sk = ["sk", "-"].concat();
     let ghp = ["ghp", "_"].concat();
-    let (akia, asia) = (["AKI", "A"].concat(), ["ASI", "A"].concat());
+    let akia = ["AKI", "A"].concat();
+    let asia = ["ASI", "A"].concat();
     let aws = ["aws_secret_", "access_key"].concat();
     let aiza = ["AIz", "a"].concat();
     let xoxb = ["xox", "b-"].concat();

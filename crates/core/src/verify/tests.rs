@@ -17,7 +17,8 @@ fn verdict(raw: &Value) -> Result<(), Code> {
 }
 
 fn verdict_at(raw: &Value, now: Ms) -> Result<(), Code> {
-    let (alice, bob) = (alice(), bob());
+    let alice = alice();
+    let bob = bob();
     let checked = Checked::read(raw.clone()).map_err(|failure| failure.code)?;
     let own = SelfRef { device: &alice.end.device, person: &alice.end.person };
     verify(&checked, &view(&[&alice, &bob]), now, Some(own), None)
@@ -150,7 +151,8 @@ fn the_first_failing_step_decides() {
 
 #[test]
 fn a_verdict_from_elsewhere_counts_in_its_place() {
-    let (alice, bob) = (alice(), bob());
+    let alice = alice();
+    let bob = bob();
     let checked = Checked::read(sealed_line("hi").envelope).unwrap();
     let view = view(&[&alice, &bob]);
     let with =
@@ -196,7 +198,9 @@ fn a_signed_head_needs_a_signature_and_nothing_else() {
     let eve = Party::new("eve", 6);
     let stranger = resigned(raw.clone(), &eve, |raw| {
         raw["from"] = json!(eve.end);
-        (raw["ts"], raw["exp"], raw["type"]) = (json!(1), json!("never"), json!("later"));
+        raw["ts"] = json!(1);
+        raw["exp"] = json!("never");
+        raw["type"] = json!("later");
     });
     assert!(
         signed_head(&stranger, &realm()).is_some(),
@@ -217,7 +221,8 @@ fn a_signed_head_needs_a_signature_and_nothing_else() {
 /// A relay must not obtain signed refusals for envelopes that it has only seen.
 #[test]
 fn what_cannot_be_understood_is_answered_only_to_its_signer() {
-    let (alice, bob) = (alice(), bob());
+    let alice = alice();
+    let bob = bob();
     let view = view(&[&alice, &bob]);
     let answer = |raw: &Value| Glance::answerable(raw, &view, &alice.end.device);
     let later = |change: fn(&mut Value)| {

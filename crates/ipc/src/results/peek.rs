@@ -27,7 +27,8 @@ impl Note {
     /// Returns the status, unless neither of its members is set.
     #[must_use]
     pub fn status(&self) -> Option<AgentStatus> {
-        let (state, note) = (self.state, self.now.clone());
+        let state = self.state;
+        let note = self.now.clone();
         (state.is_some() || note.is_some()).then_some(AgentStatus { state, note })
     }
 }

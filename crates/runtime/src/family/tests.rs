@@ -250,7 +250,8 @@ fn a_windows_agent_is_found_behind_its_shell_and_a_terminal_is_the_persons() {
 fn the_real_table_describes_a_child_until_it_has_ended() {
     let mut child =
         Command::new("cmd").args(["/c", "set /p never="]).stdin(Stdio::piped()).spawn().unwrap();
-    let (family, me) = (Family::of(child.id()).unwrap(), Family::mine().unwrap().me);
+    let family = Family::of(child.id()).unwrap();
+    let me = Family::mine().unwrap().me;
     assert_eq!(family.ancestors[0].0, me);
     assert!(family.me.start >= me.start && me.start < 1 << 53);
     assert_eq!(System.entry(child.id()).unwrap().name, "cmd");

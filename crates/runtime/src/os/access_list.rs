@@ -34,7 +34,8 @@ pub(super) enum Privacy {
 /// Judges a list. `None` is an object without one.
 pub(super) fn judge(entries: Option<&[Entry<'_>]>, trusted: &[&str]) -> Privacy {
     let Some(entries) = entries else { return Privacy::Open };
-    let (mut worst, mut binds_owner) = (Privacy::Closed, false);
+    let mut worst = Privacy::Closed;
+    let mut binds_owner = false;
     for (_, flags, grant) in entries.iter().filter(|(kind, ..)| !DENIES.contains(kind)) {
         // An entry that could not be read may grant anything.
         let (rights, who) = grant.unwrap_or((u32::MAX, ""));

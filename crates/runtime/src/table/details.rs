@@ -32,7 +32,8 @@ pub(super) fn read<T>(
     wanted: ProcessRefreshKind,
     read: impl FnOnce(&sysinfo::Process) -> Option<T>,
 ) -> Option<T> {
-    let (pid, mut system) = (sysinfo::Pid::from_u32(pid), sysinfo::System::new());
+    let pid = sysinfo::Pid::from_u32(pid);
+    let mut system = sysinfo::System::new();
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, wanted);
     read(system.process(pid)?)
 }

@@ -32,7 +32,8 @@ impl Table for System {
     fn entry(&self, pid: u32) -> Option<Entry> {
         let id = i32::try_from(pid).ok()?;
         let raw = kproc_info_raw(id).ok()?;
-        let (info, started) = (KProcInfo::from(&raw), raw.kp_proc.p_un);
+        let info = KProcInfo::from(&raw);
+        let started = raw.kp_proc.p_un;
         let start = started.tv_sec.checked_mul(MICROS)?.checked_add(started.tv_usec.into())?;
         let id = Some(Pid::from_raw(id)?);
         let number = |leader: Pid| leader.as_raw_nonzero().get().unsigned_abs();

@@ -265,8 +265,11 @@ mod tests {
         realm.bind("alice", 1);
         realm.epoch();
         let sth = realm.epoch();
-        let (head, alice, req) = (realm.head(), realm.person("alice"), Req::parse("r").unwrap());
-        let (sth_text, head_text) = (text::json(&sth), text::json(&head));
+        let head = realm.head();
+        let alice = realm.person("alice");
+        let req = Req::parse("r").unwrap();
+        let sth_text = text::json(&sth);
+        let head_text = text::json(&head);
         let at = At { sth: &sth_text, head: &head_text };
 
         assert_eq!(read(&text::welcome(&sth_text)), DirReply::Welcome(sth.clone()));

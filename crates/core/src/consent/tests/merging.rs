@@ -23,7 +23,8 @@ fn any_copies() -> impl Strategy<Value = Vec<VerifiedGrant>> {
     let copy = (0u64..3, 0u8..3, 0u8..4, any_levels(), prop::option::of((0u8..4, any::<bool>())));
     let copy =
         copy.prop_filter_map("a clear re-signs to nothing", |(ts, id, by, mut levels, again)| {
-            let (bob, alice) = (person("bob"), Subject::Person(person("alice")));
+            let bob = person("bob");
+            let alice = Subject::Person(person("alice"));
             let ts = NOW.minus(ts);
             levels.trusted_until =
                 levels.trusted_until.filter(|until| *until <= ts.plus(crate::limits::TRUST_MAX_MS));
@@ -95,7 +96,8 @@ proptest! {
     /// Whichever device re-signs, and whoever sees which copy first: a later change wins over it.
     #[test]
     fn a_re_sign_never_overrides_a_later_change(levels in any_levels(), later in any_levels(), all: bool, current in any_current()) {
-        let (bob, alice) = (person("bob"), Subject::Person(person("alice")));
+        let bob = person("bob");
+        let alice = Subject::Person(person("alice"));
         let draft = |ts, levels| GrantDraft { realm: realm(), id: Ulid::parse(ID).unwrap(), person: &bob, ts, subject: &alice, levels };
         let old = draft(NOW, levels).sign(&device(1)).unwrap();
         let new = draft(NOW.plus(1), later).sign(&device(2));
@@ -113,7 +115,8 @@ fn the_rules_go_in_order() {
     let [a, b, ..] = machines();
     let (low, high) = if a < b { (device(1), device(2)) } else { (device(2), device(1)) };
     let copy = |by| grant(json!({"chat": "blocked"}), by);
-    let (small, large) = (copy(&low), copy(&high));
+    let small = copy(&low);
+    let large = copy(&high);
     let wins = |x: &ConsentGrant, y: &ConsentGrant, current: &[&MachineId]| {
         prefer(x, y, |by| current.contains(&by)) == Ordering::Greater
     };

@@ -18,7 +18,8 @@ fn channel(said: serde_json::Value) -> VerifiedGrant {
 
 #[test]
 fn a_roster_realm_has_the_own_person_and_the_team() {
-    let (bob, alice) = (person("bob"), person("alice"));
+    let bob = person("bob");
+    let alice = person("alice");
     for (org, granted) in [(false, false), (true, false), (false, true), (true, true)] {
         assert_eq!(relation(&bob, &bob, RealmKind::Roster, org, granted), Relation::Own);
         assert_eq!(relation(&bob, &alice, RealmKind::Roster, org, granted), Relation::Org);
@@ -51,8 +52,8 @@ fn the_defaults_are_those_of_the_relation() {
 
 #[test]
 fn a_persons_grant_goes_before_the_channels_and_those_before_the_default() {
-    let (no, open) =
-        (channel(json!({"ask": "no"})), channel(json!({"ask": "open", "agentMail": "blocked"})));
+    let no = channel(json!({"ask": "no"}));
+    let open = channel(json!({"ask": "open", "agentMail": "blocked"}));
     let of = |said: Option<&VerifiedGrant>, channels: &[&VerifiedGrant]| {
         let channels: Vec<_> = channels.iter().map(|grant| &***grant).collect();
         EffectivePolicy::of(Relation::Org, said.map(|grant| &**grant), &channels, NOW)

@@ -92,7 +92,8 @@ fn a_channels_grant_is_signed_like_any() {
 
 #[test]
 fn a_card_is_of_both_its_persons() {
-    let (bob, alice) = (person("bob"), person("alice"));
+    let bob = person("bob");
+    let alice = person("alice");
     let can = CardCan { chat: true, agent_mail: false, ask: AskLevel::No, trusted_until: None };
     let draft = CardDraft {
         realm: realm(),

@@ -88,7 +88,8 @@ fn nothing_wider_is_made() {
 fn a_grant_follows_its_parent_while_that_lives() {
     let root = chain(1);
     let next = |from: usize, parent: &Value, now: Ms| {
-        let (from_address, to) = (who(from), who(2));
+        let from_address = who(from);
+        let to = who(2);
         let request = GrantRequest {
             realm: realm(),
             task: task(1),
@@ -133,7 +134,8 @@ fn four_hops_are_the_longest_and_no_session_comes_twice() {
 #[test]
 fn a_chain_whose_signer_left_is_not_passed_on() {
     let held = chain(1);
-    let (from, to) = (who(1), who(2));
+    let from = who(1);
+    let to = who(2);
     let without = crate::realm::TableView::new(
         realm(),
         view().anchor(),
@@ -244,10 +246,15 @@ fn a_wider_grant_is_refused_though_it_is_signed() {
 #[test]
 fn a_chain_is_good_for_one_hop() {
     let two = chain(2);
-    let (device, from, to, task) = (*key(1).machine(), who(1), who(2), task(1));
+    let device = *key(1).machine();
+    let from = who(1);
+    let to = who(2);
+    let task = task(1);
     let hop = Hop { device: &device, from: &from, to: &to, task: &task };
     assert!(verify_chain(&two, &view(), &hop, NOW).is_ok());
-    let (other, session, other_task) = (*key(2).machine(), who(5), super::fixture::task(0));
+    let other = *key(2).machine();
+    let session = who(5);
+    let other_task = super::fixture::task(0);
     for (hop, at) in [
         (Hop { device: &other, ..hop }, "delegation.by"),
         (Hop { from: &session, ..hop }, "delegation.from"),

@@ -74,7 +74,8 @@ pub(super) fn pass(
     to: usize,
     bounds: &Bounds,
 ) -> Result<Value, Failure> {
-    let (from_address, to_address) = (who(from), who(to));
+    let from_address = who(from);
+    let to_address = who(to);
     let request = GrantRequest {
         realm: realm(),
         task: task(from),
@@ -109,8 +110,10 @@ pub(super) fn verify_hop(
     from: usize,
     to: usize,
 ) -> Result<DelegationSummary, Failure> {
-    let (device, task) = (*key(from).machine(), task(from));
-    let (from, to) = (who(from), who(to));
+    let device = *key(from).machine();
+    let task = task(from);
+    let from = who(from);
+    let to = who(to);
     verify_chain(chain, &view(), &Hop { device: &device, from: &from, to: &to, task: &task }, NOW)
 }
 

@@ -87,7 +87,8 @@ impl State {
 
     /// Whether a signed entry that extends the chain is for its signer to make: step 5.
     pub(super) fn judge(&self, entry: &LogEntry, epoch_keys: &[MachineId]) -> Result<(), Failure> {
-        let (device, by) = (entry.device(), entry.by());
+        let device = entry.device();
+        let by = entry.by();
         match entry.op() {
             LogOp::Bind { label, kind } => self.judge_bind(entry, label, *kind),
             LogOp::Attest { .. } => {
@@ -116,7 +117,8 @@ impl State {
     }
 
     fn judge_bind(&self, entry: &LogEntry, label: &Label, kind: DeviceKind) -> Result<(), Failure> {
-        let (device, by) = (entry.device(), entry.by());
+        let device = entry.device();
+        let by = entry.by();
         allow(entry.seq().0 > 0 || matches!(entry.authority(), Authority::Jelly { .. }), "seq")?;
         allow(self.devices.ever_bound(device).is_none(), "device")?;
         if self.devices.current().count() >= DEVICES_PER_PERSON {

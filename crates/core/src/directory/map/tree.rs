@@ -437,7 +437,8 @@ fn put(
 
 /// The subtree of leaves with known edges, which share their first `depth` bits.
 fn gather(leaves: &[LeafEdge], depth: usize) -> Option<(Link, NodeHash)> {
-    let (first, last) = (leaves.first()?, leaves.last()?);
+    let first = leaves.first()?;
+    let last = leaves.last()?;
     let at = first.key.shared(&last.key);
     let Ok(place) = u8::try_from(at) else {
         return Some((Link::Leaf(Leaf { key: first.key, value: first.value }), first.hash));

@@ -130,7 +130,8 @@ proptest! {
 #[test]
 fn a_path_of_any_length_is_given_up_after_the_trees_height() {
     let long = alloc::vec![[0; 32]; 1 << 16];
-    let (none, size) = ([0; 32], u64::MAX);
+    let none = [0; 32];
+    let size = u64::MAX;
     for place in [1, 1 << 40, (1 << 40) + 1, size - 1] {
         let inclusion =
             counted(|| assert!(!verify_inclusion(place, size, &none, &long, &none))).nodes;

@@ -17,7 +17,8 @@ pub fn verify_inclusion(
     if index >= size {
         return false;
     }
-    let (mut at, mut last) = (index, size.saturating_sub(1));
+    let mut at = index;
+    let mut last = size.saturating_sub(1);
     let mut hash = *leaf;
     for sibling in path {
         if last == 0 {
@@ -27,12 +28,14 @@ pub fn verify_inclusion(
             hash = hash_node(sibling, &hash);
             // Up the right edge, where nothing is beside the path.
             while at & 1 == 0 && at != 0 {
-                (at, last) = (at >> 1, last >> 1);
+                at >>= 1;
+                last >>= 1;
             }
         } else {
             hash = hash_node(&hash, sibling);
         }
-        (at, last) = (at >> 1, last >> 1);
+        at >>= 1;
+        last >>= 1;
     }
     last == 0 && hash == *root
 }
@@ -43,7 +46,8 @@ pub fn verify_inclusion(
 /// [verifies](verify_inclusion); `None` for one longer than the tree is high. Cost: as `verify_inclusion`.
 #[must_use]
 pub fn root_through(index: u64, size: u64, leaf: &NodeHash, path: &[NodeHash]) -> Option<NodeHash> {
-    let (mut at, mut last) = (index, size.checked_sub(1)?);
+    let mut at = index;
+    let mut last = size.checked_sub(1)?;
     let mut hash = *leaf;
     for sibling in path {
         if last == 0 {
@@ -52,10 +56,12 @@ pub fn root_through(index: u64, size: u64, leaf: &NodeHash, path: &[NodeHash]) -
         if at & 1 == 1 || at == last {
             hash = hash_node(sibling, &hash);
             while at & 1 == 0 && at != 0 {
-                (at, last) = (at >> 1, last >> 1);
+                at >>= 1;
+                last >>= 1;
             }
         }
-        (at, last) = (at >> 1, last >> 1);
+        at >>= 1;
+        last >>= 1;
     }
     Some(hash)
 }
@@ -84,11 +90,14 @@ pub fn verify_consistency(
         Some(_) if first.is_power_of_two() => (first_root, proof),
         Some((start, rest)) => (start, rest),
     };
-    let (mut at, mut last) = (first.saturating_sub(1), second.saturating_sub(1));
+    let mut at = first.saturating_sub(1);
+    let mut last = second.saturating_sub(1);
     while at & 1 == 1 {
-        (at, last) = (at >> 1, last >> 1);
+        at >>= 1;
+        last >>= 1;
     }
-    let (mut of_first, mut of_second) = (*start, *start);
+    let mut of_first = *start;
+    let mut of_second = *start;
     for sibling in rest {
         if last == 0 {
             return false;
@@ -97,12 +106,14 @@ pub fn verify_consistency(
             of_first = hash_node(sibling, &of_first);
             of_second = hash_node(sibling, &of_second);
             while at & 1 == 0 && at != 0 {
-                (at, last) = (at >> 1, last >> 1);
+                at >>= 1;
+                last >>= 1;
             }
         } else {
             of_second = hash_node(&of_second, sibling);
         }
-        (at, last) = (at >> 1, last >> 1);
+        at >>= 1;
+        last >>= 1;
     }
     last == 0 && of_first == *first_root && of_second == *second_root
 }

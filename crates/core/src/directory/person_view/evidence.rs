@@ -99,7 +99,8 @@ impl ViewFailure {
         if !served.is_signed() {
             return failure.into();
         }
-        let (held, served) = (Box::new(held.clone()), Box::new(served.clone()));
+        let held = Box::new(held.clone());
+        let served = Box::new(served.clone());
         Self::with(failure, Evidence::Fork { held, served })
     }
 

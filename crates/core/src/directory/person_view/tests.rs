@@ -32,7 +32,8 @@ fn judge(
     view: &PersonView,
     held: Option<&PersonState>,
 ) -> Result<PersonState, ViewFailure> {
-    let (sth, head) = (realm.sth(), realm.head());
+    let sth = realm.sth();
+    let head = realm.head();
     let kept = KeptHeads::new();
     let at = At { sth: &sth, head: &head, kept: &kept };
     verify_person_view(view, &realm.person("alice"), at, held, &realm.rules())
@@ -104,7 +105,8 @@ fn the_head_is_the_last_epoch_of_its_own_time() {
     let realm = realm();
     let view = realm.view("alice", None);
     let kept = KeptHeads::new();
-    let (sth, earlier) = (realm.sth(), realm.proof(1));
+    let sth = realm.sth();
+    let earlier = realm.proof(1);
     let at = At { sth: &sth, head: &earlier, kept: &kept };
     let judged = verify_person_view(&view, &realm.person("alice"), at, None, &realm.rules());
     refused(judged, INCONSISTENT, "head.index");
@@ -215,7 +217,8 @@ fn a_token_witnessed_after_its_end_and_the_skew_binds_nothing() {
 fn an_epoch_dated_before_a_head_that_was_seen_is_caught() {
     let realm = realm();
     let view = realm.view("alice", None);
-    let (sth, head) = (realm.sth(), realm.head());
+    let sth = realm.sth();
+    let head = realm.head();
     let mut kept = KeptHeads::new();
     for size in 1..=3 {
         kept.keep(&realm.sth_at(size));
@@ -298,7 +301,8 @@ fn a_head_says_what_the_map_holds() {
     realm.epoch();
     realm.erase("carol");
     realm.epoch();
-    let (sth, last) = (realm.sth(), realm.head());
+    let sth = realm.sth();
+    let last = realm.head();
     let kept = KeptHeads::new();
     let judge =
         |head: &PersonHead| verify_person_head(head, At { sth: &sth, head: &last, kept: &kept });

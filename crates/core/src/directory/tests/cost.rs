@@ -29,9 +29,12 @@ fn realm(rounds: u8) -> Realm {
 
 /// What it costs to judge a view of alice, of whom nothing is held.
 fn judged(realm: &Realm, view: &PersonView, good: bool) -> Work {
-    let (sth, head, kept) = (realm.sth(), realm.head(), KeptHeads::new());
+    let sth = realm.sth();
+    let head = realm.head();
+    let kept = KeptHeads::new();
     let at = At { sth: &sth, head: &head, kept: &kept };
-    let (alice, rules) = (realm.person("alice"), realm.rules());
+    let alice = realm.person("alice");
+    let rules = realm.rules();
     counted(|| {
         let judged = verify_person_view(view, &alice, at, None, &rules);
         assert_eq!(judged.is_ok(), good);
@@ -44,7 +47,9 @@ fn a_log_and_its_view_cost_what_their_entries_do_however_many_devices_went() {
         let realm = realm(rounds);
         let view = realm.view("alice", None);
         let entries: Vec<Value> = view.log.iter().map(|entry| entry.to_value().unwrap()).collect();
-        let (alice, rules, state) = (realm.person("alice"), realm.rules(), realm.state("alice"));
+        let alice = realm.person("alice");
+        let rules = realm.rules();
+        let state = realm.state("alice");
         let log = counted(|| {
             assert!(DeviceLog::from_entries(alice.clone(), &entries, &rules).is_ok());
         });
@@ -91,7 +96,9 @@ fn a_map_proof_costs_one_path_whatever_it_holds() {
         assert_eq!(work.nodes, 257);
     }
 
-    let (sth, last, kept) = (realm.sth(), realm.head(), KeptHeads::new());
+    let sth = realm.sth();
+    let last = realm.head();
+    let kept = KeptHeads::new();
     let at = At { sth: &sth, head: &last, kept: &kept };
     let mut head = realm.person_head("alice");
     head.map_proof = full;

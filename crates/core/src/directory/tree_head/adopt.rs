@@ -63,7 +63,8 @@ pub fn adopt_tree_head(
             return Err(inconsistent("sth.ts"));
         }
         let proof = consistency.map(raw_path).unwrap_or_default();
-        let (old, new) = (held.root.to_bytes(), sth.root.to_bytes());
+        let old = held.root.to_bytes();
+        let new = sth.root.to_bytes();
         if !verify_consistency(held_size, sth.size.get(), &old, &new, &proof) {
             return Err(inconsistent("consistency"));
         }
@@ -85,7 +86,8 @@ fn reached(
     size: u64,
     ahead: &[KeyRotation],
 ) -> Result<MachineId, Failure> {
-    let (mut key, mut above) = (*trusted, held_size);
+    let mut key = *trusted;
+    let mut above = held_size;
     for rotation in ahead {
         if rotation.realm != *realm {
             return Err(inconsistent("rotation.realm"));
@@ -99,7 +101,8 @@ fn reached(
         if !rotation.is_signed() {
             return Err(inconsistent("rotation.sig"));
         }
-        (key, above) = (rotation.new, rotation.from_size);
+        key = rotation.new;
+        above = rotation.from_size;
     }
     Ok(key)
 }

@@ -106,7 +106,8 @@ fn a_head_is_adopted_when_it_extends_the_held_one_and_not_otherwise() {
 #[test]
 fn keys_change_by_statements_of_both_in_their_order() {
     let held = head(4, 3);
-    let (first, second) = (rotation(6, 3, 4), rotation(8, 4, 5));
+    let first = rotation(6, 3, 4);
+    let second = rotation(8, 4, 5);
     let both = [first.clone(), second.clone()];
     assert_eq!(
         adopt(3, Some(&held), &head(7, 4), core::slice::from_ref(&first)),
@@ -134,7 +135,9 @@ fn keys_change_by_statements_of_both_in_their_order() {
 
 #[test]
 fn only_the_statements_that_led_to_the_signer_are_applied() {
-    let (back, first, second) = (rotation(1, 9, 3), rotation(6, 3, 4), rotation(8, 4, 5));
+    let back = rotation(1, 9, 3);
+    let first = rotation(6, 3, 4);
+    let second = rotation(8, 4, 5);
     let applied = |trusted: u8, by: u8, rotations: &[KeyRotation]| {
         let key = key(trusted);
         let adopted =
@@ -206,7 +209,8 @@ fn flipped(good: &Value) -> Vec<Value> {
 
 #[test]
 fn every_changed_byte_of_a_head_a_proof_and_a_statement_is_refused() {
-    let (held, sth) = (head(4, 3), head(9, 4));
+    let held = head(4, 3);
+    let sth = head(9, 4);
     let rotation = rotation(6, 3, 4);
     let judge = |sth: &TreeHead, rotation: &KeyRotation| {
         adopt(3, Some(&held), sth, core::slice::from_ref(rotation))

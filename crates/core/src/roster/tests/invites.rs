@@ -73,7 +73,9 @@ fn an_invite_lives_more_than_nothing_and_at_most_seven_days() {
 #[test]
 fn an_invite_id_is_used_once() {
     let mut team = Team::new();
-    let (open, redeemed, revoked) = (team.invite("bob"), team.invite("bob"), team.invite("bob"));
+    let open = team.invite("bob");
+    let redeemed = team.invite("bob");
+    let revoked = team.invite("bob");
     let op = team.redeem(&redeemed, BOB, "desk");
     team.put(BOB, &op);
     team.put(ALICE, &revoke(revoked.invite_id));
@@ -166,7 +168,8 @@ fn a_redeem_is_signed_by_the_machine_that_joins() {
 #[test]
 fn the_proof_binds_the_whole_member_of_this_team_and_invite() {
     let mut team = Team::new();
-    let (ticket, other) = (team.invite("bob"), team.invite("bob"));
+    let ticket = team.invite("bob");
+    let other = team.invite("bob");
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
     let team_id = *team.roster.team_id().unwrap();
     let mut raw = json!(member(BOB, "bob", "desk"));

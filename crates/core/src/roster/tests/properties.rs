@@ -86,7 +86,8 @@ fn person_of(machine: u8) -> &'static str {
 fn op(team: &Team, tickets: &mut Vec<InviteTicket>, deed: &Deed, rng: &mut SeededRandom) -> Op {
     match *deed {
         Deed::Add { machine, label, admin: is_admin } => {
-            let (person, label) = (person_of(machine), LABELS[usize::from(label)]);
+            let person = person_of(machine);
+            let label = LABELS[usize::from(label)];
             add(&if is_admin {
                 admin(machine, person, label)
             } else {

@@ -148,7 +148,8 @@ fn only_usable_keys_are_admitted() {
     // Of small order, and not canonical (y = p + 3).
     let small = crate::ids::MachineId::from_bytes(&[0; 32]);
     let mut bytes = [0xff; 32];
-    (bytes[0], bytes[31]) = (0xf0, 0x7f);
+    bytes[0] = 0xf0;
+    bytes[31] = 0x7f;
     let not_canonical = crate::ids::MachineId::from_bytes(&bytes);
     for bad in [small, not_canonical] {
         let mut team = Team::new();

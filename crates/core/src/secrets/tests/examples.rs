@@ -48,7 +48,8 @@ fn of_two_kinds_the_earlier_in_the_table_is_told() {
 #[test]
 fn lengths_and_edges_are_exact() {
     let found = |text: String| find(&text).map(Kind::as_str);
-    let (ant, sk) = (["sk-", "ant-"].concat(), ["sk", "-"].concat());
+    let ant = ["sk-", "ant-"].concat();
+    let sk = ["sk", "-"].concat();
     assert_eq!(found(format!("{ant}{}", mixed(23))), None);
     assert_eq!(found(format!("{sk}{}", mixed(31))), None);
     assert_eq!(found(format!("{sk}{}", mixed(32))), Some("openai_key"));

@@ -25,7 +25,8 @@ impl Rule {
         while let Some(groups) =
             (at <= text.len()).then(|| self.regex.captures_at(text, at)).flatten()
         {
-            let (whole, tail) = (groups.get(0).unwrap(), groups.get(1).unwrap().as_bytes());
+            let whole = groups.get(0).unwrap();
+            let tail = groups.get(1).unwrap().as_bytes();
             let example = !self.example.is_empty() && tail.ends_with(self.example.as_bytes());
             if mix(tail) >= self.mix && !example {
                 return true;

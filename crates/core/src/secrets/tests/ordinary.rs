@@ -29,7 +29,8 @@ fn five_hundred_commits() {
     let mut rng = SeededRandom::new(1);
     let log: Vec<String> = (0..500)
         .map(|n| {
-            let (commit, short) = (hex(&bytes::<20>(&mut rng)), hex(&bytes::<4>(&mut rng)));
+            let commit = hex(&bytes::<20>(&mut rng));
+            let short = hex(&bytes::<4>(&mut rng));
             format!("commit {commit}\n    Merge {short} into main: fix the secret key rotation of #{n}\n")
         })
         .collect();
@@ -41,8 +42,8 @@ fn lock_files() {
     let mut rng = SeededRandom::new(2);
     let mut text = String::new();
     for n in 0..400 {
-        let (sum, digest) =
-            (hex(&bytes::<32>(&mut rng)), b64::encode_standard(&bytes::<64>(&mut rng)));
+        let sum = hex(&bytes::<32>(&mut rng));
+        let digest = b64::encode_standard(&bytes::<64>(&mut rng));
         text += &format!(
             "[[package]]\nname = \"crate-{n}\"\nversion = \"1.{n}.0\"\nchecksum = \"{sum}\"\n\n"
         );
@@ -89,7 +90,8 @@ fn public_keys_and_certificates() {
 fn tokens_without_a_signature() {
     let mut rng = SeededRandom::new(5);
     for _ in 0..50 {
-        let (head, claims) = (b64::encode(b"{\"alg\":\"none\"}"), bytes::<60>(&mut rng));
+        let head = b64::encode(b"{\"alg\":\"none\"}");
+        let claims = bytes::<60>(&mut rng);
         let claims = b64::encode(&[b"{\"sub\":\"x\",\"n\":\"", &claims[..]].concat());
         passes(&format!("{head}.{claims}."));
         passes(&format!("{head}.{claims}"));

@@ -89,7 +89,8 @@ fn a_part_whose_raw_is_no_base64_is_refused() {
 
 #[test]
 fn the_first_field_counts() {
-    let (t, ticket) = (token(), ["messaging", "1.", "ey", "J", &mixed(60)].concat());
+    let t = token();
+    let ticket = ["messaging", "1.", "ey", "J", &mixed(60)].concat();
     let found = scan(&json!({"metadata": {"a": ticket}, "text": t}), &[]).unwrap().unwrap();
     assert_eq!(found, Found { field: "metadata".into(), kind: Kind::InviteTicket });
     let found = scan(&json!({"parts": [{"text": format!("{ticket} {t}")}]}), &[]);

@@ -16,7 +16,8 @@ pub const HAS_MODES: bool = true;
 
 fn status(found: &Metadata) -> Status {
     let kind = if found.file_type().is_socket() { Kind::Socket } else { Kind::of(found) };
-    let (mode, sticky) = (found.mode() & 0o777, found.mode() & 0o1000 != 0);
+    let mode = found.mode() & 0o777;
+    let sticky = found.mode() & 0o1000 != 0;
     Status { uid: found.uid(), gid: found.gid(), mode, sticky, kind }
 }
 

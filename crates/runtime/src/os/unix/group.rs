@@ -164,7 +164,8 @@ mod tests {
     fn a_group_is_found_among_all_processes_until_its_members_have_ended() {
         let (group, mut child) =
             Group::spawn(Command::new("tail").args(["-f", "/dev/null"])).unwrap();
-        let (me, leader) = (Family::mine().unwrap().me, Family::of(child.id()).unwrap().me);
+        let me = Family::mine().unwrap().me;
+        let leader = Family::of(child.id()).unwrap().me;
         assert_eq!(Vec::from_iter(group.members().iter().map(|entry| entry.process)), [leader]);
         let reused = |it: Process| Process { start: it.start + 1, ..it };
         assert!(Group::left_by(reused(me), reused(leader)).is_none());

@@ -21,7 +21,8 @@ const TRUSTED_INSTALLER: &str = "S-1-5-80-956008885-3418522649-1831038044-185329
 
 /// Judges the list of an open file. This user, SYSTEM, Administrators and `more` are trusted.
 pub(super) fn privacy(file: &File, more: &[&str]) -> io::Result<Privacy> {
-    let (list, user) = (security::access_list(file)?, security::user()?);
+    let list = security::access_list(file)?;
+    let user = security::user()?;
     let entries: Option<Vec<_>> = list.as_ref().map(|list| {
         let entries = list.iter();
         entries
@@ -107,8 +108,8 @@ pub const fn permissions(_: u32) -> Option<Permissions> {
 /// Returns the commands, in backticks, that close a file or a folder to others.
 #[must_use]
 pub fn closing_command(_mode: &str, path: &Path) -> String {
-    let (user, below) =
-        (security::user().unwrap_or_default(), if path.is_dir() { "(OI)(CI)" } else { "" });
+    let user = security::user().unwrap_or_default();
+    let below = if path.is_dir() { "(OI)(CI)" } else { "" };
     let icacls = format!("icacls \"{}\"", path.display());
     format!(
         "`{icacls} /reset`, then `{icacls} /inheritance:r /grant \"*{user}:{below}F\" \"*S-1-3-4:{below}(RC)\"`"
@@ -126,7 +127,8 @@ mod tests {
         crate::files::create_private_folder(&path).unwrap();
         security::protect(&path, &private_list().unwrap()).unwrap();
         let list = security::access_list(&look(&path).unwrap()).unwrap().unwrap();
-        let (user, mut grants) = (security::user().unwrap(), list.iter().flat_map(|it| &it.grant));
+        let user = security::user().unwrap();
+        let mut grants = list.iter().flat_map(|it| &it.grant);
         assert!(user.starts_with("S-1-5-"), "{user}");
         assert!(grants.any(|(rights, who)| *who == user && rights & 0x2 != 0), "{list:?}");
         assert!(is_protected(&path));

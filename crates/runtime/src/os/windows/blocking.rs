@@ -32,8 +32,8 @@ static DRIVER: LazyLock<Option<Handle>> = LazyLock::new(|| {
 
 /// Connects to a listener, and waits for a busy one no longer than `patience`.
 pub fn dial(path: &Path, patience: Duration) -> io::Result<Blocking> {
-    let (_context, began) =
-        (DRIVER.as_ref().ok_or(ErrorKind::OutOfMemory)?.enter(), Instant::now());
+    let _context = DRIVER.as_ref().ok_or(ErrorKind::OutOfMemory)?.enter();
+    let began = Instant::now();
     loop {
         match open(path)? {
             Some(stream) => return into_blocking(stream),
@@ -90,7 +90,8 @@ impl Wake for Unpark {
 fn wait<T>(future: impl Future<Output = io::Result<T>>, limit: Option<Duration>) -> io::Result<T> {
     // Otherwise a caller in a task would wait for a budget that only its own yielding renews.
     let mut future = std::pin::pin!(tokio::task::unconstrained(future));
-    let (waker, began) = (Waker::from(Arc::new(Unpark(thread::current()))), Instant::now());
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    let began = Instant::now();
     loop {
         if let Poll::Ready(result) = future.as_mut().poll(&mut Context::from_waker(&waker)) {
             return result;

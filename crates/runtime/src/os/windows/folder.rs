@@ -77,7 +77,8 @@ impl Folder {
 
 /// Opens a file below `root` one name at a time, and follows no link.
 pub fn open_without_links(root: &Path, inside: &Path) -> io::Result<File> {
-    let (mut path, mut held) = (root.to_owned(), Vec::new());
+    let mut path = root.to_owned();
+    let mut held = Vec::new();
     for name in inside {
         held.push(Folder::hold(path.clone())?);
         path.push(name);

@@ -108,8 +108,8 @@ mod tests {
         let mut command = crate::program::shell(r#"cmd /c "echo ready & set /p never=""#.as_ref());
         let (group, mut child) =
             Group::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped())).unwrap();
-        let (_input, mut output) =
-            (child.stdin.take(), BufReader::new(child.stdout.take().unwrap()));
+        let _input = child.stdin.take();
+        let mut output = BufReader::new(child.stdout.take().unwrap());
         output.read_line(&mut String::new()).unwrap();
         assert_eq!(group.0.members().unwrap(), 2);
         assert!(group.has_members());

@@ -90,7 +90,8 @@ impl Daemon {
         }
         Store::check(&home.store(), &LAYOUT).map_err(store_error)?;
         let environment = options.environment.clone();
-        let (proxies, trust) = (environment.proxies.clone(), environment.trust.clone());
+        let proxies = environment.proxies.clone();
+        let trust = environment.trust.clone();
         let ways = Connector { proxies, trust };
         let ask = async |ask: WebAsk| web::answer(&ask, &ways).await;
         let (config, unknown_keys) = host::settle(&home, supervision, ask).await?;
@@ -112,9 +113,11 @@ impl Daemon {
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
         let servers = [Some(Server::Tau), Some(Server::Relay), config.scp.clone().map(Server::Scp)];
-        let (deployment, notify) = (config.deployment, config.notify.clone());
+        let deployment = config.deployment;
+        let notify = config.notify.clone();
         let spool = Spool { folder: home.root().join("files"), limit: config.local_file_bytes };
-        let (max_bytes, refuses_secrets) = (config.max_file_bytes, config.refuse_secrets);
+        let max_bytes = config.max_file_bytes;
+        let refuses_secrets = config.refuse_secrets;
         let boot = Boot {
             host,
             config,
@@ -222,7 +225,8 @@ impl Daemon {
             deployment,
             servers,
         } = self;
-        let (never, supervise) = (tokio::sync::watch::Sender::new(()), crate::children::supervise);
+        let never = tokio::sync::watch::Sender::new(());
+        let supervise = crate::children::supervise;
         let start = |server| {
             let reloads = match server {
                 Server::Tau => &owner.tau_reloads,

@@ -52,8 +52,8 @@ impl Files {
                 false => drop(tokio::spawn(Arc::clone(&self).discard(id))),
             }
         }
-        let (room, mut hours) =
-            (Arc::new(Semaphore::new(CLIENTS)), tokio::time::interval(Duration::from_secs(3_600)));
+        let room = Arc::new(Semaphore::new(CLIENTS));
+        let mut hours = tokio::time::interval(Duration::from_secs(3_600));
         let accept = async || {
             Some((
                 Arc::clone(&room).acquire_owned().await.ok()?,
@@ -66,7 +66,8 @@ impl Files {
                 _ = hours.tick() => self.spool.sweep(std::time::SystemTime::now()),
                 accepted = accept() => match accepted {
                     Some((permit, stream)) => {
-                        let (files, runtime) = (Arc::clone(&self), tokio::runtime::Handle::current());
+                        let files = Arc::clone(&self);
+                        let runtime = tokio::runtime::Handle::current();
                         // Not one of the runtime's threads, whose end a stop would wait for.
                         let _ = std::thread::Builder::new().name("file".into()).spawn(move || {
                             let _context = (runtime.enter(), permit);

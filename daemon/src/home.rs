@@ -381,7 +381,8 @@ mod tests {
     #[test]
     fn a_host_may_put_the_sockets_elsewhere_where_nobody_can_replace_their_folder() {
         let base = tempfile::tempdir().unwrap();
-        let (path, above) = (base.path().join("home"), base.path().join("above"));
+        let path = base.path().join("home");
+        let above = base.path().join("above");
         let run = above.join("messaging");
         let open = || Home::open_with_run(&path, Some(&run));
         let rule = |opened: Result<Home, StartError>| rule_of(opened.unwrap_err()).1;

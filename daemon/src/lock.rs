@@ -163,8 +163,9 @@ mod tests {
     #[test]
     fn sockets_elsewhere_share_neither_the_home_nor_their_folder() {
         let base = tempfile::tempdir().unwrap();
-        let (one, two, run) =
-            (base.path().join("one"), base.path().join("two"), base.path().join("run"));
+        let one = base.path().join("one");
+        let two = base.path().join("two");
+        let run = base.path().join("run");
         let first = HomeLock::take(&Home::open_with_run(&one, Some(&run)).unwrap()).unwrap();
         let same_home = Home::open(&one).unwrap();
         let same_sockets = Home::open_with_run(&two, Some(&run)).unwrap();

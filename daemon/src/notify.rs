@@ -112,7 +112,8 @@ impl Destination {
     async fn deliver(&self, burst: &Burst, places: &Places, log: &Logger) {
         let (through, argv, line) = match self {
             Self::Desktop => {
-                let (title, text) = (burst.title(), burst.text().unwrap_or_default());
+                let title = burst.title();
+                let text = burst.text().unwrap_or_default();
                 ("desktop", desktop::command(&places.environment, &title, text), String::new())
             }
             Self::Command(argv) => {
@@ -147,7 +148,8 @@ mod tests {
     use super::*;
 
     fn notification(kind: Kind, title: &str) -> Notification {
-        let (id, title) = (String::new(), title.to_owned());
+        let id = String::new();
+        let title = title.to_owned();
         Notification { kind, id, from: None, title, text: None, at: Ms(1) }
     }
 

@@ -201,10 +201,8 @@ impl Owner {
 
     /// Updates the transfers' copy if the relay, the realm, the key or the link has changed.
     pub(crate) fn lend_file_access(&self) {
-        let (now, is_connected) = (
-            self.engine.machine().file_access(),
-            self.health.borrow().relay == RelayState::Connected,
-        );
+        let now = self.engine.machine().file_access();
+        let is_connected = self.health.borrow().relay == RelayState::Connected;
         self.file_access.send_if_modified(|lent| {
             let before =
                 lent.as_ref().map(|it| (&it.url, &it.realm, it.key.machine(), it.is_connected));

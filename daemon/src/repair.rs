@@ -107,7 +107,8 @@ fn swap(home: &Home) -> io::Result<String> {
     let aside = home.root().join(&name);
     // The log first: it must never stand beside the new store, and the old one is read with it only under its new name.
     for suffix in ["-wal", ""] {
-        let (from, to) = (with(&home.store(), suffix), with(&aside, suffix));
+        let from = with(&home.store(), suffix);
+        let to = with(&aside, suffix);
         if access::stat(&from)?.is_some() {
             files::rename(from, to)?;
         }

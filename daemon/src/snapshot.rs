@@ -51,7 +51,8 @@ impl Snapshots {
 
     /// Begins a copy.
     pub(crate) fn take(&mut self, token: SaveToken, at: Ms) {
-        let (home, readers) = (self.home.clone(), self.readers);
+        let home = self.home.clone();
+        let readers = self.readers;
         self.act(
             move |gives_up| {
                 let copied = copy(&home, at, readers, gives_up).ok();
@@ -97,8 +98,9 @@ impl Snapshots {
     ) {
         let before = self.last.take();
         let gives_up = Arc::new(AtomicBool::new(false));
-        let (flag, door, runtime) =
-            (Arc::clone(&gives_up), self.door.clone(), self.runtime.clone());
+        let flag = Arc::clone(&gives_up);
+        let door = self.door.clone();
+        let runtime = self.runtime.clone();
         let told = self.door.clone();
         let thread = std::thread::Builder::new().name("snapshot".into()).spawn(move || {
             if let Some(before) = before {

@@ -54,7 +54,8 @@ impl Waker {
 
     /// Begins an attempt; its end comes as [`In::Woken`].
     pub(crate) fn begin(&self, call: WakeId, host: WakeHost, ids: Vec<Ulid>) {
-        let (inbox, places) = (self.inbox.clone(), Arc::clone(&self.places));
+        let inbox = self.inbox.clone();
+        let places = Arc::clone(&self.places);
         self.runtime.spawn(async move {
             let end = match host {
                 WakeHost::Opencode { pid, location, session_id } => {
@@ -72,7 +73,8 @@ impl Waker {
 
     /// Starts the judge's command; its end comes as [`In::Judged`].
     pub(crate) fn judge(&self, call: JudgeId, argv: Vec<String>, seconds: u16, question: PeerText) {
-        let (inbox, places) = (self.inbox.clone(), Arc::clone(&self.places));
+        let inbox = self.inbox.clone();
+        let places = Arc::clone(&self.places);
         self.runtime.spawn(async move {
             let output = judge::ask(argv, seconds, question, &places).await;
             // The next daemon asks again.

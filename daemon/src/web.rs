@@ -27,7 +27,8 @@ impl Web {
 
     /// Begins a request; its end comes as [`In::Answered`].
     pub(crate) fn begin(&self, id: WebId, ask: WebAsk) {
-        let (inbox, ways) = (self.inbox.clone(), self.ways.clone());
+        let inbox = self.inbox.clone();
+        let ways = self.ways.clone();
         self.runtime.spawn(async move {
             let answer = answer(&ask, &ways).await;
             // A daemon that is gone needs no word.
@@ -51,7 +52,9 @@ async fn carry(ask: &WebAsk, ways: &Connector) -> Result<WebAnswer, Unanswered> 
         stream.map_err(|_| Unanswered::Unreachable)
     };
     let reply = request.ask(way, &ways.trust, WAIT).await?;
-    let (status, retry_after_ms, body) = (reply.status, reply.retry_after_ms, reply.body);
+    let status = reply.status;
+    let retry_after_ms = reply.retry_after_ms;
+    let body = reply.body;
     Ok(WebAnswer { status, retry_after_ms, body })
 }
 

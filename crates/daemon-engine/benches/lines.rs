@@ -36,7 +36,8 @@ fn main() {
     let mut out = std::io::stdout();
     writeln!(out, "ms of CPU a call, median       no lines  {LINES} lines").unwrap();
     for (what, method, params) in calls() {
-        let (empty, lines) = (cost(&mut none, method, &params), cost(&mut full, method, &params));
+        let empty = cost(&mut none, method, &params);
+        let lines = cost(&mut full, method, &params);
         writeln!(out, "{what:30} {empty:8.2} {lines:13.2}").unwrap();
     }
 }

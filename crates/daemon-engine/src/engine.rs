@@ -461,7 +461,8 @@ impl Machine for DaemonEngine {
         wake::settle(self, &settled.rows, settled.now, committed, out);
         if self.changes.is_watched() {
             let wrote = matches!(settled.outcome, Outcome::Committed(commit) if commit.changed > 0);
-            let (health, is_damaged) = (self.health(), self.is_damaged());
+            let health = self.health();
+            let is_damaged = self.is_damaged();
             let activity = self.activities.version() + self.approvals.version();
             let now = Volatile { health, is_damaged, waiters: self.waiters.len(), activity };
             self.changes.settle(wrote, now, out);

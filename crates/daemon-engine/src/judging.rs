@@ -159,7 +159,8 @@ fn decide(
     reason: &str,
 ) -> Result<(), StoreError> {
     let mode = if case.waits { "enforce" } else { "shadow" };
-    let (id, side) = (case.id, case.side.as_str());
+    let id = case.id;
+    let side = case.side.as_str();
     cx.log(LogEvent::JudgeVerdict { id, side, mode, verdict: verdict.as_str() });
     rows::decide(cx.tx, case.seq, verdict, reason)
 }
@@ -192,7 +193,8 @@ fn start(
             Some(Judge { argv: Some(argv), timeout_seconds, .. }) => {
                 if running.len() < AT_ONCE && running.insert(case.seq) {
                     let question = PeerText::new(rows::question(cx.tx, case.seq)?);
-                    let (call, timeout_seconds) = (JudgeId(case.seq), *timeout_seconds);
+                    let call = JudgeId(case.seq);
+                    let timeout_seconds = *timeout_seconds;
                     cx.emit(Out::Judge { call, argv: argv.clone(), timeout_seconds, question });
                 }
             }

@@ -188,7 +188,8 @@ mod tests {
     #[test]
     fn debug_shows_no_private_half() {
         for file in both() {
-            let (text, value) = (format!("{file:?}"), file.to_value());
+            let text = format!("{file:?}");
+            let value = file.to_value();
             for member in ["signingKey", "encKey"] {
                 assert!(!text.contains(value[member].as_str().unwrap()), "{text}");
             }

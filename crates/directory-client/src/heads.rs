@@ -68,8 +68,13 @@ const PARTS: u64 = 8;
 impl Heads {
     /// Nothing but the pinned key.
     pub(crate) fn new(pins: &Pins) -> Self {
-        let (held, told, rotations, kept) = Default::default();
-        Self { held, told, keys: vec![pins.key], rotations, kept }
+        Self {
+            held: Default::default(),
+            told: Default::default(),
+            keys: vec![pins.key],
+            rotations: Default::default(),
+            kept: Default::default(),
+        }
     }
 
     /// What a store kept.
@@ -141,7 +146,8 @@ impl Heads {
     ///
     /// Errors: `directory_inconsistent`; then nothing changed, and [`lie`](Self::lie) says what can be shown.
     pub(crate) fn adopt(&mut self, pins: &Pins, is: &SthIs, asked: Now) -> Result<(), Failure> {
-        let (realm, rotations) = (&pins.realm.realm, is.all_rotations());
+        let realm = &pins.realm.realm;
+        let rotations = is.all_rotations();
         let trusted = *self.trusted().unwrap_or(&pins.key);
         let held = self.held.as_ref().map(|held| &held.sth);
         let path = is.consistency.as_ref();
@@ -248,7 +254,8 @@ impl Heads {
 /// The kept heads, fewer the longer they were followed by others: a few hundred, whatever their times are.
 fn thinned(kept: &KeptHeads) -> KeptHeads {
     let heads: Vec<(u64, Ms)> = kept.iter().collect();
-    let (oldest, latest) = (heads.first().copied(), heads.last().map_or(Ms(0), |head| head.1));
+    let oldest = heads.first().copied();
+    let latest = heads.last().map_or(Ms(0), |head| head.1);
     let mut last: Option<Ms> = None;
     let left = heads.into_iter().rev().filter(|head| {
         let gap = last.map_or(u64::MAX, |later| later.since(head.1));

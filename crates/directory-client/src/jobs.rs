@@ -301,7 +301,9 @@ impl DirectoryClient {
 
     /// The directory refused what a job sent.
     pub(crate) fn job_refused(&mut self, step: &mut Step<'_>, id: JobId, refused: Refused) {
-        let (now, size, code) = (step.now.mono, self.heads.size(), refused.failure.code);
+        let now = step.now.mono;
+        let size = self.heads.size();
+        let code = refused.failure.code;
         let Some(job) = self.jobs.all.iter_mut().find(|job| job.id == id) else { return };
         let is_bind = matches!(job.doing, Doing::Bind(_));
         let newer = match &mut job.doing {

@@ -62,7 +62,8 @@ pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> 
         }
         PersonState::Erased => ("[]".to_owned(), "[]".to_owned()),
     };
-    let (size, verified_at) = (known.size, known.at.wall);
+    let size = known.size;
+    let verified_at = known.at.wall;
     PersonRow { person: person.clone(), log, keys, size, verified_at, tombstone: known.erased }
 }
 

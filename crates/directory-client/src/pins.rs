@@ -196,7 +196,8 @@ mod tests {
             ("resource", json!("https://messaging.example/")),
             ("key", other_key),
         ] {
-            let (there, other) = (value.clone(), Pins::read(&with(member, value)).unwrap());
+            let there = value.clone();
+            let other = Pins::read(&with(member, value)).unwrap();
             let difference = pins.difference(&other).unwrap();
             assert_eq!((difference.member, json!(difference.there)), (member, there));
             assert_eq!(json!(difference.here), written()[member]);

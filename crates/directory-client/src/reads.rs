@@ -266,7 +266,9 @@ impl DirectoryClient {
     /// Who is read next: this device's own person first, then whoever is waited for. A visitor reads nobody else.
     fn next_persons(&mut self, now: Now) -> Vec<HostedPerson> {
         let visits = self.line.challenge().is_some();
-        let (mut first, mut waited, mut others) = (Vec::new(), Vec::new(), Vec::new());
+        let mut first = Vec::new();
+        let mut waited = Vec::new();
+        let mut others = Vec::new();
         let mut next: Option<Mono> = None;
         for (person, want) in &self.reads.wants {
             let is_own = self.is_own(person);

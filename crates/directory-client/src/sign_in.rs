@@ -178,8 +178,8 @@ impl SignIn {
     ) -> Result<(Stage, Next), Failure> {
         let Offer { device_code, user_code, verification_uri, life_s, interval_s } =
             answers::offer(answer, &self.issuer)?;
-        let (life_ms, interval_ms) =
-            (life_s.saturating_mul(1_000), interval_s.saturating_mul(1_000));
+        let life_ms = life_s.saturating_mul(1_000);
+        let interval_ms = interval_s.saturating_mul(1_000);
         let form = vec![
             ("grant_type", GRANT_TYPE.to_owned()),
             ("device_code", device_code),

@@ -90,8 +90,8 @@ impl Relay {
         layout: Layout,
         segment: u32,
     ) -> Result<Vec<u8>, Setback> {
-        let (_turn, limit) =
-            (self.downloads.acquire().await, layout.sealed_length(segment).max(65_536));
+        let _turn = self.downloads.acquire().await;
+        let limit = layout.sealed_length(segment).max(65_536);
         Ok(self
             .ask("GET", &format!("{id}/{segment}"), 0, SEGMENT_TIME, |request| request.limit(limit))
             .await?
@@ -129,8 +129,8 @@ impl Relay {
 
 /// The files lie beside the relay's `connect`, so a shard's path is kept.
 fn signed(access: &Access, method: &str, target: &str) -> Option<Request> {
-    let (connect, relay) =
-        (access.url.as_str().split('?').next()?, url::origin(access.url.as_str())?);
+    let connect = access.url.as_str().split('?').next()?;
+    let relay = url::origin(access.url.as_str())?;
     let base = connect.strip_suffix("/v1/connect").unwrap_or(&relay).strip_prefix("ws")?;
     let request =
         Request::to(method, &format!("http{base}{}{target}", messaging_core::file::PATH)).ok()?;

@@ -73,8 +73,8 @@ impl Client<'_> {
                 "compress or split the file, or raise `files.maxBytes`.",
             ));
         }
-        let (id, key) =
-            (Hex(random::bytes(&mut SystemRandom)), Hex(random::bytes(&mut SystemRandom)));
+        let id = Hex(random::bytes(&mut SystemRandom));
+        let key = Hex(random::bytes(&mut SystemRandom));
         let mut file = files.spool.create(id, layout.0)?;
         let mut store = || {
             let reserving = Arc::clone(files);
@@ -108,8 +108,8 @@ impl Client<'_> {
         cipher: &FileCipher,
         layout: Layout,
     ) -> Result<(), Error> {
-        let (mut bytes, mut scanner) =
-            (Vec::with_capacity(layout.sealed_length(0)), Scanner::default());
+        let mut bytes = Vec::with_capacity(layout.sealed_length(0));
+        let mut scanner = Scanner::default();
         for segment in 0..layout.segments() {
             bytes.resize(layout.length(segment), 0);
             self.socket.read_exact(&mut bytes).map_err(|_| gone())?;
@@ -160,7 +160,8 @@ impl Client<'_> {
         layout: Layout,
         from: u32,
     ) -> Result<Reply, Error> {
-        let (cipher, local) = (FileCipher::new(id, key, layout), self.files.spool.open(id));
+        let cipher = FileCipher::new(id, key, layout);
+        let local = self.files.spool.open(id);
         let mut ahead = VecDeque::new();
         for segment in from..layout.segments() {
             let mut bytes = match &local {
@@ -195,7 +196,8 @@ impl Client<'_> {
         };
         let wanted = (segment..layout.segments()).take(IN_FLIGHT).skip(ahead.len());
         ahead.extend(wanted.map(fetch));
-        let (mut request, mut failing_since) = (ahead.pop_front(), None);
+        let mut request = ahead.pop_front();
+        let mut failing_since = None;
         loop {
             // A request that was made ahead may have failed long ago, so it is repeated at once.
             let is_fresh = request.is_none();
@@ -280,7 +282,8 @@ mod tests {
         let text =
             format!("{} AKIA{} {}", "x".repeat(OVERLAP), "Q7".repeat(8), "y".repeat(OVERLAP));
         let finds = |text: &str, at| {
-            let (mut scanner, (first, second)) = (Scanner::default(), text.as_bytes().split_at(at));
+            let mut scanner = Scanner::default();
+            let (first, second) = text.as_bytes().split_at(at);
             scanner.scan(first).or_else(|| scanner.scan(second)).is_some()
         };
         assert!((OVERLAP - 2..OVERLAP + 24).all(|at| finds(&text, at)));

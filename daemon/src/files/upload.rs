@@ -22,8 +22,8 @@ const RETRY: Backoff = Backoff::new(100, 10_000);
 impl Files {
     /// Starts the upload of a whole file. The file leaves the spool when that ends, however it ends.
     pub(super) fn start_upload(self: &Arc<Self>, id: FileId) {
-        let ((state, watcher), files) =
-            (watch::channel(Reply::Progress { bytes: 0 }), Arc::clone(self));
+        let (state, watcher) = watch::channel(Reply::Progress { bytes: 0 });
+        let files = Arc::clone(self);
         self.uploads.lock().unwrap_or_else(PoisonError::into_inner).insert(id, watcher);
         tokio::spawn(async move {
             let ended = files.upload(id, &state).await;
@@ -89,7 +89,8 @@ impl Files {
     ) -> Result<(), Setback> {
         let next = self.relay.reserve(id, layout.0).await?;
         let put = |segment| async move {
-            let (_turn, files) = (self.relay.uploads.acquire().await, Arc::clone(self));
+            let _turn = self.relay.uploads.acquire().await;
+            let files = Arc::clone(self);
             let read = move || spool::read_segment(&files.spool.open(id)?, layout, segment).ok();
             let bytes = tokio::task::spawn_blocking(read)
                 .await

@@ -40,7 +40,8 @@ pub(crate) async fn settle(
     let first = match (&config.realm, &host.realm) {
         (Some(held), Some(named)) => {
             if let Some(Difference { member, here, there }) = held.difference(named) {
-                let (home, host) = (here.to_owned(), there.to_owned());
+                let home = here.to_owned();
+                let host = there.to_owned();
                 return Err(HostFault::OtherRealm { member, home, host }.into());
             }
             None
@@ -148,7 +149,8 @@ mod tests {
         home: &Home,
         host: impl Into<Option<&'a Supervision>>,
     ) -> Result<Config, StartError> {
-        let (host, asked) = (host.into(), async |_: WebAsk| panic!("the directory was asked"));
+        let host = host.into();
+        let asked = async |_: WebAsk| panic!("the directory was asked");
         settle(home, host, asked).now_or_never().unwrap().map(|(config, _)| config)
     }
 

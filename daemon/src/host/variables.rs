@@ -95,7 +95,8 @@ fn messaging(text: &str) -> Option<(String, RelayUrl)> {
     let mut ours = listed.as_array()?.iter().filter(is_ours);
     let (Some(service), None) = (ours.next(), ours.next()) else { return None };
     let member = |name| service.get(name).and_then(Value::as_str);
-    let (resource, url) = (member("resource")?, member("url")?);
+    let resource = member("resource")?;
+    let url = member("url")?;
     let host = url.strip_prefix("https://").filter(|_| origin(url).as_deref() == Some(url))?;
     Some((resource.to_owned(), RelayUrl::parse(&dialled(&format!("wss://{host}"))).ok()?))
 }

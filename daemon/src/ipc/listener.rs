@@ -68,7 +68,8 @@ impl Door {
             return;
         };
         let conn = ConnId(shared.ids.fetch_add(1, Ordering::Relaxed));
-        let (hello, tier) = (Arc::clone(&shared.hello), self.tier);
+        let hello = Arc::clone(&shared.hello);
+        let tier = self.tier;
         let engine = Engine { inbox: shared.inbox.clone(), health: shared.health.clone() };
         tokio::spawn(async move {
             connection::serve(stream, conn, tier, &hello, &engine).await;

@@ -41,7 +41,8 @@ impl Security {
         let mut command = Command::new(self.program.as_ref().ok_or(KeychainError::Unsupported)?);
         command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().map_err(not_run)?;
-        let (stdin, stdout) = (child.stdin.take(), child.stdout.take());
+        let stdin = child.stdin.take();
+        let stdout = child.stdout.take();
         // One line fits the pipe's buffer. A program that did not read it fails with a status.
         let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
         let (done, output) = mpsc::channel();
@@ -153,7 +154,8 @@ mod tests {
 
     #[test]
     fn the_largest_identity_fits_one_line_and_a_longer_line_is_refused() {
-        let (mut keys, at) = (identity(1), Ms(9_007_199_254_740_991));
+        let mut keys = identity(1);
+        let at = Ms(9_007_199_254_740_991);
         let secret = keys.identity.enc.clone();
         keys.retained = vec![RetainedKey { secret: secret.clone(), until: at }; RETAINED_KEYS];
         keys.pending = Some(PendingKey { secret, at });
@@ -187,9 +189,11 @@ mod tests {
     fn the_real_program_stores_reads_and_deletes_an_item() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a \"test\".keychain-db");
-        let (security, path) = (Security::patient(), path.to_str().unwrap());
+        let security = Security::patient();
+        let path = path.to_str().unwrap();
         security.run(&["create-keychain", "-p", "password", path], "").unwrap();
-        let (item, secret) = (item(path, false), file::secret(&identity(1)));
+        let item = item(path, false);
+        let secret = file::secret(&identity(1));
         assert_eq!(security.read(&item).err(), Some(KeychainError::NotFound));
         security.add(&item, &secret).unwrap();
         assert_eq!(security.read(&item).unwrap().trim_ascii_end(), secret.as_bytes());

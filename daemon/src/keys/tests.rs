@@ -123,7 +123,8 @@ impl Rig {
 #[test]
 fn a_keychain_pointer_holds_no_private_member() {
     let rig = Rig::new(own_keychain());
-    let (file, keys) = (rig.file(), identity(1).to_value());
+    let file = rig.file();
+    let keys = identity(1).to_value();
     let expected = json!({
         "v": "messaging/1", "machine": keys["machine"], "enc": keys["enc"], "store": "keychain",
         "service": "messaging", "account": file["account"], "keychain": "/k/own.keychain-db", "prompt": true,
@@ -162,7 +163,8 @@ fn the_settings_choose_only_for_a_new_identity() {
 #[test]
 fn a_rotation_erases_the_old_item_and_shows_no_dialog() {
     let rig = Rig::new(own_keychain());
-    let (backup, mut store) = (rig.file(), rig.store(None));
+    let backup = rig.file();
+    let mut store = rig.store(None);
     rig.keychain.reads.set(0);
     store.save(&rotated()).unwrap();
     assert_eq!((rig.keychain.count(), rig.keychain.reads.get()), (1, 0));

@@ -50,7 +50,8 @@ pub(crate) async fn call(
     let mut variables = environment.for_commands.clone();
     variables.push(("MESSAGING_HOME".into(), places.home.clone().into()));
     let Limits { time, output_bytes } = limits;
-    let (argv, input) = (&command.argv, &(line + "\n"));
+    let argv = &command.argv;
+    let input = &(line + "\n");
     let invocation = Invocation {
         argv,
         variables: &variables,

@@ -23,7 +23,8 @@ impl Service {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
-        let (seen, says) = (Arc::clone(&asked), says.to_owned());
+        let seen = Arc::clone(&asked);
+        let says = says.to_owned();
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
@@ -133,7 +134,8 @@ async fn a_redirect_is_an_answer_and_is_not_followed() {
 
 #[tokio::test]
 async fn whoever_is_not_known_or_may_not_be_asked_gets_no_request() {
-    let (authority, other) = (Authority::new(), Authority::new());
+    let authority = Authority::new();
+    let other = Authority::new();
     let service = Service::new(TOKEN, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}", service.port);
     assert_eq!(carried_out(get(url.clone()), ways(None, &other.file())).await, None);

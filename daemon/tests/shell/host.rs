@@ -91,8 +91,10 @@ fn a_group_that_the_host_names_reaches_both_sockets_and_reads_nothing_of_the_hom
     let (folder, home) = fresh_home();
     std::fs::create_dir_all(&home).unwrap();
     std::fs::write(home.join("config.json"), json!({"realm": realm()}).to_string()).unwrap();
-    let (key, gid) = (action_key(folder.path()), rustix::process::getegid().as_raw());
-    let (group, path) = (gid.to_string(), home.to_str().unwrap());
+    let key = action_key(folder.path());
+    let gid = rustix::process::getegid().as_raw();
+    let group = gid.to_string();
+    let path = home.to_str().unwrap();
     let start = ["--deployment", "jelly", "--home", path, "--act-key", &key, "--label", "desk"];
     let words = [&start[..], &["--socket-group", &group]].concat();
     let (mut child, client) = answering(messagingd(&words), &home);

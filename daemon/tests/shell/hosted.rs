@@ -46,7 +46,8 @@ struct Realm {
 
 impl Realm {
     fn start() -> Self {
-        let (runtime, folder) = (Runtime::new().unwrap(), tempfile::tempdir().unwrap());
+        let runtime = Runtime::new().unwrap();
+        let folder = tempfile::tempdir().unwrap();
         let key = |number| KeyFile::new(SigningKey::from_seed(&[number; 32]));
         let (issuer, origin, relay) = runtime.block_on(async {
             let issuer = DevIssuer::start(RESOURCE).await.unwrap();

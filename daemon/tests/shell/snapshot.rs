@@ -51,7 +51,8 @@ fn a_copy_is_whole_while_writes_go_on_and_nobody_waits_for_it() {
             let key = "the-key-of-a-busy-session";
             let register = json!({"key": key, "agent": "codex", "name": "busy"});
             admin.call("session.register", &register).unwrap();
-            let (mut slowest, mut calls) = (Duration::ZERO, 0);
+            let mut slowest = Duration::ZERO;
+            let mut calls = 0;
             while !over.load(Ordering::Relaxed) {
                 let began = Instant::now();
                 let state = if calls % 2 == 0 { "busy" } else { "idle" };

@@ -35,7 +35,8 @@ fn both_sockets_are_this_users_alone() {
 #[test]
 fn each_socket_serves_its_tiers() {
     let rig = Rig::start();
-    let (mut admin, mut agent) = (rig.admin(), rig.agent());
+    let mut admin = rig.admin();
+    let mut agent = rig.agent();
     assert!(admin.call("daemon.health", &json!({})).is_ok());
     assert!(agent.call("daemon.health", &json!({})).is_ok());
     // Before the parameters are read, known or not.
@@ -125,7 +126,8 @@ fn a_client_that_closes_its_side_still_gets_its_answers() {
 #[test]
 fn a_key_works_only_where_it_was_registered() {
     let rig = Rig::start();
-    let (mut first, mut second) = (rig.agent(), rig.agent());
+    let mut first = rig.agent();
+    let mut second = rig.agent();
     let key = json!({"key": "a-session-key-of-this-test"});
     let register = json!({"key": key["key"], "agent": "codex", "name": "api"});
     assert_eq!(first.call("session.register", &register).unwrap()["name"], "api");

@@ -57,7 +57,9 @@ pub(crate) fn search(
     let words: Vec<String> = query.split_whitespace().map(str::to_lowercase).collect();
     let ids = mail_index::candidates(view, &words)?.map(|ids| Value::from(ids).to_string());
     let filter = &Filter { ids: ids.as_deref(), ..*filter };
-    let (mut hits, mut looked, mut bytes) = (Vec::new(), 0, 0);
+    let mut hits = Vec::new();
+    let mut looked = 0;
+    let mut bytes = 0;
     loop {
         let places = archive::places(view, MAIL, filter, true, from.as_ref(), STEP)?;
         let last = places.len() < STEP;
@@ -100,7 +102,8 @@ pub(crate) fn page(
     let places = archive::places(view, ALL, filter, false, from.as_ref(), limit)?;
     let mut names = Names::default();
     let mut full = places.len() == limit;
-    let (mut entries, mut room) = (Vec::new(), PAGE_BYTES);
+    let mut entries = Vec::new();
+    let mut room = PAGE_BYTES;
     for place in places {
         if let Some(entry) = held(view, &mut names, &place)? {
             let bytes = messaging_ipc::line::print(&entry).len();

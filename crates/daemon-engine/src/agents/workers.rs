@@ -69,7 +69,8 @@ pub(crate) struct Workers {
 impl Workers {
     /// Schedules a first check, for the workers of the previous process.
     pub(crate) fn new(now: Mono) -> Self {
-        let (waits, absent) = (Waits::default(), BTreeSet::new());
+        let waits = Waits::default();
+        let absent = BTreeSet::new();
         Self { waits, next_check: Some(now), absent, absent_since: now }
     }
 
@@ -93,7 +94,8 @@ pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result
 }
 
 fn check_keepers(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    let (now, running) = (cx.mono(), workers::running(cx.tx)?);
+    let now = cx.mono();
+    let running = workers::running(cx.tx)?;
     engine.workers.next_check = (!running.is_empty()).then(|| now.plus(CHECK_MS));
     let mut absent = BTreeSet::new();
     for row in &running {

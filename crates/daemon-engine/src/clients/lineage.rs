@@ -27,7 +27,8 @@ pub(crate) enum Counterpart<'a> {
 
 /// Lists a session's ancestors, nearest first.
 pub(crate) fn ancestors(view: &View<'_>, session: SessionId) -> Result<Vec<SessionId>, StoreError> {
-    let (mut found, mut at) = (Vec::new(), session);
+    let mut found = Vec::new();
+    let mut at = session;
     // A repaired store could hold a cycle.
     while let Some(parent) = sessions::parent(view, at)?.filter(|id| !found.contains(id)) {
         found.push(parent);

@@ -124,8 +124,10 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         }
         wish.hooks = wish.hooks.or(Some(open.hooks));
         let since = if open.state == wish.state { open.since } else { now };
-        let (id, name) = (open.id, open.name.clone());
-        let (wished, title) = (open.wished.clone(), open.title.clone());
+        let id = open.id;
+        let name = open.name.clone();
+        let wished = open.wished.clone();
+        let title = open.title.clone();
         let mut row = SessionRow { id, since, wished, title, ..row_of(wish, name, now) };
         if let (Some(tenure), Some(held)) = (&mut row.tenure, &open.tenure) {
             // An older ticket does not shorten the session's lifetime.
@@ -165,7 +167,8 @@ pub(crate) fn register(cx: &mut Ctx<'_, '_>, mut wish: Wish) -> CallResult<Regis
         // Starting a client is a person's action.
         None => causal_budget::acted(cx, row.id)?,
     }
-    let (name, agent) = (row.name.clone(), row.agent.clone());
+    let name = row.name.clone();
+    let agent = row.agent.clone();
     match &predecessor {
         Some(old) => {
             sessions::hand_over(cx.tx, old.id, row.id, now.minus(KEPT_MS))?;

@@ -23,7 +23,8 @@ pub(super) fn change(
     call: &Call,
     params: ChangeGroup,
 ) -> Handled<Groups> {
-    let (reach, caller) = (Reach::of(engine, call)?, call.session()?.id);
+    let reach = Reach::of(engine, call)?;
+    let caller = call.session()?.id;
     let ChangeGroup { action, group, agents, .. } = params;
     check_name(&group, "group")?;
     let mut members = Vec::new();
@@ -93,7 +94,9 @@ pub(super) fn resolve(
     params: Resolve,
 ) -> Handled<Recipients> {
     refuse_under_host(engine)?;
-    let (me, sender, to) = (engine.ready()?.me, call.session()?.id, &params.to);
+    let me = engine.ready()?.me;
+    let sender = call.session()?.id;
+    let to = &params.to;
     let mut members = Vec::new();
     for row in sessions::open(cx.tx)?.iter().filter(|row| row.id != sender) {
         let is_member = match to {

@@ -212,7 +212,9 @@ fn ask_judge(
     }
     let me = engine.ready()?.me;
     let from = SessionAddress::new(&me.person, &draft.session.name, &me.label);
-    let (device, to, message) = (draft.to.device, to.clone(), &draft.message());
+    let device = draft.to.device;
+    let to = to.clone();
+    let message = &draft.message();
     Ok(judging::ask(engine, cx, Letter { side: Side::Out, id, device, from, to, message })?)
 }
 

@@ -72,7 +72,8 @@ pub(super) fn peek(
     call: &Call,
     params: Peek,
 ) -> Handled<Peeked> {
-    let (reach, caller) = (Reach::of(engine, call)?, call.session()?);
+    let reach = Reach::of(engine, call)?;
+    let caller = call.session()?;
     let open = sessions::by_name(cx.tx, &params.agent)?.map(|row| row.id);
     let session = match open {
         Some(id) if id == caller.id || reach.covers(cx.tx, id)? => id,
@@ -98,7 +99,8 @@ pub(super) fn peek(
     for turn in turns.iter_mut().filter(|_| !params.full) {
         turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
     }
-    let (name, by) = (params.agent.clone(), caller.name.clone());
+    let name = params.agent.clone();
+    let by = caller.name.clone();
     cx.log(LogEvent::AgentPeeked { name, by, turns: turns.len() as u64 });
     let note = notes::get(cx.tx, session)?;
     Ok(Answer::Now(Peeked {

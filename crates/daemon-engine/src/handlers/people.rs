@@ -168,7 +168,8 @@ pub(super) fn get(
     }
     let is_own = found == own;
     stays.sort_by_key(|stay| (stay.since, stay.machine));
-    let (now, mut devices) = (cx.wall(), Vec::new());
+    let now = cx.wall();
+    let mut devices = Vec::new();
     for stay in stays.iter().filter(|stay| stay.removed.is_none()) {
         let mut view = device::view(engine, stay);
         let is_away = if engine.is_me(&stay.machine) {

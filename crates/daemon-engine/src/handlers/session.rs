@@ -54,11 +54,12 @@ pub(super) fn register(
             "an agent's session cannot become the person's mailbox",
         ));
     }
-    let (key, hooks) = (params.key.clone(), params.hooks);
+    let key = params.key.clone();
+    let hooks = params.hooks;
     let beside = params.beside.as_ref().map(sessions::key_hash).transpose()?;
     let conversation = params.conversation.clone();
-    let (parent, scope) =
-        (params.parent.as_ref().map(sessions::key_hash).transpose()?, params.scope);
+    let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
+    let scope = params.scope;
     let state = params.state.filter(|_| hooks == Some(true));
     let mut wish = wish(params)?;
     wish.tree = below_worker(cx.tx, &engine.ipc.lineage(call.conn()).ancestors)?;
@@ -66,11 +67,13 @@ pub(super) fn register(
     if let Some(parent) = parent.filter(|_| wish.tree.parent.is_none()) {
         let parent =
             rows::by_key(cx.tx, &parent)?.ok_or_else(|| field("parent", "the key of a session"))?;
-        (wish.tree.parent, wish.tree.scope) = (Some(parent.id), parent.tree.scope);
+        wish.tree.parent = Some(parent.id);
+        wish.tree.scope = parent.tree.scope;
     }
     wish.tree.scope = wish.tree.scope.into_iter().chain(scope).min();
     if let Some((name, tenure)) = ticket {
-        (wish.name, wish.tenure) = (name, Some(tenure));
+        wish.name = name;
+        wish.tenure = Some(tenure);
     }
     let registered = sessions::register(cx, wish)?;
     let row = registered.row;
@@ -133,7 +136,8 @@ pub(super) fn register_guest(
     super::worker::refuse_under_host(engine)?;
     let row = sessions::register_guest(cx, sessions::key_hash(&params.key)?, params.name)?;
     engine.ipc.hold(call.conn(), params.key.clone(), &row);
-    let (address, unread) = (address(engine, &row.name), inbox::unread(cx.tx, row.id)?);
+    let address = address(engine, &row.name);
+    let unread = inbox::unread(cx.tx, row.id)?;
     Ok(Answer::Now(Registered {
         key: params.key,
         name: row.name,

@@ -224,7 +224,8 @@ pub(super) fn wait(
     call: &Call,
     params: WaitForWorkers,
 ) -> Handled<WaitedWorkers> {
-    let (reach, caller) = (Reach::of(engine, call)?, call.session()?.id);
+    let reach = Reach::of(engine, call)?;
+    let caller = call.session()?.id;
     let mut workers = reach.named(cx.tx, &params.names)?;
     for session in if params.names.is_empty() { reach.running(cx.tx)? } else { Vec::new() } {
         workers.extend((session_rows::parent(cx.tx, session)? == Some(caller)).then_some(session));

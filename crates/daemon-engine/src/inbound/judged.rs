@@ -47,13 +47,14 @@ pub(super) fn ask(
     cx: &mut Ctx<'_, '_>,
     letter: &Arrived<'_>,
 ) -> Result<(), StoreError> {
-    let (id, device) = (letter.envelope.id, letter.envelope.from.device);
+    let id = letter.envelope.id;
+    let device = letter.envelope.from.device;
     let address = |machine: Option<&MachineId>, agent| {
         let found = machine.and_then(|machine| engine.realm.device(machine));
         found.map(|it| SessionAddress::new(&it.person, agent, &it.label)).ok_or(StoreError::Other)
     };
-    let (from, to) =
-        (address(Some(&device), letter.from)?, address(engine.home.machine.as_ref(), letter.to)?);
+    let from = address(Some(&device), letter.from)?;
+    let to = address(engine.home.machine.as_ref(), letter.to)?;
     let message = &letter.raw["message"];
     judging::ask(engine, cx, Letter { side: Side::In, id, device, from, to, message }).map(drop)
 }
@@ -81,7 +82,8 @@ pub(crate) fn judged(
     let Some(class) = row.judged_in.take() else { return Ok(()) };
     let (envelope, payload) = held::contents(cx.tx, &row)?.ok_or(StoreError::Corrupt)?;
     held::delete(cx.tx, &row)?;
-    let (device, followed) = (row.device, row.task.filter(|_| row.kind == ItemKind::Message));
+    let device = row.device;
+    let followed = row.task.filter(|_| row.kind == ItemKind::Message);
     let request = followed.map(|task| request_of(cx.tx, &device, &task)).transpose()?.flatten();
     let reason = match verdict {
         Verdict::Pass => request.map(|_| "it follows a task that waits for approval".to_owned()),

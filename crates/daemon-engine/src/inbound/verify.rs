@@ -156,7 +156,8 @@ pub(super) fn judge(
         }
         // The sender's clock and this one may each be off the relay's by the skew.
         if exp > cx.wall() && early <= CLOCK_SKEW_MS {
-            let (budget, until) = (Budget::of(checked.envelope()), cx.mono().plus(early));
+            let budget = Budget::of(checked.envelope());
+            let until = cx.mono().plus(early);
             return Ok(Outcome::Deferred { env: checked.into_raw(), budget, until });
         }
     }

@@ -56,7 +56,9 @@ impl Senders {
                 let row = sent::get(cx.tx, &one.envelope_id)?.ok_or(StoreError::Other)?;
                 if row.stage.is_final() {
                     news::forget_sent(cx.tx, &row)?;
-                    (one.stage, one.code, one.expect) = (row.stage, row.code, None);
+                    one.stage = row.stage;
+                    one.code = row.code;
+                    one.expect = None;
                 }
             }
             reply.result(cx, &result);

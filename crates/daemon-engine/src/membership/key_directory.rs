@@ -89,7 +89,8 @@ impl KeyDirectory {
 
     /// A write failed: what the client remembers may not be in the store, and it begins again from what is.
     pub(crate) fn store_failed(&mut self) {
-        let (parked, unlinked) = (std::mem::take(&mut self.parked), self.unlinked);
+        let parked = std::mem::take(&mut self.parked);
+        let unlinked = self.unlinked;
         *self = Self { parked, unlinked, ..Self::default() };
         self.parked.clear();
     }

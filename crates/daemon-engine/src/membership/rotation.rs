@@ -244,7 +244,9 @@ fn next(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Option<Next> {
         return None;
     }
     let ready = engine.ready().ok()?;
-    let (keys, named, now) = (ready.keys, &ready.me.enc, cx.wall());
+    let keys = ready.keys;
+    let named = &ready.me.enc;
+    let now = cx.wall();
     let rests = cx.mono() < engine.rotation.rest_until;
     if engine.rotation.doubt {
         return (!rests).then(|| Next::Write(Box::new(keys.clone()), Act::Repeat));

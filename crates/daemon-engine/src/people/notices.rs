@@ -253,7 +253,8 @@ fn remove_by(engine: &DaemonEngine) -> Option<RemoveBy> {
 /// The person's counts.
 pub(crate) fn counts(view: &View<'_>, now: Ms) -> Result<Counts, StoreError> {
     let [mail, questions, alerts] = notices::mail_questions_alerts(view)?;
-    let (unread, requests) = (chats::unread(view)?, notices::requests(view, now)?);
+    let unread = chats::unread(view)?;
+    let requests = notices::requests(view, now)?;
     Ok(Counts { unread, requests, mail, questions, alerts })
 }
 

@@ -100,7 +100,8 @@ pub(crate) fn taken(
     let Some(held) = snapshot.held.as_mut().filter(|held| held.token == token) else {
         return;
     };
-    let (asked, at) = (held.asked.take(), held.at);
+    let asked = held.asked.take();
+    let at = held.at;
     let Some(Copied { folder, files }) = copied else {
         snapshot.held = None;
         if let Some(reply) = asked {

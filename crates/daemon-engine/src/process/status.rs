@@ -46,11 +46,13 @@ impl HealthCache {
 
 /// Looks whether anything waits, once an input is through.
 pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(), StoreError> {
-    let (busy, directory) = (&mut engine.health_cache, engine.realm.directory());
+    let busy = &mut engine.health_cache;
+    let directory = engine.realm.directory();
     busy.unchecked = directory.is_some_and(|it| !it.client.is_reachable(cx.now));
     let changes = Some(cx.tx.changes());
     if busy.read_at != changes {
-        (busy.outbox, busy.inbox) = (outbox::any(cx.tx)?, inbox::any_waiting(cx.tx)?);
+        busy.outbox = outbox::any(cx.tx)?;
+        busy.inbox = inbox::any_waiting(cx.tx)?;
         busy.read_at = changes;
     }
     Ok(())
@@ -58,7 +60,8 @@ pub(crate) fn refresh(engine: &mut DaemonEngine, cx: &Ctx<'_, '_>) -> Result<(),
 
 /// The daemon in full.
 pub(crate) fn daemon(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
-    let (me, standing) = (engine.me(), engine.standing());
+    let me = engine.me();
+    let standing = engine.standing();
     let kind = match engine.realm.kind() {
         None => RealmKind::None,
         Some(Kind::Roster) => RealmKind::Roster,

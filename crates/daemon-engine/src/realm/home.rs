@@ -164,7 +164,8 @@ impl DaemonEngine {
 
     /// When and by whom this machine's key was replaced by one that this home does not hold.
     fn foreign_key(&self) -> Option<(Ms, MachineId)> {
-        let (me, keys) = (self.me()?, self.home.keys.as_ref()?);
+        let me = self.me()?;
+        let keys = self.home.keys.as_ref()?;
         let rekeyed = self.realm.rekeyed(&me.machine)?;
         (!keys.holds(&me.enc)).then_some((rekeyed.at, rekeyed.by))
     }

@@ -55,7 +55,8 @@ fn longest(store: &Store) -> Result<(Roster, u64), StoreError> {
     let mut roster = Roster::new();
     let mut count = 0;
     store.view().each("SELECT seq, entry FROM roster ORDER BY seq", (), |row| {
-        let (seq, text): (i64, String) = (row.get(0)?, row.get(1)?);
+        let seq: i64 = row.get(0)?;
+        let text: String = row.get(1)?;
         let goes_on = seq == as_i64(count)
             && json::parse(text.as_bytes(), ROSTER_FRAME_BYTES)
                 .is_ok_and(|entry| roster.apply(&entry, None).is_ok());

@@ -79,7 +79,8 @@ impl<'r, 's> Columns<'r, 's> {
 
     /// A room, which takes two columns.
     pub(super) fn room(&mut self) -> Read<RoomKey> {
-        let (kind, id) = (self.take::<String>()?, self.take::<String>()?);
+        let kind = self.take::<String>()?;
+        let id = self.take::<String>()?;
         format!("{kind}:{id}").parse().map_err(|_| self.damaged())
     }
 

@@ -84,7 +84,8 @@ pub(crate) fn next_seq(tx: &mut Tx<'_>) -> Result<u64, StoreError> {
 
 /// Adds a line, which is found by `fold`.
 pub(crate) fn insert(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
-    let (fold, files) = (search::indexed(fold), list_text(&row.files)?);
+    let fold = search::indexed(fold);
+    let files = list_text(&row.files)?;
     tx.execute(
         "INSERT INTO lines (id, seq, change_seq, room_kind, room_id, person, device, label, agent, direction, text,
            thread, notice, truncated, state, refused, at, filed_at, fold, bytes, files)
@@ -153,7 +154,8 @@ pub(crate) fn notices_with(view: &View<'_>, person: &PersonId) -> Result<Vec<Lin
 
 /// Writes another text of a line, which is found by `fold`, under a new number of change.
 pub(crate) fn set_text(tx: &mut Tx<'_>, row: &LineRow, fold: &str) -> Result<(), StoreError> {
-    let (seq, fold) = (stored(row.seq), search::indexed(fold));
+    let seq = stored(row.seq);
+    let fold = search::indexed(fold);
     tx.execute(
         "INSERT INTO lines_found (lines_found, rowid, fold) SELECT 'delete', seq, fold FROM lines WHERE seq = ?1",
         params![seq],

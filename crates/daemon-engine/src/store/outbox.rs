@@ -141,7 +141,9 @@ pub(crate) fn replace(
     envelope: &str,
     keys: &SealKeys,
 ) -> Result<(), StoreError> {
-    let (id, ts, exp) = (id.as_str(), ts.as_i64(), exp.as_i64());
+    let id = id.as_str();
+    let ts = ts.as_i64();
+    let exp = exp.as_i64();
     tx.execute(
         "UPDATE outbox SET created_at = ?2, exp = ?3, envelope = ?4, bytes = ?5, seal_keys = ?6, misdated = 0,
            resealed = 1, next_at = 0 WHERE id = ?1",

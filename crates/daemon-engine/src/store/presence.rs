@@ -21,7 +21,8 @@ const COLUMNS: &str = "device, person, body";
 /// A presence that a later release stored and this one cannot read is as good as none: the next one comes in a minute.
 fn read(row: &Row<'_>) -> Read<Option<PresenceRow>> {
     let mut c = Columns::of(row);
-    let (device, person) = (c.value()?, c.value()?);
+    let device = c.value()?;
+    let person = c.value()?;
     let body = serde_json::from_str(&c.text()?).ok();
     Ok(body.map(|body| PresenceRow { device, person, body }))
 }

@@ -13,7 +13,8 @@ pub(crate) fn follow(
     new: &MachineId,
     label: Option<&Label>,
 ) -> Result<(), StoreError> {
-    let (old, new) = (old.as_str(), new.as_str());
+    let old = old.as_str();
+    let new = new.as_str();
     tx.execute("UPDATE sent SET to_device = ?2 WHERE to_device = ?1", params![old, new])?;
     tx.execute("UPDATE inbox SET from_device = ?2 WHERE from_device = ?1", params![old, new])?;
     tx.execute("UPDATE held SET device = ?2 WHERE device = ?1", params![old, new])?;

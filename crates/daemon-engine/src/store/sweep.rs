@@ -136,7 +136,8 @@ mod tests {
     const NOW: Ms = Ms(1_800_000_000_000);
 
     fn sweep_all(store: &Store) -> (usize, usize) {
-        let (mut turns, mut rows) = (0, 0);
+        let mut turns = 0;
+        let mut rows = 0;
         loop {
             let swept = store.write(|tx| run(tx, &Config::default().retention, NOW)).unwrap();
             assert!(swept.rows <= 6 * SLICE as usize, "{swept:?}");

@@ -357,8 +357,8 @@ fn work_that_is_passed_on_goes_back_to_whoever_asked_first() {
     bench.advance(1_000);
     let request = |to: &str| json!({"to": to, "kind": "task", "parts": [{"text": "find it"}]});
     let sent = bench.ask(&asks, "msg.send", request("bob/web")).unwrap();
-    let (task, root) =
-        (sent["results"][0]["taskId"].clone(), sent["results"][0]["envelopeId"].clone());
+    let task = sent["results"][0]["taskId"].clone();
+    let root = sent["results"][0]["envelopeId"].clone();
     bench.advance(1_000);
     for _ in 0..4 {
         let mut part = request("carol/db");

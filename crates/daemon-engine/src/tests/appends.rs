@@ -146,7 +146,8 @@ fn an_entry_whose_answer_comes_too_late_is_fetched() {
     bench.advance(15_000);
     assert_eq!(code(bench.answer(0, &id)), "relay_unavailable");
     assert_eq!(heads(&bench), [1, 2]);
-    let (asked, head) = (bench.relay.last_append(0), bench.relay.roster.head().unwrap());
+    let asked = bench.relay.last_append(0);
+    let head = bench.relay.roster.head().unwrap();
     bench.frame(0, &text::roster_ok(&asked, &head));
     bench.settle();
     assert_eq!(heads(&bench), [2, 2]);

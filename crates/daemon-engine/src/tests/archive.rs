@@ -6,7 +6,8 @@ use super::bench::{Bench, CONN, Session};
 
 fn bench() -> (Bench, Session, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
-    let (api, web) = (bench.session(0, "api", json!({})), bench.session(1, "web", json!({})));
+    let api = bench.session(0, "api", json!({}));
+    let web = bench.session(1, "web", json!({}));
     bench.session(2, "db", json!({}));
     bench.advance(2_000);
     bench.admin(0);
@@ -24,7 +25,8 @@ fn ids(hits: &Value) -> Vec<&str> {
 
 /// Every entry of an export in pages of `limit`.
 fn export(bench: &mut Bench, limit: u64, more: Value) -> Vec<Value> {
-    let (mut entries, mut params) = (Vec::new(), json!({"limit": limit}));
+    let mut entries = Vec::new();
+    let mut params = json!({"limit": limit});
     for (name, value) in more.as_object().unwrap() {
         params[name] = value.clone();
     }
@@ -134,7 +136,8 @@ fn a_search_goes_on_from_its_cursor_and_finds_each_message_once() {
         })
         .collect();
     sent.reverse();
-    let (mut found, mut params) = (Vec::new(), json!({"query": "needle", "limit": 2}));
+    let mut found = Vec::new();
+    let mut params = json!({"query": "needle", "limit": 2});
     loop {
         let page = search(&mut bench, params.clone());
         found.extend(ids(&page["hits"]).into_iter().map(ToOwned::to_owned));

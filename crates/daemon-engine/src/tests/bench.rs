@@ -402,7 +402,8 @@ impl Bench {
     pub(crate) fn advance(&mut self, ms: u64) {
         let end = self.now.mono.plus(ms);
         self.settle();
-        let (mut ticks, mut at_once) = (self.now.mono, 0);
+        let mut ticks = self.now.mono;
+        let mut at_once = 0;
         loop {
             at_once = if ticks == self.now.mono { at_once + 1 } else { 0 };
             ticks = self.now.mono;
@@ -635,7 +636,8 @@ pub(crate) fn home(verified: &Roster, keys: &IdentityFile) -> Store {
         person: PersonId::from(&me.person),
         label: me.label.clone(),
     };
-    let (verified, machine) = (verified.clone(), *keys.machine());
+    let verified = verified.clone();
+    let machine = *keys.machine();
     write(store, move |tx| {
         for entry in verified.entries() {
             roster::append(tx, entry.seq(), entry.hash(), entry.canonical().as_str())?;

@@ -15,7 +15,8 @@ struct Talk {
 impl Talk {
     fn new() -> Self {
         let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
-        let (api, web) = (bench.session(0, "api", json!({})), bench.session(1, "web", json!({})));
+        let api = bench.session(0, "api", json!({}));
+        let web = bench.session(1, "web", json!({}));
         bench.session(2, "web", json!({}));
         bench.session(2, "other", json!({}));
         bench.advance(2_000);
@@ -49,7 +50,8 @@ impl Talk {
             .iter()
             .map(|entry| {
                 let text = entry.get("preview").or(entry.get("title")).and_then(Value::as_str);
-                let (kind, way) = (&entry["type"], &entry["direction"]);
+                let kind = &entry["type"];
+                let way = &entry["direction"];
                 format!(
                     "{} {} {}",
                     kind.as_str().unwrap(),

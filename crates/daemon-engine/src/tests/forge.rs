@@ -63,7 +63,8 @@ impl Bench {
             device: self.machine(at),
             agent: agent(name),
         };
-        let (sender, recipient) = (end(from, forged.from_agent), end(to, forged.to_agent));
+        let sender = end(from, forged.from_agent);
+        let recipient = end(to, forged.to_agent);
         let ts = self.now.wall.minus(forged.age_ms);
         let request = SealRequest {
             id: random::ulid(ts, &mut rng),

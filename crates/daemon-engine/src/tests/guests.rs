@@ -88,7 +88,8 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
 #[test]
 fn a_guests_mail_wakes_no_agent_and_starts_no_peer_turn() {
     let mut bench = Bench::connected(&[("alice", "laptop")]);
-    let (guest, api) = (register(&mut bench), bench.session(0, "api", json!({})));
+    let guest = register(&mut bench);
+    let api = bench.session(0, "api", json!({}));
     let waiting = bench.begin(0, CONN, "news.wait", json!({"key": api.key, "peerTurns": true}));
     bench
         .ask(

@@ -93,7 +93,8 @@ impl Directory {
     pub(crate) fn pins() -> Pins {
         let url = RelayUrl::parse(URL).unwrap();
         let key = *SigningKey::from_seed(&[6; 32]).machine();
-        let (issuer, resource) = (ISSUER.to_owned(), RESOURCE.to_owned());
+        let issuer = ISSUER.to_owned();
+        let resource = RESOURCE.to_owned();
         Pins::new(url, issuer, resource, key, vec![ORG.to_owned()]).unwrap()
     }
 

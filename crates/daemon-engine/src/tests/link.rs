@@ -254,7 +254,8 @@ fn what_the_relay_alone_cannot_store_does_not_go_again_with_all_other_mail() {
     bench.session(2, "web", json!({}));
     bench.advance(3_000);
     // It has each of the others.
-    let (fails, has) = ((Code::Internal, None), (Code::Duplicate, None));
+    let fails = (Code::Internal, None);
+    let has = (Code::Duplicate, None);
     bench.relay.nacks.extend([fails, has, fails, has, has]);
     bench.send(&alice, "bob/web", "first");
     for text in ["second", "third", "fourth"] {

@@ -73,7 +73,8 @@ fn what_its_recipient_has_answered_is_not_sent_again_though_the_relays_ack_was_l
         let alice = bench.session(0, "api", json!({}));
         bench.session(1, "web", json!({}));
         bench.advance(3_000);
-        (bench.relay.loses_ack, bench.relay.holds_back) = (true, word == "reply");
+        bench.relay.loses_ack = true;
+        bench.relay.holds_back = word == "reply";
         let id = bench.send(&alice, "bob/web", "hello");
         if word == "reply" {
             assert_eq!(bench.stage(&alice, &id), "accepted");

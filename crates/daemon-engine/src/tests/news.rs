@@ -122,7 +122,8 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
 #[test]
 fn a_confirmation_covers_only_the_offers_up_to_its_mark() {
     let mut scene = Scene::new();
-    let (first, second) = (scene.writes("1"), scene.writes("2"));
+    let first = scene.writes("1");
+    let second = scene.writes("2");
     let mark = scene.bob("news.ack", json!({"ids": [first], "read": [first]}))["mark"].clone();
     scene.bob("item.read", json!({"id": second}));
     scene.bob("news.settle", json!({"sent": true, "upTo": mark}));
@@ -154,7 +155,8 @@ fn the_persons_terminal_comes_first_by_its_kind_and_not_by_its_name() {
 #[test]
 fn a_cancelled_task_is_news_once_seen_and_no_live_request_before() {
     let mut scene = Scene::new();
-    let (seen, unseen) = (scene.asks(), scene.asks());
+    let seen = scene.asks();
+    let unseen = scene.asks();
     scene.bob("news.ack", json!({"ids": [seen["envelopeId"]]}));
     for task in [&seen, &unseen] {
         scene.bench.ask(&scene.alice, "task.cancel", json!({"taskId": task["taskId"]})).unwrap();
@@ -234,7 +236,8 @@ fn a_guarded_request_is_for_a_peer_turn_unless_its_person_is_muted() {
 #[test]
 fn a_waiter_ends_with_its_successor_and_with_its_session() {
     let mut scene = Scene::new();
-    let (first, second) = (scene.wait(false), scene.wait(false));
+    let first = scene.wait(false);
+    let second = scene.wait(false);
     assert_eq!(scene.woken(&first), Some(json!({"outcome": "replaced"})));
     scene.bench.leave(&scene.bob);
     assert_eq!(scene.woken(&second), Some(json!({"outcome": "gone"})));

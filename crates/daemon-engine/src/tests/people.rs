@@ -181,7 +181,8 @@ fn whoever_was_erased_is_in_no_channel_any_more() {
     let found = json!({"name": "ops", "persons": [bob, carol]});
     bench.wait(ALICE, CONN, "channel.create", found).unwrap();
     bench.advance(2_000);
-    let (device, now) = (bench.machine(BOB), bench.now.wall);
+    let device = bench.machine(BOB);
+    let now = bench.now.wall;
     let token = bench.directory.as_ref().unwrap().token("bob@example.org", &device, now);
     bench.wait(BOB, CONN, "directory.erase", json!({"token": token})).unwrap();
     bench.advance(20_000);
@@ -208,7 +209,8 @@ fn agents_are_listed_with_their_persons_names() {
 #[test]
 fn a_block_holds_on_every_device_also_while_the_one_that_set_it_is_removed() {
     let mut bench = Bench::of_directory(&THREE[..2]);
-    let (alice, phone) = (bench.person(ALICE), bench.join("bob@example.org", "phone"));
+    let alice = bench.person(ALICE);
+    let phone = bench.join("bob@example.org", "phone");
     bench.session(BOB, "web", json!({"agent": "cli"}));
     let block = json!({"subject": {"person": alice}, "chat": "blocked"});
     bench.wait(phone, CONN, "grant.set", block).unwrap();

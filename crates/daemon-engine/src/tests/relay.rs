@@ -454,7 +454,8 @@ impl Relay {
         if let Some((code, after)) = self.nacks.pop_front() {
             return self.nack(at, &Req::from(id), code, after);
         }
-        let (to, from) = (device(env, "to"), device(env, "from"));
+        let to = device(env, "to");
+        let from = device(env, "from");
         match self.queue.iter().find(|queued| queued.from == from && queued.id == id) {
             Some(queued) if queued.digest == *env => {}
             Some(_) => return self.nack(at, &Req::from(id), Code::InvalidRequest, None),

@@ -34,7 +34,8 @@ fn every_envelope_names_its_ends_its_class_its_life_and_the_head_it_was_sealed_o
     let mut once = BTreeSet::new();
     for at in 0..3 {
         for env in bench.relay.sent_by(at).into_iter().chain(bench.relay.presence_by(at)) {
-            let (ts, exp) = (env["ts"].as_u64().unwrap(), env["exp"].as_u64().unwrap());
+            let ts = env["ts"].as_u64().unwrap();
+            let exp = env["exp"].as_u64().unwrap();
             assert_eq!(exp - ts, TTL_MS);
             assert_eq!(
                 env["anchor"],

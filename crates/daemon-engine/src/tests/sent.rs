@@ -7,7 +7,8 @@ use super::bench::{Bench, Session};
 
 fn bench() -> (Bench, Session, Session) {
     let mut bench = Bench::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let (api, web) = (bench.session(0, "api", json!({})), bench.session(1, "web", json!({})));
+    let api = bench.session(0, "api", json!({}));
+    let web = bench.session(1, "web", json!({}));
     bench.advance(2_000);
     (bench, api, web)
 }
@@ -76,7 +77,8 @@ fn what_belongs_to_a_task_is_answered_when_its_agent_says_how_it_stands() {
     let (mut bench, api, web) = bench();
     let request = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "find it"}]});
     let sent = bench.ask(&api, "msg.send", request).unwrap()["results"][0].clone();
-    let (id, task) = (sent["envelopeId"].as_str().unwrap().to_owned(), sent["taskId"].clone());
+    let id = sent["envelopeId"].as_str().unwrap().to_owned();
+    let task = sent["taskId"].clone();
     bench.advance(1_000);
     bench.ask(&web, "item.read", json!({"id": id})).unwrap();
     bench.advance(1_000);

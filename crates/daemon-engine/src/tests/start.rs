@@ -216,7 +216,8 @@ fn a_start_whose_writes_fail_is_made_good_later() {
     bench.session(0, "api", json!({}));
     bench.advance(3_000);
     let store = bench.kill(0);
-    let (keys, config) = (bench.daemons[0].keys.clone(), Config::default());
+    let keys = bench.daemons[0].keys.clone();
+    let config = Config::default();
     let boot = Boot {
         config: Config { relay: Some(super::bench::URL.parse().unwrap()), ..config },
         unknown_keys: Vec::new(),

@@ -213,7 +213,8 @@ fn spawning_does_not_reset_the_causal_budget() {
 fn nothing_waits_for_a_worker_that_has_ended() {
     let mut bench = Bench::reserved(&[("alice", "laptop"), ("bob", "desk")]);
     bench.admin(0);
-    let (lead, bob) = (bench.session(0, "lead", json!({})), bench.session(1, "api", json!({})));
+    let lead = bench.session(0, "lead", json!({}));
+    let bob = bench.session(1, "api", json!({}));
     let worker = spawn(&mut bench, &lead, "w", Some("team")).unwrap();
     let required = json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": true}}});
     write(&mut bench, &worker, "alice/lead", required).unwrap();

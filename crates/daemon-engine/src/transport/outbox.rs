@@ -94,7 +94,8 @@ pub(crate) fn answered(
     cx: &mut Ctx<'_, '_>,
     person: &PersonId,
 ) -> Result<(), StoreError> {
-    let (code, now) = (Code::RateLimited, cx.wall());
+    let code = Code::RateLimited;
+    let now = cx.wall();
     if outbox::has_put_off(cx.tx, code, now)? {
         outbox.changed |= outbox::release_to(cx.tx, person, code, now)? > 0;
     }

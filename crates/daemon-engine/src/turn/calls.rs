@@ -65,7 +65,10 @@ impl Calls {
 
     /// Takes the open calls whose every `Reply` was dropped, as happens when an input fails.
     pub(crate) fn orphans(&mut self) -> Vec<CallKey> {
-        self.open.extract_if(.., |_, duty| !duty.is_shared()).map(|(key, _)| key).collect()
+        let (held, orphans) =
+            std::mem::take(&mut self.open).into_iter().partition(|(_, duty)| duty.is_shared());
+        self.open = held;
+        orphans.into_keys().collect()
     }
 
     /// The batch is on disk, and so are its answers.

@@ -40,7 +40,8 @@ impl Clock {
         let has_stepped = is_away != self.stepped.is_some();
         self.stepped = self.stepped.or(Some(now.mono)).filter(|_| is_away);
         if self.stepped.is_some_and(|since| now.mono.since(since) >= ACCEPTED_AFTER_MS) {
-            (self.anchor, self.stepped) = (now, None);
+            self.anchor = now;
+            self.stepped = None;
         }
         has_stepped
     }

@@ -30,7 +30,8 @@ pub(crate) struct Ctx<'w, 't> {
 
 impl<'w, 't> Ctx<'w, 't> {
     pub(crate) fn new(turn: &'w mut Turn<'t>, out: &'w mut Effects<Out>) -> Self {
-        let (answered, stirred) = (Vec::new(), Vec::new());
+        let answered = Vec::new();
+        let stirred = Vec::new();
         Self { now: turn.now, rng: turn.rng, tx: &mut turn.tx, out, answered, stirred }
     }
 

@@ -129,14 +129,16 @@ impl DirectoryClient {
         let (label, kind) = self.called(bind.label.take(), bind.kind);
         let op = LogOp::Bind { label: label.clone(), kind };
         let authority = Authority::Jelly { token: bind.token.0.clone() };
-        let (realm, device) = (&self.pins.realm.realm, keys.machine());
+        let realm = &self.pins.realm.realm;
+        let device = keys.machine();
         let act = (&op, device, authority);
         let entry = sign_log_entry(realm, person, head, act, step.now.wall, &keys.signing)?;
         let ask = DirAsk::Bind(entry.to_value()?);
         // Recorded before it leaves: whatever becomes of it, this device knows that it signed it.
         self.signs([*entry.hash()]);
         self.own.trying = Some(person.clone());
-        (self.own.label, self.own.kind) = (Some(label), Some(kind));
+        self.own.label = Some(label);
+        self.own.kind = Some(kind);
         self.keep_own(step);
         if self.line.ask(step, About::Job(id), ask) {
             bind.sent = Some(entry.head());

@@ -46,8 +46,14 @@ pub(super) enum What {
 
 impl Entry {
     pub(super) fn new(what: What, token: Option<Token>, now: Mono) -> Self {
-        let (sent, last, is_taken) = Default::default();
-        Self { what, token, newer: Newer::than(now), sent, last, is_taken }
+        Self {
+            what,
+            token,
+            newer: Newer::than(now),
+            sent: Default::default(),
+            last: Default::default(),
+            is_taken: false,
+        }
     }
 
     pub(super) fn attest(
@@ -235,9 +241,11 @@ impl DirectoryClient {
             keys: &self.issuer.keys,
             epoch_keys: self.heads.keys(),
         };
-        let (mut log, mut signed) = (log.clone(), Vec::new());
+        let mut log = log.clone();
+        let mut signed = Vec::new();
         for (op, device, authority) in acts {
-            let (realm, head) = (&self.pins.realm.realm, log.head());
+            let realm = &self.pins.realm.realm;
+            let head = log.head();
             let act = (&op, &device, authority);
             let entry =
                 sign_log_entry(realm, log.person(), head.as_ref(), act, now, &keys.signing)?;

@@ -191,9 +191,11 @@ impl DirectoryClient {
     ) -> Next {
         self.own.entries.insert(*entry.hash());
         self.own.person = Some(person.clone());
-        (self.own.label, self.own.kind) = (Some(request.label.clone()), Some(request.kind));
+        self.own.label = Some(request.label.clone());
+        self.own.kind = Some(request.kind);
         self.keep_own(step);
-        let (device, seq) = (request.device, entry.seq());
+        let device = request.device;
+        let seq = entry.seq();
         Next::End(Ok(Done::Entry { person, device, seq }))
     }
 

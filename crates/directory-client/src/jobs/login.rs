@@ -73,7 +73,9 @@ impl DirectoryClient {
         let called = self.called(label.clone(), kind);
         let (sign_in, ask) = SignIn::begin(&self.pins.realm, &device, called.0, called.1);
         self.login_is(step, LoginState::Starting { purpose: name });
-        let (ask, web, end) = (Some(ask), None, None);
+        let ask = Some(ask);
+        let web = None;
+        let end = None;
         Ok(Doing::Login(Box::new(Login { purpose, label, kind, sign_in, ask, web, end })))
     }
 
@@ -100,7 +102,8 @@ impl DirectoryClient {
         match login.end.take() {
             Some(Err(failure)) => return Next::End(Err(Refused::from(failure))),
             Some(Ok(Token(token))) => {
-                let (label, kind) = (login.label.take(), login.kind);
+                let label = login.label.take();
+                let kind = login.kind;
                 let doing = match login.purpose.clone() {
                     LoginFor::Bind => self.begin_bind(step, token, label, kind),
                     LoginFor::Remove { device, reason } => {
@@ -176,7 +179,8 @@ mod tests {
 
     #[test]
     fn a_token_that_came_is_not_printed() {
-        let (realm, label) = (Realm::new(), Label::parse("desk").unwrap());
+        let realm = Realm::new();
+        let label = Label::parse("desk").unwrap();
         let (sign_in, ask) =
             SignIn::begin(realm.rules().realm, &device(1), label, DeviceKind::Laptop);
         let login = Login {

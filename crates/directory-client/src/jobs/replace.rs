@@ -35,7 +35,8 @@ impl DirectoryClient {
         let goes_on = |replace: &Replace| self.has_keys() || !replace.bound;
         let Some(replace) = self.own.replace.clone().filter(goes_on) else {
             let BoundDevice { device, label, kind, .. } = self.may_replace()?.clone();
-            (self.own.label, self.own.kind) = (Some(label), Some(kind));
+            self.own.label = Some(label);
+            self.own.kind = Some(kind);
             // Recorded before there are any keys: whoever finds others later knows whose place they take.
             let before = self.own.replace.take();
             let earlier = before.map(|it| it.earlier.into_iter().chain([it.predecessor]).collect());
@@ -108,7 +109,9 @@ impl DirectoryClient {
             self.own.statements.clear();
             self.own.trying = None;
             self.own.restored = None;
-            (self.restored, self.admitted, self.question) = (None, None, None);
+            self.restored = None;
+            self.admitted = None;
+            self.question = None;
             self.keep_own(step);
         } else if !replace.bound
             && replace.device == Some(machine)
@@ -138,7 +141,8 @@ impl DirectoryClient {
     pub(super) fn pass_removed(&mut self, step: &mut Step<'_>) -> Option<Done> {
         loop {
             let replace = self.own.replace.as_ref()?;
-            let (next, is_last) = (replace.next(), replace.earlier.is_empty());
+            let next = replace.next();
+            let is_last = replace.earlier.is_empty();
             let log = &self.bound()?.0.log;
             if log.current(&next).is_some() {
                 return None;
@@ -165,7 +169,8 @@ impl DirectoryClient {
             self.keep_own(step);
             return None;
         }
-        let (person, device) = (self.own.person.clone()?, self.own.device?);
+        let person = self.own.person.clone()?;
+        let device = self.own.device?;
         self.own.replace = None;
         self.keep_own(step);
         Some(Done::Replacing(Replacing::Done { person, device, predecessor, seq }))

@@ -48,7 +48,8 @@ impl DirectoryClient {
         }
         let device = self.machine.as_ref();
         // This clock may be behind by as much as is put up with everywhere; the directory judges by its own.
-        let (wall, issued) = (step.now.wall, token.claims().issued());
+        let wall = step.now.wall;
+        let issued = token.claims().issued();
         let now = if issued <= wall.plus(CLOCK_SKEW_MS) { wall.max(issued) } else { wall };
         let claims = token.verify(&self.pins.realm, &self.issuer.keys, device, Some(now)).cloned();
         Some(claims.and_then(|claims| self.check_claims(&claims).map(|()| claims)))

@@ -52,7 +52,8 @@ impl DirectoryClient {
             Ok(state) => self.hold(step, person, held.as_ref(), state),
             Err(refused) => {
                 if let Some(evidence) = refused.evidence {
-                    let (sth, head) = (at.sth, at.head);
+                    let sth = at.sth;
+                    let head = at.head;
                     let (kind, parts) = match *evidence {
                         Evidence::Uncommitted { .. } => {
                             let view = view_as_believed(view, held.as_ref());
@@ -170,7 +171,8 @@ mod tests {
     fn whoever_was_dealt_with_is_not_forgotten_for_those_who_were_looked_up() {
         let realm = Realm::new();
         let url = RelayUrl::parse("wss://relay.example/v1/connect").unwrap();
-        let (issuer, resource) = (ISSUER.to_owned(), RESOURCE.to_owned());
+        let issuer = ISSUER.to_owned();
+        let resource = RESOURCE.to_owned();
         let pins = Pins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
         let mut client = DirectoryClient::open(pins, Kept::default(), Ms(0)).unwrap();
         let now = Now { wall: Ms(9), mono: Mono(9) };
@@ -181,7 +183,8 @@ mod tests {
         for number in 0..PERSONS + 10 {
             client.persons.insert(realm.person(&format!("ghost{number}")), known(Ms(0)));
         }
-        let (mut rng, mut out) = (SeededRandom::new(1), Vec::new());
+        let mut rng = SeededRandom::new(1);
+        let mut out = Vec::new();
         client.forget_some(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
         assert_eq!((client.persons.len(), out.len()), (PERSONS, 11));
         assert!(client.persons.contains_key(&friend));

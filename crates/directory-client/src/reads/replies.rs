@@ -34,7 +34,8 @@ impl DirectoryClient {
         match self.heads.adopt(&self.pins, is, asked) {
             Ok(()) => {
                 self.compare_told(step);
-                (self.reads.bare, self.reads.anew) = (false, false);
+                self.reads.bare = false;
+                self.reads.anew = false;
                 match &mut self.view {
                     Some(view) => view.adopt(&is.sth),
                     None => self.view = Some(messaging_core::realm::DirectoryView::new(&is.sth)),
@@ -61,7 +62,8 @@ impl DirectoryClient {
             return self.fail_round(step, &round.persons, failure);
         }
         self.reads.again = false;
-        let (mut served, mut misread) = (Vec::new(), BTreeMap::new());
+        let mut served = Vec::new();
+        let mut misread = BTreeMap::new();
         for raw in &reply.persons {
             let named = raw.get("person").and_then(Value::as_str);
             let Some(asked) = round.persons.iter().find(|it| Some(it.as_str()) == named) else {
@@ -134,7 +136,8 @@ impl DirectoryClient {
             }
             // The size is none of its last epochs any more: the latest one is.
             (Code::InvalidRequest, About::Views) if !self.reads.again => {
-                (self.reads.again, self.reads.anew) = (true, true);
+                self.reads.again = true;
+                self.reads.anew = true;
             }
             (Code::InvalidRequest, About::PersonHead { .. }) => {
                 self.reads.anew = true;

@@ -535,7 +535,8 @@ fn answers_that_never_come_end_a_sign_in_too() {
 #[test]
 fn an_answer_that_nobody_waits_for_changes_nothing() {
     let (mut sign_in, _) = begun(code(&json!({})));
-    let (due, shown) = (sign_in.deadline(), sign_in.shown().cloned());
+    let due = sign_in.deadline();
+    let shown = sign_in.shown().cloned();
     let token = says(200, &json!({"access_token": "a.b.c"}));
     assert_eq!(sign_in.answered(token, at(1)), Next::Wait);
     assert_eq!((sign_in.deadline(), sign_in.shown().cloned()), (due, shown));

@@ -44,7 +44,8 @@ fn an_anchor_of_the_same_history_is_consistent_however_old_and_is_settled_once()
 #[test]
 fn an_anchor_above_is_adopted_first_and_one_that_nobody_reaches_is_ahead() {
     let mut world = World::new();
-    let (home, other) = (world.settled("alice"), world.settled("bob"));
+    let home = world.settled("alice");
+    let other = world.settled("bob");
     let theirs = world.homes[other].client.head().unwrap().clone();
     assert!(theirs.size > world.homes[home].client.head().unwrap().size);
     assert_eq!(settle(&mut world, home, theirs.size.get(), theirs.root), Ok(Relation::Consistent));

@@ -72,7 +72,8 @@ fn a_clock_that_is_some_minutes_behind_keeps_no_token_from_the_directory() {
     for (behind_ms, sent) in [(299_000, 1), (301_000, 0)] {
         let mut world = World::new();
         let home = world.home();
-        let (device, now) = (world.homes[home].device(), world.now.wall.plus(behind_ms));
+        let device = world.homes[home].device();
+        let now = world.now.wall.plus(behind_ms);
         let token = world.accounts.host_token("alice", &device, now).unwrap();
         // Here the directory's clock is behind, too.
         let refused = if sent == 1 { Code::AdmissionInvalid } else { Code::BindingInvalid };
@@ -119,7 +120,8 @@ fn a_process_that_ends_at_any_moment_of_a_binding_is_bound_or_may_try_again() {
 #[test]
 fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
     let mut world = World::new();
-    let (first, second) = (world.home(), world.home());
+    let first = world.home();
+    let second = world.home();
     for home in [first, second] {
         let token = world.token("alice", home);
         world.step(home, |client, step| client.begin(step, Home::bind(token)).unwrap());

@@ -54,7 +54,8 @@ impl Double {
     /// Alice's first device at this directory, linked.
     pub(crate) fn over(realm: Realm) -> Self {
         let url = RelayUrl::parse(URL).unwrap();
-        let (issuer, resource) = (ISSUER.to_owned(), RESOURCE.to_owned());
+        let issuer = ISSUER.to_owned();
+        let resource = RESOURCE.to_owned();
         let pins = Pins::new(url, issuer, resource, realm.epoch_key(), Vec::new()).unwrap();
         assert_eq!(pins.realm.realm, realm.id());
         let now = Now { wall: realm.clock, mono: Mono(5_000_000) };
@@ -174,7 +175,8 @@ impl Double {
     }
 
     pub(crate) fn reply(&self, request: &DirRequest) -> Result<DirReply, Code> {
-        let (realm, req) = (&self.realm, request.req.clone());
+        let realm = &self.realm;
+        let req = request.req.clone();
         let latest = realm.sth().size.get();
         let at = |persons| PersonsAt {
             req: req.clone(),

@@ -63,7 +63,8 @@ impl Rows {
             }
             Record::Verified { person, size, verified_at } => {
                 let row = self.persons.get_mut(&person).unwrap();
-                (row.size, row.verified_at) = (size, verified_at);
+                row.size = size;
+                row.verified_at = verified_at;
             }
             Record::Forget(person) => {
                 self.persons.remove(&person);
@@ -134,7 +135,9 @@ impl Home {
         self.client =
             DirectoryClient::open(self.pins.clone(), self.store.kept(), now.wall).unwrap();
         self.events.clear();
-        (self.conn, self.dials, self.rest_until) = (None, false, Mono(0));
+        self.conn = None;
+        self.dials = false;
+        self.rest_until = Mono(0);
     }
 
     pub(crate) fn says(&mut self, ask: &DirAsk) {

@@ -168,7 +168,8 @@ impl Anything {
 
     /// A true answer to one request under the name of another, or a head that was named once.
     fn reply(&mut self) -> Option<DirReply> {
-        let (one, other) = (self.below(self.asked.len()), self.below(self.asked.len()));
+        let one = self.below(self.asked.len());
+        let other = self.below(self.asked.len());
         let request = self.asked.get(one)?.clone();
         let req = self.asked.get(other)?.req.clone();
         let sth = self.double.realm.sth();
@@ -185,7 +186,8 @@ impl Anything {
     }
 
     fn happens(&mut self) {
-        let (what, pick) = (self.below(12), self.below(usize::MAX));
+        let what = self.below(12);
+        let pick = self.below(usize::MAX);
         let reply = self.reply();
         let id = self.asked.get(pick % self.asked.len().max(1)).map(|it| it.req.clone());
         let web = self.web.get(pick % self.web.len().max(1)).copied();
@@ -196,7 +198,7 @@ impl Anything {
             0 => Act::Bind { token, label: None, kind: None },
             1 => Act::Login { purpose: LoginFor::Bind, label: None, kind: None },
             2 => Act::Link { label: None, kind: None },
-            3 => Act::Discoverable(pick % 2 == 0),
+            3 => Act::Discoverable(pick.is_multiple_of(2)),
             _ => Act::Erase { token },
         };
         let now = self.double.now;
@@ -206,7 +208,7 @@ impl Anything {
                 let nonce = Nonce32::from_bytes(&[7; 32]);
                 client.challenged(step, &Challenge { relay: ORIGIN.to_owned(), nonce });
             }
-            (6, _) if pick % 3 == 0 => client.closed(step),
+            (6, _) if pick.is_multiple_of(3) => client.closed(step),
             (7, _) => {
                 if let Some(id) = id {
                     let code = Code::ALL[pick % Code::ALL.len()];
@@ -223,7 +225,11 @@ impl Anything {
             (11, _) => {
                 let body = b"{\"keys\":[]}".to_vec();
                 let answer = WebAnswer { status: 200, retry_after_ms: Some(wait), body };
-                client.answered(step, web.unwrap_or(WebId(9)), (pick % 2 == 0).then_some(answer));
+                client.answered(
+                    step,
+                    web.unwrap_or(WebId(9)),
+                    (pick.is_multiple_of(2)).then_some(answer),
+                );
             }
             _ => client.tick(step),
         });

@@ -23,7 +23,8 @@ fn told(double: &mut Double) -> (String, Option<Weight>) {
     // Nothing was adopted over it, and a restart changes nothing of that.
     let kept = double.home.client.head().unwrap();
     assert!(kept.size >= held.size && kept.ts >= held.ts);
-    let (size, now) = (kept.size, double.now);
+    let size = kept.size;
+    let now = double.now;
     double.home.restart(now);
     assert_eq!(double.home.client.alarm(), Some(&alarm));
     double.realm.epoch();
@@ -219,7 +220,8 @@ fn over_an_alarm_nothing_new_is_read_and_what_is_held_goes_on() {
     double.becomes(old);
     double.read("bob");
     assert!(double.home.client.alarm().is_some());
-    let (bob, mallory) = (double.realm.person("bob"), double.realm.person("mallory"));
+    let bob = double.realm.person("bob");
+    let mallory = double.realm.person("mallory");
     assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
     double.home.events.clear();
     double.step(|client, step| client.read(step, [mallory.clone()], Freshness::First));

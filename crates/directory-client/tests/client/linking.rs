@@ -23,7 +23,8 @@ fn read(shown: &ShownLink) -> Box<LinkRequest> {
 #[test]
 fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
     let mut world = World::new();
-    let (old, new) = (world.settled("alice"), world.home());
+    let old = world.settled("alice");
+    let new = world.home();
     let (job, shown) = ask(&mut world, new);
     let newcomer = world.homes[old].client.preview(&read(&shown), world.now.wall).unwrap();
     assert_eq!((&newcomer.sas, &newcomer.fingerprint), (&shown.sas, &shown.fingerprint));
@@ -51,7 +52,8 @@ fn a_device_is_let_in_once_a_person_compared_digits_and_key() {
 #[test]
 fn three_wrong_codes_end_a_request_on_this_device() {
     let mut world = World::new();
-    let (old, new) = (world.settled("alice"), world.home());
+    let old = world.settled("alice");
+    let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let wrong = if shown.sas == "000000" { "000001" } else { "000000" };
     for (sas, expected) in [
@@ -70,7 +72,8 @@ fn three_wrong_codes_end_a_request_on_this_device() {
 #[test]
 fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
     let mut world = World::new();
-    let (old, new) = (world.settled("alice"), world.home());
+    let old = world.settled("alice");
+    let new = world.home();
     let (first, shown) = ask(&mut world, new);
     let (second, _) = ask(&mut world, new);
     assert_eq!(code(world.homes[new].ended(first).unwrap()), Code::InvalidState);
@@ -84,7 +87,8 @@ fn a_request_lives_for_ten_minutes_and_a_new_one_takes_its_place() {
 #[test]
 fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
     let mut world = World::new();
-    let (old, new) = (world.settled("mallory"), world.home());
+    let old = world.settled("mallory");
+    let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let (job, _) = ask(&mut world, new);
     world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
@@ -97,7 +101,8 @@ fn a_device_that_was_let_in_by_another_request_does_not_believe_it() {
 fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_copy() {
     for fate in ["another took its place", "the process ended", "it was given up", "it expired"] {
         let mut world = World::new();
-        let (old, new) = (world.settled("alice"), world.home());
+        let old = world.settled("alice");
+        let new = world.home();
         let (job, shown) = ask(&mut world, new);
         let act = Act::Approve { link: read(&shown), sas: shown.sas };
         if fate == "it expired" {
@@ -125,7 +130,8 @@ fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_cop
 #[test]
 fn a_device_that_another_copy_of_its_home_had_let_in_says_so() {
     let mut world = World::new();
-    let (old, new) = (world.settled("alice"), world.home());
+    let old = world.settled("alice");
+    let new = world.home();
     let copied = world.homes[new].store.clone();
     let (_, shown) = ask(&mut world, new);
     world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();
@@ -141,7 +147,9 @@ fn a_device_that_another_copy_of_its_home_had_let_in_says_so() {
 #[test]
 fn an_approval_is_signed_again_when_the_log_moved_on() {
     let mut world = World::new();
-    let (old, other, new) = (world.settled("alice"), world.home(), world.home());
+    let old = world.settled("alice");
+    let other = world.home();
+    let new = world.home();
     let (_, shown) = ask(&mut world, new);
     let token = world.token("alice", other);
     world.does(other, crate::home::Home::bind(token)).unwrap();
@@ -154,7 +162,8 @@ fn an_approval_is_signed_again_when_the_log_moved_on() {
 fn a_link_wait_survives_every_break_of_its_connection() {
     for cut in ["challenge", "dir.headsAre", "dir.sthIs", "dir.persons", "welcome"] {
         let mut world = World::new();
-        let (old, new) = (world.settled("alice"), world.home());
+        let old = world.settled("alice");
+        let new = world.home();
         let (_, shown) = ask(&mut world, new);
         world.pass(3_000);
         world.does(old, Act::Approve { link: read(&shown), sas: shown.sas }).unwrap();

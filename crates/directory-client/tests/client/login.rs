@@ -58,7 +58,8 @@ fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
 #[test]
 fn a_sign_in_removes_a_device_or_erases_the_person() {
     let mut world = World::new();
-    let (keeper, lost) = (world.settled("alice"), world.settled("alice"));
+    let keeper = world.settled("alice");
+    let lost = world.settled("alice");
     world.pass(10_000);
     let device = world.homes[lost].device();
     let purpose = LoginFor::Remove { device, reason: UnbindReason::Lost };

@@ -12,7 +12,8 @@ use crate::world::World;
 #[test]
 fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
     let mut world = World::new();
-    let (alice, bob) = (world.settled("alice"), world.settled("bob"));
+    let alice = world.settled("alice");
+    let bob = world.settled("bob");
     let person = world.person("bob");
     assert_eq!(world.reads(alice, &person, Freshness::First), Ok(()));
     let device = world.homes[bob].device();
@@ -27,7 +28,8 @@ fn a_device_that_is_not_known_is_found_by_reading_its_person_once() {
 #[test]
 fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
     let mut world = World::new();
-    let (alice, _) = (world.settled("alice"), world.settled("bob"));
+    let alice = world.settled("alice");
+    let _ = world.settled("bob");
     let person = world.person("bob");
     world.reads(alice, &person, Freshness::First).unwrap();
     let watched = |world: &World| {
@@ -61,7 +63,8 @@ fn without_a_connection_a_read_ends_after_half_a_minute() {
     let home = world.settled("alice");
     world.offline.insert(home);
     world.cut(home);
-    let (person, start) = (world.person("bob"), world.now.mono);
+    let person = world.person("bob");
+    let start = world.now.mono;
     assert_eq!(world.reads(home, &person, Freshness::First), Err(Code::DirectoryUnavailable));
     assert_eq!(world.now.mono.since(start), 30_000);
 }
@@ -113,7 +116,8 @@ fn a_directory_that_stops_and_starts_is_caught_up_with() {
 #[test]
 fn persons_are_found_by_address_and_discoverability_is_said_once_a_connection() {
     let mut world = World::new();
-    let (alice, bob) = (world.settled("alice"), world.settled("bob"));
+    let alice = world.settled("alice");
+    let bob = world.settled("bob");
     assert_eq!(world.homes[alice].count("dir.discoverable"), 1);
     let email = |account: &str| format!("{account}@example.org").parse().unwrap();
     let ask = Act::Resolve(Resolve::Email(email("bob")));
@@ -151,7 +155,9 @@ fn a_question_that_nobody_answers_ends_after_half_a_minute() {
 #[test]
 fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
     let mut world = World::new();
-    let (alice, _, _) = (world.settled("alice"), world.settled("bob"), world.settled("carol"));
+    let alice = world.settled("alice");
+    let _ = world.settled("bob");
+    let _ = world.settled("carol");
     let persons = [world.person("bob"), world.person("carol")];
     world.homes[alice].events.clear();
     world.step(alice, |client, step| client.read(step, persons.clone(), Freshness::Latest));
@@ -168,7 +174,8 @@ fn whoever_waited_is_told_when_everybody_who_came_with_them_is_known() {
 #[test]
 fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
     let mut world = World::new();
-    let (alice, _) = (world.settled("alice"), world.settled("bob"));
+    let alice = world.settled("alice");
+    let _ = world.settled("bob");
     let bob = world.person("bob");
     world.reads(alice, &bob, Freshness::First).unwrap();
     let now = world.now.wall;

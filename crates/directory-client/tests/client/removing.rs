@@ -11,7 +11,8 @@ use crate::home::Home;
 use crate::world::{World, code};
 
 fn remove(world: &mut World, by: usize, home: usize) -> Act {
-    let (device, token) = (world.homes[home].device(), world.token("alice", by));
+    let device = world.homes[home].device();
+    let token = world.token("alice", by);
     Act::Remove { device, reason: UnbindReason::Lost, token: Some(token) }
 }
 
@@ -19,7 +20,8 @@ fn remove(world: &mut World, by: usize, home: usize) -> Act {
 fn a_removed_device_verifies_its_removal_and_is_never_bound_again() {
     for online in [true, false] {
         let mut world = World::new();
-        let (keeper, lost) = (world.settled("alice"), world.settled("alice"));
+        let keeper = world.settled("alice");
+        let lost = world.settled("alice");
         world.pass(10_000);
         let bob = world.settled("bob");
         let _ = bob;
@@ -94,7 +96,8 @@ fn a_device_removes_itself_without_a_token() {
 fn what_cannot_be_removed_is_refused_at_once() {
     let mut world = World::new();
     let home = world.settled("alice");
-    let (own, other) = (world.homes[home].device(), world.settled("bob"));
+    let own = world.homes[home].device();
+    let other = world.settled("bob");
     let other = world.homes[other].device();
     let token = || Some("token".to_owned());
     for (device, reason, token, expected) in [
@@ -115,7 +118,9 @@ fn what_cannot_be_removed_is_refused_at_once() {
 #[test]
 fn a_removal_is_signed_again_when_the_log_moved_on() {
     let mut world = World::new();
-    let (keeper, lost, new) = (world.settled("alice"), world.settled("alice"), world.home());
+    let keeper = world.settled("alice");
+    let lost = world.settled("alice");
+    let new = world.home();
     world.pass(10_000);
     let token = world.token("alice", new);
     world.does(new, Home::bind(token)).unwrap();
@@ -128,7 +133,8 @@ fn a_removal_is_signed_again_when_the_log_moved_on() {
 fn an_erased_person_has_no_devices_and_every_device_learns_it() {
     for cut in [None, Some("dir.ok")] {
         let mut world = World::new();
-        let (first, second) = (world.settled("alice"), world.settled("alice"));
+        let first = world.settled("alice");
+        let second = world.settled("alice");
         let bob = world.settled("bob");
         let alice = world.person("alice");
         world.reads(bob, &alice, messaging_directory_client::Freshness::First).unwrap();

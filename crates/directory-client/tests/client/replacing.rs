@@ -29,7 +29,8 @@ fn replacing(done: Result<Done, messaging_directory_client::Refused>) -> Replaci
 fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
     for restarts in [false, true] {
         let mut world = World::new();
-        let (home, other) = (world.settled("alice"), world.settled("bob"));
+        let home = world.settled("alice");
+        let other = world.settled("bob");
         let old = world.homes[home].device();
         // The keys are gone.
         world.homes[home].keys = None;
@@ -150,7 +151,8 @@ fn a_sign_in_vouches_for_one_act_so_a_replacement_takes_two() {
 #[test]
 fn a_predecessor_that_is_removed_meanwhile_needs_no_removal() {
     let mut world = World::new();
-    let (home, keeper) = (world.settled("alice"), world.settled("alice"));
+    let home = world.settled("alice");
+    let keeper = world.settled("alice");
     world.pass(10_000);
     let old = world.homes[home].device();
     replacing(world.does(home, replace(None)));
@@ -200,10 +202,12 @@ fn devices(world: &mut World, reader: usize, account: &str) -> Vec<messaging_cor
 fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
     for by_host in [true, false] {
         let mut world = World::new();
-        let (home, other) = (world.settled("alice"), world.settled("bob"));
+        let home = world.settled("alice");
+        let other = world.settled("bob");
         let first = world.homes[home].device();
         let sign_in = |world: &mut World| {
-            let (device, now) = (world.homes[home].device(), world.now.wall);
+            let device = world.homes[home].device();
+            let now = world.now.wall;
             let token = world.accounts.sign_in_token("alice", &device, now).unwrap();
             world.does(home, replace(Some(token))).unwrap()
         };
@@ -237,7 +241,8 @@ fn keys_that_are_lost_during_a_replacement_leave_no_device_behind() {
 fn keys_that_are_lost_before_their_binding_was_answered_leave_no_device_behind() {
     for arrives in [true, false] {
         let mut world = World::new();
-        let (home, other) = (world.settled("alice"), world.settled("bob"));
+        let home = world.settled("alice");
+        let other = world.settled("bob");
         lose_keys(&mut world, home, 83);
         let token = world.token("alice", home);
         world.cuts = Some(if arrives { "dir.ok" } else { "dir.headsAre" });

@@ -138,7 +138,8 @@ fn a_person_who_changed_is_not_fresh_until_they_are_read_again() {
 #[test]
 fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
     let mut double = Double::new();
-    let (alice, bob) = (double.realm.person("alice"), double.realm.person("bob"));
+    let alice = double.realm.person("alice");
+    let bob = double.realm.person("bob");
     double.read("bob");
     double.home.restart(double.now);
     assert!(double.home.client.view().unwrap().person(&bob).is_some(), "nobody was asked");
@@ -210,8 +211,10 @@ fn an_unrecorded_entry_or_a_higher_keys_statement_means_that_this_home_is_an_old
 #[test]
 fn a_visitor_reads_its_own_person_with_a_proof_and_nobody_else() {
     let mut double = Double::new();
-    let (alice, bob) = (double.realm.person("alice"), double.realm.person("bob"));
-    let (entry, sth) = (serde_json::Value::Null, double.realm.sth());
+    let alice = double.realm.person("alice");
+    let bob = double.realm.person("bob");
+    let entry = serde_json::Value::Null;
+    let sth = double.realm.sth();
     let gone = messaging_wire::directory::DirReply::Unbound { entry, sth };
     double.pass(1);
     double.step(|client, step| client.heard(step, gone));

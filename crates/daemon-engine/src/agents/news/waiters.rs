@@ -145,7 +145,8 @@ impl Waiters {
 
 /// Checks the waiters of sessions that this input changed, and those whose budget has room again.
 pub(crate) fn run_due(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
-    let (now, stirred) = (cx.mono(), cx.take_stirred());
+    let now = cx.mono();
+    let stirred = cx.take_stirred();
     for (session, until) in engine.waiters.waking.clone() {
         let has_begun = || {
             Ok::<_, StoreError>(

@@ -296,7 +296,8 @@ fn add(cx: &Ctx<'_, '_>, row: &mut TaskRow, artifact: &Artifact, at: Ms) -> Call
 }
 
 fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
-    let (before, after) = (super::length(&row.status), super::length(&status));
+    let before = super::length(&row.status);
+    let after = super::length(&status);
     row.bytes = row.bytes.saturating_sub(before).saturating_add(after);
     row.state = state;
     row.status = status;

@@ -116,7 +116,8 @@ pub(super) fn end_here(
     let at = super::next_change(&row, cx.wall());
     let status = super::own_status(cx, &row, state, text, at);
     set_status(&mut row, state, status);
-    (row.updated_at, row.ended_here) = (at, true);
+    row.updated_at = at;
+    row.ended_here = true;
     tasks::update(cx.tx, &row)?;
     let change = TaskChange::Status { status: view::status(&row.status)?, metadata: None };
     subscriptions::task(engine, cx, &row, Some(change), None)
@@ -150,7 +151,8 @@ pub(crate) fn status(
     if has_ended_here(&row) {
         let fits = row.bytes.saturating_add(super::length(&status)) <= REQUESTER_BYTES;
         row.late = Some(if fits { status } else { super::status(state, None, ts) });
-        (row.updated_at, row.touched_at) = (super::next_change(&row, cx.wall()), ts);
+        row.updated_at = super::next_change(&row, cx.wall());
+        row.touched_at = ts;
         tasks::update(cx.tx, &row)?;
         return subscriptions::task(engine, cx, &row, None, None).map(Ok);
     }
@@ -316,7 +318,8 @@ fn state_of(status: &Value) -> Option<TaskState> {
 }
 
 fn set_status(row: &mut TaskRow, state: TaskState, status: Value) {
-    let (before, after) = (super::length(&row.status), super::length(&status));
+    let before = super::length(&row.status);
+    let after = super::length(&status);
     row.bytes = row.bytes.saturating_sub(before).saturating_add(after);
     row.state = state;
     row.status = status;

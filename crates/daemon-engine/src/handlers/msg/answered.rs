@@ -29,7 +29,9 @@ impl Answered {
     ) -> CallResult<Option<Self>> {
         let Some(id) = reply_to else { return Ok(None) };
         if let Some(item) = inbox::by_id(cx.tx, id)?.filter(|item| item.session == session.id) {
-            let (person, device, label) = (item.from_person, item.from_device, item.from_label);
+            let person = item.from_person;
+            let device = item.from_device;
+            let label = item.from_label;
             let peer = Recipient { person, device, label, agent: item.from_agent };
             return Ok(Some(Self { context: item.context_id, peer, is_received: true }));
         }
@@ -39,7 +41,9 @@ impl Answered {
                 "replyTo matches no message in this session",
             ));
         };
-        let (person, device, label) = (row.to_person, row.to_device, row.to_label);
+        let person = row.to_person;
+        let device = row.to_device;
+        let label = row.to_label;
         let peer = Recipient { person, device, label, agent: row.to_agent };
         Ok(Some(Self { context: row.context_id, peer, is_received: false }))
     }

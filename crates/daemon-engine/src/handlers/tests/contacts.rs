@@ -98,7 +98,8 @@ fn own_devices_are_current_first_and_say_how_they_ended() {
         ("bob", "desk"),
     ]);
     let conn = connect(&mut bench, 0, Tier::Admin);
-    let (old, server) = (bench.machine(1), bench.machine(2));
+    let old = bench.machine(1);
+    let server = bench.machine(2);
     bench.call(0, conn, "team.remove", json!({"machine": old})).unwrap();
     let list = bench.call(0, conn, "device.list", json!({})).unwrap();
     let devices = list["devices"].as_array().unwrap();

@@ -91,7 +91,8 @@ fn only_an_admin_administers() {
 #[test]
 fn a_team_keeps_an_admin_and_knows_its_machines() {
     let (mut bench, admin, _) = team();
-    let (own, bob) = (bench.machine(0), bench.machine(1));
+    let own = bench.machine(0);
+    let bob = bench.machine(1);
     let stranger = crate::tests::bench::team(&[("x", "y"), ("z", "w"), ("q", "r"), ("s", "t")]).1;
     let stranger = *stranger[3].machine();
     for (method, params, code) in [
@@ -155,7 +156,8 @@ fn removing_or_demoting_an_admin_takes_its_invites_back() {
     let bob = |bench: &Bench| json!({"machine": bench.machine(1)});
     for demote in [false, true] {
         let (mut bench, admin) = with_second_admin();
-        let (method, mut params) = ("team.remove", bob(&bench));
+        let method = "team.remove";
+        let mut params = bob(&bench);
         let method = if demote { "team.role" } else { method };
         if demote {
             params["role"] = json!("member");
@@ -217,7 +219,8 @@ fn a_home_that_runs_from_an_older_copy_admits_nobody_and_may_remove() {
     bench.relay.append(&entry);
     bench.settle();
     assert!(bench.engine(0).is_restored());
-    let (bob, carol) = (bench.machine(1), bench.machine(2));
+    let bob = bench.machine(1);
+    let carol = bench.machine(2);
     for (method, params) in [
         ("team.invite", json!({"person": "dave"})),
         ("team.role", json!({"machine": bob, "role": "admin"})),

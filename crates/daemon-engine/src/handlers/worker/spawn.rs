@@ -156,7 +156,8 @@ fn request(
     executed: Option<Ulid>,
 ) -> CallResult<SendResult> {
     let me = engine.ready()?.me;
-    let (person, label) = (me.person.clone(), Some(me.label.clone()));
+    let person = me.person.clone();
+    let label = Some(me.label.clone());
     let to = Target::Agent(Address { person, session: params.name.clone(), label });
     let text = params.prompt.as_ref().map_or(params.title.as_str(), |prompt| prompt.as_str());
     let send = Send {
@@ -165,7 +166,8 @@ fn request(
         on_behalf_of: executed.map(|task_id| OnBehalfOf { task_id, scope: None, max_depth: None }),
         ..Send::new(params.key.clone(), to, List::new(vec![Part::text(text)])?)
     };
-    let (reply, session) = (call.reply.clone(), Some(parent.clone()));
+    let reply = call.reply.clone();
+    let session = Some(parent.clone());
     let as_parent = Call { reply, session, access: call.access, credential: None };
     match msg::send(engine, cx, &as_parent, send)? {
         Answer::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),

@@ -88,7 +88,8 @@ pub(super) fn saved(
         }
         Some(unsaved) => {
             let (keys, roster) = *unsaved;
-            let (person, label) = (created.person.clone(), created.label.clone());
+            let person = created.person.clone();
+            let label = created.label.clone();
             engine.home.keys = Some(keys);
             let config = kv::IdentityConfig { relay: None, relay_key: None, person, label };
             realm::adopt(engine, cx, roster, &config)?;

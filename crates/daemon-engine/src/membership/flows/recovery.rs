@@ -48,6 +48,7 @@ pub(super) fn intent(engine: &DaemonEngine) -> Option<Intent> {
 pub(super) fn announce(engine: &DaemonEngine, cx: &mut Ctx<'_, '_>) -> Result<(), StoreError> {
     let text = "This device was recovered from the relay. Its earlier mail, tasks and permissions, blocks included, were in \
                 the lost database. Check `messaging grant list`.";
-    let (source, at) = ("recovered".to_owned(), cx.wall());
+    let source = "recovered".to_owned();
+    let at = cx.wall();
     notices::alert(engine, cx, Alert { source, person: None, device: None, text: text.into(), at })
 }

@@ -149,8 +149,9 @@ impl Relocation {
             let words = "that relay holds a different history of this team";
             return self.fail(engine, cx, Refusal::new(Code::RosterConflict, words));
         };
-        let (relay, person, label) =
-            (self.result.relay.clone(), me.person.clone(), me.label.clone());
+        let relay = self.result.relay.clone();
+        let person = me.person.clone();
+        let label = me.label.clone();
         let token = engine.save_tokens.next();
         cx.emit(Out::SaveConfig { token, relay, relay_key: self.relay_key, person, label });
         self.stage = Stage::Saving(token);

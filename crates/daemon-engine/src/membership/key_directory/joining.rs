@@ -116,7 +116,8 @@ pub(super) fn answered(
         reply.refuse(cx, refusal);
         return true;
     }
-    let (token, pins) = (engine.save_tokens.next(), Box::new(pins));
+    let token = engine.save_tokens.next();
+    let pins = Box::new(pins);
     cx.emit(Out::SaveRealm { token, realm: pins.clone() });
     engine.key_directory.joining.saving = Some(Saving { token, reply, pins });
     true

@@ -94,7 +94,9 @@ pub(crate) fn check<'p>(
 ) -> CallResult<()> {
     let Some(directory) = engine.realm.directory() else { return Ok(()) };
     let waiting = &engine.key_directory.parked;
-    let (mut stale, mut bound, mut late) = (Vec::new(), Freshness::Usual, BTreeMap::new());
+    let mut stale = Vec::new();
+    let mut bound = Freshness::Usual;
+    let mut late = BTreeMap::new();
     let persons: BTreeSet<&PersonId> = persons.into_iter().collect();
     for person in &persons {
         let Ok(hosted) = HostedPerson::parse(person.as_str()) else { continue };

@@ -122,7 +122,8 @@ pub(crate) fn remove(
     persons: &[PersonId],
 ) -> CallResult<RoomKey> {
     let me = own(engine)?;
-    let (own, admin) = (me.person, me.role == Role::Admin);
+    let own = me.person;
+    let admin = me.role == Role::Admin;
     let held = held(cx, local)?;
     if !held.record.has(&own) {
         return Err(Halt::refused(Code::NotFound, "you are not a member of this channel"));

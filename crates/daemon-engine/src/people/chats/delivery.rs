@@ -86,7 +86,8 @@ pub(crate) fn receipt(
     };
     // A copy settles once, but `held` can repeat. A repeat must not make this device send again.
     let settles = !copy.state.is_settled() && state.is_settled();
-    let (line, envelope) = (copy.line, copy.envelope);
+    let line = copy.line;
+    let envelope = copy.envelope;
     settle(engine, cx, copy, state, receipt.code)?;
     if settles {
         repair_channel(engine, cx, &line, &envelope)?;
@@ -115,7 +116,8 @@ fn repair_channel(
             other.state == CopyState::Delivered
                 && (other.person == copy.person || row.person == copy.person)
         });
-        let (first, second) = (words.next(), words.next());
+        let first = words.next();
+        let second = words.next();
         let is_due = if copy.envelope == *settled {
             is_alone || first.is_some()
         } else {

@@ -21,7 +21,8 @@ pub(crate) fn name(
     let name = engine.realm.who(person);
     for mut row in lines::notices_with(cx.tx, person)? {
         let Some(text) = named(&row.text, person.as_str(), &name) else { continue };
-        (row.text, row.change_seq) = (text, lines::next_seq(cx.tx)?);
+        row.text = text;
+        row.change_seq = lines::next_seq(cx.tx)?;
         lines::set_text(cx.tx, &row, &fold(&row.text))?;
         changed(&engine.ipc, cx, &row)?;
     }

@@ -112,7 +112,8 @@ mod tests {
     #[test]
     fn fifty_a_minute_go_to_one_machine_and_others_are_not_counted() {
         let mut pace = Pace::default();
-        let (one, other) = (MachineId::from_bytes(&[1; 32]), MachineId::from_bytes(&[2; 32]));
+        let one = MachineId::from_bytes(&[1; 32]);
+        let other = MachineId::from_bytes(&[2; 32]);
         for _ in 0..50 {
             assert_eq!(pace.wait([&one, &other], Mono(0)), 0);
             pace.count(one, Mono(0));

@@ -63,7 +63,9 @@ pub(crate) fn write(
     draft: &Draft<'_>,
 ) -> CallResult<LineRow> {
     let ready = engine.ready()?;
-    let (own, device, label) = (ready.me.person.clone(), ready.me.machine, ready.me.label.clone());
+    let own = ready.me.person.clone();
+    let device = ready.me.machine;
+    let label = ready.me.label.clone();
     let id = cx.ulid();
     let (targets, conv) = match draft.room {
         RoomKey::Dm(person) => {

@@ -70,7 +70,8 @@ pub(crate) fn came(
 
 /// When each name last had no device left.
 fn departures(roster: &Roster) -> BTreeMap<PersonId, Ms> {
-    let (mut members, mut departures) = (BTreeMap::new(), BTreeMap::new());
+    let mut members = BTreeMap::new();
+    let mut departures = BTreeMap::new();
     for entry in roster.entries() {
         if let Some(member) = entry.op().admits() {
             members.insert(member.machine, &member.person);

@@ -54,7 +54,8 @@ pub(crate) fn receive(
         // Everybody in a team may write to each other already.
         return Ok(Taken::Refused(Code::InvalidRequest));
     }
-    let (person, now) = (&envelope.from.person, cx.wall());
+    let person = &envelope.from.person;
+    let now = cx.wall();
     match judge(engine, cx.tx, person, &Arrived::Request, now)? {
         Decision::Deliver { .. } => return Ok(Taken::Line),
         Decision::Refuse(code) => return Ok(Taken::Refused(code)),
@@ -172,7 +173,8 @@ pub(crate) fn send(
     person: &PersonId,
     text: &str,
 ) -> CallResult<Ulid> {
-    let (own, now) = (engine.ready()?.me.person.clone(), cx.wall());
+    let own = engine.ready()?.me.person.clone();
+    let now = cx.wall();
     if policy(&engine.realm, cx.tx, &own, person, now)?.1.chat == EffectiveChat::Blocked {
         return Err(Halt::refused(
             Code::InvalidState,

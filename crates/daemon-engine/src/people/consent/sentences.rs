@@ -32,7 +32,8 @@ pub(super) fn grant(
         }
         Subject::Channel(_) => {
             let name = channel.map(ChannelName::as_str).unwrap_or_default();
-            let (mail, ask) = (mail(policy.agent_mail), ask(policy.ask));
+            let mail = mail(policy.agent_mail);
+            let ask = ask(policy.ask);
             format!("For members of #{name}: agent chat {mail}; requests to your agents {ask}.")
         }
     }

@@ -81,8 +81,10 @@ fn sign_anew(
     if orphans.is_empty() {
         return Ok(Default::default());
     }
-    let (mut again, mut about) = (Vec::new(), Vec::new());
-    let (mut kept, mut lapsed) = (0, 0);
+    let mut again = Vec::new();
+    let mut about = Vec::new();
+    let mut kept = 0;
+    let mut lapsed = 0;
     for orphan in orphans {
         // A clock that is behind the grant's time signs it at that time.
         let at = cx.wall().max(orphan.ts);

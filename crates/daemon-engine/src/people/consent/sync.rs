@@ -103,7 +103,8 @@ pub(super) fn lapses(
     cx: &mut Ctx<'_, '_>,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     let Ok(ready) = engine.ready() else { return Ok(Vec::new()) };
-    let (own, key) = (&ready.me.person, &ready.keys.identity.signing);
+    let own = &ready.me.person;
+    let key = &ready.keys.identity.signing;
     let realm = ready.realm.id().ok_or(StoreError::Other)?;
     let now = cx.wall();
     let mut lapses = Vec::new();

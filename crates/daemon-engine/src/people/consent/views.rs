@@ -72,7 +72,8 @@ pub(crate) fn sentence(
     grant: &VerifiedGrant,
     now: Ms,
 ) -> Result<String, StoreError> {
-    let (own, levels) = (&grant.person, grant.levels());
+    let own = &grant.person;
+    let levels = grant.levels();
     let (channel, who, relation) = match &grant.subject {
         Subject::Person(person) if person == own => {
             let in_directory = realm.directory().is_some();

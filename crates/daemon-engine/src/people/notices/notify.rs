@@ -29,7 +29,8 @@ pub(super) fn of(
     if !settings.is_on() {
         return Ok(None);
     }
-    let (from, line) = (row.person.clone(), row.line);
+    let from = row.person.clone();
+    let line = row.line;
     let notice = super::view(engine, view, row, settings.preview)?;
     let (kind, title) = match &from {
         Some(from) if notice.category != NoticeCategory::Alert => {

@@ -146,7 +146,8 @@ fn stays(held: &VerifiedPerson) -> BTreeMap<MachineId, DeviceSpan> {
                     stay.label = label.clone();
                 }
                 stay.kind = kind.or(stay.kind);
-                (stay.vouch, stay.via) = (Vouch::Jelly, way(logged));
+                stay.vouch = Vouch::Jelly;
+                stay.via = way(logged);
             }
             LogOp::Unbind { reason } => {
                 let Some(stay) = stays.get_mut(entry.device()) else { continue };

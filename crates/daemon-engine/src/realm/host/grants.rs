@@ -69,7 +69,8 @@ impl Supervisor {
                         ("host", Access::Host { until: Now { wall, mono } })
                     }
                 };
-                let (dev, mbr) = (id(&grant.dev), id(&grant.mbr));
+                let dev = id(&grant.dev);
+                let mbr = id(&grant.mbr);
                 cx.log(LogEvent::GrantAllowed { method: row.name, scope, dev, mbr });
                 Ok(access)
             }
@@ -87,7 +88,8 @@ impl Supervisor {
         conn: ConnId,
         grant: &Grant,
     ) -> Result<Result<(), Failure>, StoreError> {
-        let (now, until) = (cx.wall(), grant.is_over_at());
+        let now = cx.wall();
+        let until = grant.is_over_at();
         let is_new = spent::spend(cx.tx, &grant.jti, until)?;
         let invalid = |reason| Ok(Err(Failure::new(Code::GrantInvalid, reason)));
         match grant.scope {

@@ -145,7 +145,8 @@ fn refused(answer: Answer) -> String {
 #[test]
 fn a_persons_call_needs_a_grant_and_an_agents_needs_none_on_either_socket() {
     let mut rig = Rig::start();
-    let (admin, agent) = (rig.connect(Tier::Admin), rig.connect(Tier::Agent));
+    let admin = rig.connect(Tier::Admin);
+    let agent = rig.connect(Tier::Agent);
     for method in ["conv.list", "person.send", "grant.set.preview", "daemon.stop", "team.list"] {
         assert_eq!(
             refused(rig.call(admin, method, &json!({}), None)),
@@ -233,7 +234,8 @@ fn every_method_outside_the_agents_tier_needs_a_grant_and_nine_take_the_hosts_ow
     let mut rig = Rig::start();
     let conn = rig.connect(Tier::Admin);
     let claims = rig.host_claims();
-    let (own, nonsense) = (rig.grant(&claims), json!({"no": "parameter"}));
+    let own = rig.grant(&claims);
+    let nonsense = json!({"no": "parameter"});
     let mut taken = Vec::new();
     for method in Method::ALL.iter().filter(|method| !method.is_agent()) {
         let name = method.name();
@@ -304,7 +306,8 @@ fn a_call_whose_write_fails_has_not_used_its_grant() {
 #[test]
 fn a_hosts_own_grant_stays_on_its_connection_and_shows_counts_only() {
     let mut rig = Rig::start();
-    let (conn, other) = (rig.connect(Tier::Admin), rig.connect(Tier::Admin));
+    let conn = rig.connect(Tier::Admin);
+    let other = rig.connect(Tier::Admin);
     let line = json!({"conversation": "dm:bob", "text": "hi"});
     rig.granted(conn, "person.send", "chat", &line).unwrap();
     let claims = rig.host_claims();
@@ -374,7 +377,8 @@ fn a_session_needs_a_ticket_and_gets_its_name() {
 #[test]
 fn names_and_keys_stay_with_their_agent() {
     let mut rig = Rig::start();
-    let (first, second) = (rig.connect(Tier::Agent), rig.connect(Tier::Agent));
+    let first = rig.connect(Tier::Agent);
+    let second = rig.connect(Tier::Agent);
     let builder = rig.ticket("agt_1", "builder", 6_000);
     rig.register(first, "a", &builder).unwrap();
     let foreign = rig.ticket("agt_2", "builder", 6_000);
@@ -405,8 +409,9 @@ fn names_and_keys_stay_with_their_agent() {
 #[test]
 fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     let mut rig = Rig::start();
-    let (first, second, stranger) =
-        (rig.connect(Tier::Agent), rig.connect(Tier::Agent), rig.connect(Tier::Agent));
+    let first = rig.connect(Tier::Agent);
+    let second = rig.connect(Tier::Agent);
+    let stranger = rig.connect(Tier::Agent);
     let short = rig.ticket("agt_1", "builder", 600);
     let long = rig.ticket("agt_1", "builder", 1_200);
     rig.register(first, "a", &long).unwrap();
@@ -447,7 +452,8 @@ fn hash(key: &str) -> String {
 #[test]
 fn workers_groups_and_notes_are_forbidden_under_a_host() {
     let mut rig = Rig::start();
-    let (conn, ticket) = (rig.connect(Tier::Agent), rig.ticket("agt_1", "api", 600));
+    let conn = rig.connect(Tier::Agent);
+    let ticket = rig.ticket("agt_1", "api", 600);
     rig.register(conn, "k", &ticket).unwrap();
     let other = padded("w");
     for (method, mut params) in [

@@ -75,7 +75,8 @@ pub(crate) fn raise(
     theirs: Hash,
 ) -> Result<(), StoreError> {
     let from = &envelope.envelope().from;
-    let (device, person) = (from.device, from.person.clone());
+    let device = from.device;
+    let person = from.person.clone();
     let Some(team) = realm.as_team_mut() else { return Ok(()) };
     let standing = &mut team.divergence;
     let known =

@@ -90,7 +90,9 @@ pub(crate) fn bound(
     if held.is_none_or(|(lines, bytes)| lines <= most && bytes <= most_bytes) {
         return Ok(0);
     }
-    let (mut lines, mut bytes, mut last) = (0, 0, None);
+    let mut lines = 0;
+    let mut bytes = 0;
+    let mut last = None;
     tx.each(
         "SELECT seq, bytes FROM lines WHERE person = ?1 ORDER BY seq DESC",
         params![person.as_str()],

@@ -141,8 +141,10 @@ impl Finding<'_> {
     /// Looks at so many lines below a number. Returns the number below which the rest is, when that matters.
     fn look(&mut self, below: u64, lines: u32) -> Result<Option<u64>, StoreError> {
         let mut looks = Looks { lines: lines.min(self.looks.lines), ..self.looks };
-        let (mut last, mut all) = (below, true);
-        let (kind, id) = (self.room.map(RoomKey::kind), self.room.map(RoomKey::id));
+        let mut last = below;
+        let mut all = true;
+        let kind = self.room.map(RoomKey::kind);
+        let id = self.room.map(RoomKey::id);
         let of_room = if self.room.is_some() { "room_kind = ?2 AND room_id = ?3 AND" } else { "" };
         self.view.each(
             &format!(
@@ -168,7 +170,8 @@ impl Finding<'_> {
 
     /// Asks the index, for what is below a number. Returns whether it knows more than could be looked at.
     fn ask(&mut self, query: &str, below: u64) -> Result<bool, StoreError> {
-        let (mut looks, mut all) = (self.looks, true);
+        let mut looks = self.looks;
+        let mut all = true;
         self.view.each(
             &format!(
                 "SELECT {COLUMNS}, lines.fold FROM lines_found JOIN lines ON seq = lines_found.rowid

@@ -145,7 +145,8 @@ fn a_line_is_stored_with_its_envelopes_or_not_at_all() {
         let sent = say(&mut bench, ALICE, "dm:bob", "hello");
         bench.set_faults(ALICE, FaultPlan::none());
         let rows = |table: &str| bench.count(ALICE, &format!("SELECT count(*) FROM {table}"));
-        let (lines, copies) = (rows("lines"), rows("line_copies"));
+        let lines = rows("lines");
+        let copies = rows("line_copies");
         let queued = rows("outbox WHERE type = 'message'");
         assert_eq!((copies, queued), (2 * lines, 2 * lines), "{step}: {sent:?}");
     }

@@ -341,7 +341,8 @@ fn a_task_that_is_cancelled_while_it_waits_ends_on_both_sides_and_never_begins()
 #[test]
 fn what_waits_is_listed_unopened_and_what_is_damaged_can_be_declined() {
     let mut town = Town::new();
-    let (damaged, whole) = (town.writes("one"), town.writes("two"));
+    let damaged = town.writes("one");
+    let whole = town.writes("two");
     let store = town.bench.kill(1);
     let id = damaged.clone();
     let store = super::super::bench::write(store, move |tx| {
@@ -374,7 +375,8 @@ fn handed_on(town: &mut Town, after_ms: u64) -> (String, String) {
     let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap()["results"][0].clone();
     town.bench.advance(1_000);
     let word = |name: &str| sent[name].as_str().unwrap().to_owned();
-    let (id, task) = (word("envelopeId"), word("taskId"));
+    let id = word("envelopeId");
+    let task = word("taskId");
     assert_eq!(town.stage(&id), "held");
     assert_eq!(town.requests(1)[0]["chain"]["depth"], 2);
     (id, task)
@@ -452,7 +454,8 @@ fn asks_told(town: &mut Town) -> Vec<String> {
 fn what_was_answered_is_no_news_any_more() {
     for answer in ["once", "always", "decline", "block"] {
         let mut town = Town::new();
-        let (first, second) = (town.writes("one"), town.writes("two"));
+        let first = town.writes("one");
+        let second = town.writes("two");
         assert_eq!(asks_told(&mut town), [format!("r_{second}"), format!("r_{first}")]);
         town.answer(&first, answer).unwrap();
         assert_eq!(asks_told(&mut town), [format!("r_{second}")], "{answer}");

@@ -243,7 +243,8 @@ fn two_hundred_asks_are_held_in_all() {
     use crate::store::inbox::ItemKind;
     let mut town = Town::new();
     let store = town.bench.kill(1);
-    let (device, now) = (town.bench.machine(0), town.bench.now.wall);
+    let device = town.bench.machine(0);
+    let now = town.bench.now.wall;
     let store = super::super::bench::write(store, move |tx| {
         for number in 0..199u8 {
             let row = HeldRow {

@@ -43,7 +43,8 @@ fn about_cards(bench: &Bench, from: usize, to: usize) -> Vec<String> {
 
 /// A card of Bob's for Alice, signed by a device.
 fn card(bench: &Bench, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
-    let (from, to) = (PersonId::parse(from).unwrap(), PersonId::parse("alice").unwrap());
+    let from = PersonId::parse(from).unwrap();
+    let to = PersonId::parse("alice").unwrap();
     let draft = CardDraft {
         realm: *bench.relay.roster.team_id().unwrap(),
         from: &from,

@@ -125,7 +125,8 @@ fn check(town: &mut Town, id: &str, case: Case, what: &str) {
     assert_eq!(town.bench.count(DESK, "SELECT count(*) FROM outbox"), 0, "{what}");
     if case.task {
         let state = "SELECT count(*) FROM tasks WHERE state = 'TASK_STATE_SUBMITTED'";
-        let (here, there) = (town.bench.count(DESK, state), town.bench.count(0, state));
+        let here = town.bench.count(DESK, state);
+        let there = town.bench.count(0, state);
         assert_eq!((here, there), (i64::from(lets_in), i64::from(lets_in)), "{what}");
     }
 }
@@ -137,8 +138,8 @@ fn at_every_write(case: Case, trouble: StoreHealth) {
     assert_eq!(before[0], 1, "it is held");
     town.bench.set_faults(DESK, FaultPlan::none());
     answer(&mut town, &id, case).unwrap();
-    let (steps, after) =
-        (town.bench.daemons[DESK].running.as_ref().unwrap().steps(), stands(&town));
+    let steps = town.bench.daemons[DESK].running.as_ref().unwrap().steps();
+    let after = stands(&town);
     assert!(steps > 3, "{steps}");
     assert_ne!(before, after);
     check(&mut town, &id, case, "undisturbed");

@@ -207,7 +207,8 @@ fn what_cannot_be_said_names_the_parameter() {
     let mut town = Town::new();
     let found = json!({"name": "ops", "persons": ["alice"]});
     town.bench.call(1, CONN, "channel.create", found).unwrap();
-    let (alice, bob) = (json!({"person": "alice"}), json!({"person": "bob"}));
+    let alice = json!({"person": "alice"});
+    let bob = json!({"person": "bob"});
     let ops = json!({"channel": "ops"});
     for (subject, name, level, field) in [
         (&ops, "chat", json!("muted"), "chat"),

@@ -137,7 +137,8 @@ fn whoever_has_no_device_left_can_still_be_looked_at() {
 fn a_label_that_two_devices_of_a_person_have_names_neither() {
     let mut bench = Bench::of_directory(&THREE);
     let twin = bench.join("bob@example.org", "desk");
-    let (bob, agent) = (bench.person(BOB), bench.session(ALICE, "api", json!({})));
+    let bob = bench.person(BOB);
+    let agent = bench.session(ALICE, "api", json!({}));
     get(&mut bench, ALICE, &bob).unwrap();
     let send = |bench: &mut Bench, to: &str| {
         let params = json!({"to": format!("{bob}/{to}"), "parts": [{"text": "hello"}]});

@@ -31,10 +31,11 @@ fn refuse(bench: &mut Bench, what: &'static str, code: Code) {
 #[test]
 fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an_older_one() {
     let mut bench = Bench::of_directory(&THREE[..2]);
-    let (agent, _web) =
-        (bench.session(ALICE, "api", json!({})), bench.session(BOB, "web", json!({})));
+    let agent = bench.session(ALICE, "api", json!({}));
+    let _web = bench.session(BOB, "web", json!({}));
     bench.advance(5_000);
-    let (to, device) = (agent_of(&bench, BOB), json!(bench.machine(BOB)));
+    let to = agent_of(&bench, BOB);
+    let device = json!(bench.machine(BOB));
     let bob = bench.person(BOB);
     super::get(&mut bench, ALICE, &bob).unwrap();
     bench.advance(1_200_000);
@@ -67,10 +68,11 @@ fn a_first_message_waits_for_a_view_of_ten_minutes_also_when_it_was_sealed_to_an
 #[test]
 fn mail_for_a_person_who_was_erased_meanwhile_ends_here() {
     let mut bench = Bench::of_directory(&THREE[..2]);
-    let (agent, _web) =
-        (bench.session(ALICE, "api", json!({})), bench.session(BOB, "web", json!({})));
+    let agent = bench.session(ALICE, "api", json!({}));
+    let _web = bench.session(BOB, "web", json!({}));
     bench.advance(5_000);
-    let (to, device) = (agent_of(&bench, BOB), json!(bench.machine(BOB)));
+    let to = agent_of(&bench, BOB);
+    let device = json!(bench.machine(BOB));
     refuse(&mut bench, "send", Code::RateLimited);
     let mail = json!({"key": agent.key, "to": to, "parts": [{"text": "ping"}]});
     let sent = bench.wait(ALICE, agent.conn, "msg.send", mail).unwrap();

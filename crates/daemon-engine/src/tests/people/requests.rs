@@ -280,7 +280,8 @@ fn a_stranger_with_many_devices_waits_once() {
 #[test]
 fn two_hundred_strangers_wait_and_no_more() {
     let mut bench = Bench::of_directory(&THREE);
-    let (now, device) = (bench.now.wall, bench.machine(BOB));
+    let now = bench.now.wall;
+    let device = bench.machine(BOB);
     let store = bench.kill(CAROL);
     let store = write_store(store, move |tx| {
         (0..200).try_for_each(|n| {

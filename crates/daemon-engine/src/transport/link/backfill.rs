@@ -55,7 +55,8 @@ pub(super) fn give_back(engine: &mut DaemonEngine, cx: &mut Ctx<'_, '_>, after: 
     let Some(next) = next else {
         return over(&mut engine.link);
     };
-    let (entry, now) = (next.canonical().as_str(), cx.mono());
+    let entry = next.canonical().as_str();
+    let now = cx.mono();
     let wait = engine.link.wait_for(entry.len() as u64, now);
     let (req, again) = if wait == 0 {
         let req = engine.link.req();

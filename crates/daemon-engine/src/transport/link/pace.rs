@@ -58,7 +58,8 @@ mod tests {
 
     #[test]
     fn a_burst_leaves_at_once_and_the_rest_at_the_relays_pace() {
-        let (mut pace, start) = (Pace::default(), Mono(5_000));
+        let mut pace = Pace::default();
+        let start = Mono(5_000);
         assert_eq!(burst(&mut pace, 1_000, start), RELAY_FRAMES_PER_MINUTE - KEPT_FRAMES);
         assert_eq!(pace.wait_for(1_000, start), 100, "ten a second");
         assert_eq!(burst(&mut pace, 1_000, start.plus(1_000)), 10);
@@ -66,14 +67,16 @@ mod tests {
 
     #[test]
     fn large_envelopes_are_counted_by_their_bytes() {
-        let (mut pace, start) = (Pace::default(), Mono(0));
+        let mut pace = Pace::default();
+        let start = Mono(0);
         assert_eq!(burst(&mut pace, 1_048_576, start), 30);
         assert!((1..=2_000).contains(&pace.wait_for(1_048_576, start)));
     }
 
     #[test]
     fn what_else_is_said_leaves_less_for_envelopes() {
-        let (mut pace, start) = (Pace::default(), Mono(0));
+        let mut pace = Pace::default();
+        let start = Mono(0);
         for _ in 0..2 * RELAY_FRAMES_PER_MINUTE {
             pace.said(100, start);
         }

@@ -86,8 +86,8 @@ fn sign_again(engine: &DaemonEngine, chain: &mut Value, at: Ms) -> Result<(Ulid,
         scope: own.scope.as_ref().map(|scope| scope.to_vec()),
     };
     let earlier = (!earlier.is_empty()).then_some(Value::Array(earlier));
-    let (key, view) =
-        (&engine.signer()?.keys.identity.signing, engine.realm.view().ok_or(invalid)?);
+    let key = &engine.signer()?.keys.identity.signing;
+    let view = engine.realm.view().ok_or(invalid)?;
     let (signed, summary) = extend_chain(earlier.as_ref(), &request, key, &*view, at)?;
     *chain = signed;
     Ok((own.task, jcs::to_value(&summary)?))

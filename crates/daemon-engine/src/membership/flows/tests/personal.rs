@@ -81,7 +81,8 @@ fn a_move_is_answered_whichever_write_fails() {
 fn a_silent_relay_or_unwritable_settings_leave_the_team_personal() {
     for (is_silent, code) in [(true, "relay_unavailable"), (false, "internal")] {
         let mut bench = personal();
-        (bench.relay.silent, bench.daemons[0].can_save) = (is_silent, is_silent);
+        bench.relay.silent = is_silent;
+        bench.daemons[0].can_save = is_silent;
         let id = bench.begin(0, CONN, "team.setRelay", json!({"relay": URL}));
         bench.advance(60_000);
         assert_eq!(bench.answer(0, &id), Some(Err(code.into())));

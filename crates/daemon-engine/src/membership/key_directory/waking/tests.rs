@@ -222,7 +222,8 @@ fn a_device_that_nobody_bound_leaves_no_ticket() {
     let mut bench = rig();
     let at = bench.newcomer();
     bench.configure(at, |config| {
-        (config.realm, config.deployment) = (Some(Directory::pins()), Some(Deployment::Jelly));
+        config.realm = Some(Directory::pins());
+        config.deployment = Some(Deployment::Jelly);
     });
     bench.admin(at);
     let params = json!({"url": URL, "ticket": ticket(&bench, "x"), "agents": []});

@@ -43,7 +43,8 @@ mod tests {
     #[test]
     fn whoever_gives_up_a_frame_is_not_waited_for() {
         let coming = Coming::default();
-        let (first, second) = (coming.one(), coming.clone().one());
+        let first = coming.one();
+        let second = coming.clone().one();
         drop(first);
         assert!(coming.any());
         drop(second);

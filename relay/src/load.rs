@@ -77,7 +77,8 @@ pub(crate) fn check_directory(
             Store::memory(&DIRECTORY_RELAY, records).map_err(StartError::Store)
         })?
     };
-    let (engine, now) = (engine_config(config, relay_id), SystemClock::start_sleepless().now());
+    let engine = engine_config(config, relay_id);
+    let now = SystemClock::start_sleepless().now();
     RelayEngine::check_directory(&engine, directory, store.view(), last.as_ref(), now)
         .map_err(StartError::Directory)
 }

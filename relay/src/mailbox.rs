@@ -150,7 +150,8 @@ mod tests {
 
     /// The mailbox of a connection that was welcomed, its socket, and the other end.
     async fn welcomed() -> (Mailbox, WebSocket, TcpStream) {
-        let (mailbox, (socket, peer)) = (Mailbox::default(), pair().await);
+        let mailbox = Mailbox::default();
+        let (socket, peer) = pair().await;
         mailbox.decide(Verdict::Welcome);
         mailbox.lend(socket.outlet());
         (mailbox, socket, peer)
@@ -197,7 +198,8 @@ mod tests {
     #[tokio::test]
     async fn what_a_full_socket_leaves_is_the_connections_and_keeps_its_order() {
         let (mailbox, socket, mut peer) = welcomed().await;
-        let (mut expected, mut woken) = (Vec::<u8>::new(), 0);
+        let mut expected = Vec::<u8>::new();
+        let mut woken = 0;
         while woken < 3 {
             let text = format!("{:01000}", expected.len());
             expected.extend(b"\x81\x7e\x03\xe8".iter().chain(text.as_bytes()));
@@ -234,12 +236,15 @@ mod tests {
             for piece in [1_000, 5_000, 16 * 1024, 30_000, 65_536, 1 << 20] {
                 let mailbox = Mailbox::default();
                 mailbox.put("x".repeat(high).into());
-                let (mut left, mut known, mut told) = (high, high, 0);
+                let mut left = high;
+                let mut known = high;
+                let mut told = 0;
                 while left > 0 {
                     let written = piece.min(left);
                     left -= written;
                     if mailbox.wrote(written) {
-                        (known, told) = (left, told + 1);
+                        known = left;
+                        told += 1;
                     }
                 }
                 assert!(known <= high / 4, "{high} by {piece}: {known} left at the last word");

@@ -172,7 +172,8 @@ fn connections(page: &mut Text, survey: &Survey, tally: &Tally) {
 }
 
 fn files(page: &mut Text, files: &Files) {
-    let ((count, bytes), counts) = (files.usage(), &files.counts);
+    let (count, bytes) = files.usage();
+    let counts = &files.counts;
     let read = |count: &AtomicU64| count.load(Ordering::Relaxed);
     page.one("relay_files", Kind::Gauge, "Stored files, unfinished uploads included.", count);
     page.one("relay_file_bytes", Kind::Gauge, "Bytes that count against --file-bytes.", bytes);

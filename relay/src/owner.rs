@@ -84,7 +84,8 @@ pub(crate) fn start(
         erasures: watch::Sender::new(0),
         _lock: lock,
     };
-    let ((ended, when_ended), erasures) = (oneshot::channel(), owner.erasures.subscribe());
+    let (ended, when_ended) = oneshot::channel();
+    let erasures = owner.erasures.subscribe();
     let body = move || {
         owner.run();
         // Nobody may be left to hear it.
@@ -214,7 +215,9 @@ impl Owner {
         inputs: &mut Vec<In>,
         rooms: &mut Vec<OwnedSemaphorePermit>,
     ) -> bool {
-        let (mut next, mut waited, mut patience) = (first, Duration::ZERO, None);
+        let mut next = first;
+        let mut waited = Duration::ZERO;
+        let mut patience = None;
         loop {
             while let Some(job) = next {
                 if self.take(job, inputs, rooms) {
@@ -341,10 +344,12 @@ impl Owner {
     }
 
     fn survey(&self) -> Survey {
-        let (engine, rows) = (self.turns.machine(), self.turns.view());
+        let engine = self.turns.machine();
+        let rows = self.turns.view();
         let store = || {
             let oldest_ms = RelayEngine::oldest_queued_ms(&rows, self.clock.now())?;
-            let (file, log_bytes) = (rows.file_bytes()?, rows.log_bytes());
+            let file = rows.file_bytes()?;
+            let log_bytes = rows.log_bytes();
             Ok::<_, StoreError>(StoreSurvey { oldest_ms, file, log_bytes })
         };
         Survey { counts: engine.metrics().clone(), gauges: engine.gauges(), store: store().ok() }

@@ -162,7 +162,8 @@ impl Relay {
     ///
     /// Errors: [`Broken`] when the relay ended before it was asked to.
     pub async fn serve(self, stop: impl Future<Output = ()>) -> Result<(), Broken> {
-        let (Self { front, mut term, certificate, .. }, mut stop) = (self, pin!(stop));
+        let Self { front, mut term, certificate, .. } = self;
+        let mut stop = pin!(stop);
         loop {
             let Term { door, erasures, owner } = term;
             let metrics = async {

@@ -21,8 +21,10 @@ pub(crate) async fn attempt(
     relay_id: &RelayId,
     log: &Logger,
 ) -> Result<(Started, Arc<Health>), StartError> {
-    let (config, relay_id, log, health) =
-        (config.clone(), relay_id.clone(), log.clone(), Arc::default());
+    let config = config.clone();
+    let relay_id = relay_id.clone();
+    let log = log.clone();
+    let health = Arc::default();
     let is_remote = config.postgres.is_some();
     let start = move || Ok((owner::start(&config, &relay_id, &health, &log)?, health));
     if is_remote {

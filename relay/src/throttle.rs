@@ -29,7 +29,8 @@ mod tests {
 
     #[test]
     fn one_event_a_second_passes() {
-        let (throttle, start) = (Throttle::default(), Instant::now());
+        let throttle = Throttle::default();
+        let start = Instant::now();
         assert!(throttle.passes(start));
         assert!(!throttle.passes(start));
         assert!(!throttle.passes(start + Duration::from_millis(999)));

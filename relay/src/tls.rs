@@ -79,7 +79,8 @@ impl Certificate {
     pub(crate) async fn reload_at(self: Arc<Self>, mut signal: Hangups, log: Logger) {
         loop {
             signal.next().await;
-            let (certificate, log) = (Arc::clone(&self), log.clone());
+            let certificate = Arc::clone(&self);
+            let log = log.clone();
             let _ = tokio::task::spawn_blocking(move || certificate.reload(&log)).await;
         }
     }

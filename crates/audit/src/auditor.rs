@@ -128,8 +128,14 @@ impl Auditor {
     pub fn new(history: History, mut followed: Vec<HostedPerson>) -> Self {
         followed.sort_unstable();
         followed.dedup();
-        let (changed, read, tally) = Default::default();
-        Self { history, followed, stage: Stage::Head, changed, read, tally }
+        Self {
+            history,
+            followed,
+            stage: Stage::Head,
+            changed: Default::default(),
+            read: Default::default(),
+            tally: Default::default(),
+        }
     }
 
     /// Begins another look.
@@ -221,7 +227,8 @@ impl Auditor {
         };
         if let Err(lie) = judged {
             self.stage = Stage::Done;
-            let (pin, signers) = (self.history.pin(), self.history.signers());
+            let pin = self.history.pin();
+            let signers = self.history.signers();
             heard.evidence = Some(Evidence::new(pin, signers, now, *lie));
         }
         Ok(heard)

@@ -26,7 +26,8 @@ pub fn compare(ours: &History, theirs: &History, now: Ms) -> Result<Comparison, 
         return Err(Failure::invalid("realm"));
     }
     let mut comparison = Comparison { compared: 0, apart: 0, evidence: None };
-    let (one, other) = (ours.signers().rotations(), theirs.signers().rotations());
+    let one = ours.signers().rotations();
+    let other = theirs.signers().rotations();
     // Whoever saw more rotations names all the keys that signed.
     let longer = if one.len() >= other.len() { ours } else { theirs };
     let found = |lie: Lie| Evidence::new(ours.pin(), longer.signers(), now, lie);
@@ -94,7 +95,8 @@ mod tests {
 
     #[test]
     fn two_files_of_one_history_agree_wherever_they_meet() {
-        let (ours, theirs) = (seen(realm(), &[1, 4, 2]), seen(realm(), &[3, 1, 9]));
+        let ours = seen(realm(), &[1, 4, 2]);
+        let theirs = seen(realm(), &[3, 1, 9]);
         let compared = compare(&ours, &theirs, realm().clock).unwrap();
         assert_eq!(compared.evidence, None);
         // Theirs begins later and ends later: one head of ours is before it, two of theirs are after us.
@@ -111,7 +113,8 @@ mod tests {
         forked.bind("mallory", 9);
         for (one, other) in [(&[1u64, 4][..], &[5u64][..]), (&[2, 2, 2], &[1, 9]), (&[9], &[1, 9])]
         {
-            let (ours, theirs) = (seen(honest.clone(), one), seen(forked.clone(), other));
+            let ours = seen(honest.clone(), one);
+            let theirs = seen(forked.clone(), other);
             let compared = compare(&ours, &theirs, honest.clock).unwrap();
             let evidence = compared.evidence.expect("a fork shows");
             assert_eq!((evidence.lie.kind(), evidence.verify()), ("fork", Ok(Weight::Proven)));

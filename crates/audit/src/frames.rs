@@ -66,7 +66,8 @@ pub(crate) fn reply(text: &[u8], req: &str) -> Result<Reply, Failure> {
             let persons = persons.ok_or(Failure::invalid("persons"))?;
             let persons: Result<Vec<PersonHead>, Failure> =
                 persons.iter().map(PersonHead::read).collect();
-            let (sth, head) = (part(&frame, "sth")?, part(&frame, "head")?);
+            let sth = part(&frame, "sth")?;
+            let head = part(&frame, "head")?;
             Reply::answer(Answer::Persons { sth, head, persons: persons? })
         }
         "nack" if is("id", req) => refusal(&frame)?,
@@ -113,7 +114,8 @@ mod tests {
         let mut realm = Realm::new();
         realm.bind("alice", 1);
         realm.epoch();
-        let (sth, head) = (realm.sth(), realm.head());
+        let sth = realm.sth();
+        let head = realm.head();
         let read = |frame: Value| reply(frame.to_string().as_bytes(), "r");
         let is = json!({"t": "dir.sthIs", "req": "r", "sth": sth, "head": head});
         let answer = Answer::Head {

@@ -110,8 +110,13 @@ impl History {
     /// Errors: none for a pin that was read.
     pub fn new(pin: Pin) -> Result<Self, Failure> {
         let signers = Signers::new(&pin, &[])?;
-        let (heads, epochs, persons) = Default::default();
-        Ok(Self { pin, signers, heads, epochs, persons })
+        Ok(Self {
+            pin,
+            signers,
+            heads: Default::default(),
+            epochs: Default::default(),
+            persons: Default::default(),
+        })
     }
 
     /// The first line of a file.
@@ -252,7 +257,9 @@ impl History {
     #[must_use]
     pub fn against(&self, sth: &TreeHead) -> Known {
         let other = |newer: &TreeHead, epoch: Option<&EpochProof>| {
-            let (older, newer, epoch) = (sth.clone(), newer.clone(), epoch.cloned());
+            let older = sth.clone();
+            let newer = newer.clone();
+            let epoch = epoch.cloned();
             Known::Other(Box::new(Lie::Fork { older, newer, epoch }))
         };
         if let Some((held, _)) = self.heads.get(&sth.size.get()) {

@@ -33,7 +33,8 @@ async fn serve() -> (String, Shared) {
     realm.bind("alice", 1);
     realm.epoch();
     let realm = Arc::new(Mutex::new(realm));
-    let (shared, at) = (Arc::clone(&realm), url.clone());
+    let shared = Arc::clone(&realm);
+    let at = url.clone();
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             tokio::spawn(connection(stream, Arc::clone(&shared), at.clone()));
@@ -91,7 +92,9 @@ async fn connection(mut stream: TcpStream, realm: Shared, url: String) {
 }
 
 fn answer(realm: &Realm, frame: &Value) -> Value {
-    let (sth, head, req) = (realm.sth(), realm.head(), &frame["req"]);
+    let sth = realm.sth();
+    let head = realm.head();
+    let req = &frame["req"];
     if frame["t"] == "dir.heads" {
         if frame["size"] != json!(sth.size) {
             return json!({"t": "nack", "id": req, "code": "invalid_request"});

@@ -209,7 +209,8 @@ impl AccountService {
 
     /// A ticket that wakes a device's host once, within `life_s` seconds.
     pub fn wake_ticket(&mut self, device: &MachineId, life_s: u64, now: Ms) -> String {
-        let (host, exp) = (self.host_of(device), (now.0 / 1_000).saturating_add(life_s));
+        let host = self.host_of(device);
+        let exp = (now.0 / 1_000).saturating_add(life_s);
         self.wakes.ticket(&host, &self.settings.issuer, exp, &mut self.random)
     }
 

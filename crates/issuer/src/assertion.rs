@@ -56,7 +56,9 @@ impl Clients {
             value.get(member).and_then(Value::as_str).unwrap_or_default().to_owned()
         };
         let second = |member: &str| token.claims.get(member).and_then(Value::as_u64).unwrap_or(0);
-        let (iat, exp, jti) = (second("iat"), second("exp"), word(&token.claims, "jti"));
+        let iat = second("iat");
+        let exp = second("exp");
+        let jti = word(&token.claims, "jti");
         let key = self.keys.get(&word(&token.header, "kid"));
         let is_good = word(&token.header, "alg") == "EdDSA"
             && word(&token.claims, "iss") == name

@@ -76,7 +76,8 @@ where
     let serve = |stream, peer: SocketAddr, permit| {
         let answer = answer.clone();
         let service = service_fn(move |request: hyper::Request<Incoming>| {
-            let (answer, (head, body)) = (answer.clone(), request.into_parts());
+            let answer = answer.clone();
+            let (head, body) = request.into_parts();
             async move {
                 Ok::<_, Infallible>(
                     match timeout(WAIT, Limited::new(body, MOST_BYTES).collect()).await {

@@ -88,8 +88,8 @@ impl KeyChain {
     /// Replaces the key at `now`, and returns the old one. Unless it is revoked, it may sign for `grace` more seconds.
     pub fn replace(&mut self, next: Signer, revoke: bool, now: u64, grace: u64) -> Signer {
         if let Some(old) = self.records.last_mut() {
-            (old.retired_at, old.revoked_at) =
-                (Some(now.saturating_add(grace)), revoke.then_some(now));
+            old.retired_at = Some(now.saturating_add(grace));
+            old.revoked_at = revoke.then_some(now);
         }
         self.records.push(next.record(now));
         std::mem::replace(&mut self.signer, next)

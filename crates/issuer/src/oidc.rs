@@ -112,10 +112,9 @@ impl Provider {
         callback: String,
         trust: &Trust,
     ) -> Result<Self, Refused> {
-        let (http, issuer) = (
-            Http(trust.clone()),
-            IssuerUrl::new(settings.issuer.clone()).map_err(|_| "--oidc-issuer is not a URL")?,
-        );
+        let http = Http(trust.clone());
+        let issuer =
+            IssuerUrl::new(settings.issuer.clone()).map_err(|_| "--oidc-issuer is not a URL")?;
         let metadata = CoreProviderMetadata::discover_async(issuer, &http).await.map_err(
             |error| match error {
                 DiscoveryError::Request(Unanswered::Tls | Unanswered::Certificate(_)) => {
@@ -129,8 +128,8 @@ impl Provider {
         let lacks_basic = metadata
             .token_endpoint_auth_methods_supported()
             .is_some_and(|all| !all.contains(&CoreClientAuthMethod::ClientSecretBasic));
-        let (keys, secret) =
-            (metadata.jwks().clone(), settings.client_secret.clone().map(ClientSecret::new));
+        let keys = metadata.jwks().clone();
+        let secret = settings.client_secret.clone().map(ClientSecret::new);
         let client = CoreClient::from_provider_metadata(
             metadata,
             ClientId::new(settings.client_id.clone()),

@@ -187,7 +187,8 @@ impl Records {
     }
 
     fn select(&self, rest: &str, id: Option<&str>) -> Result<Vec<Account>, StoreError> {
-        let (sql, view) = (format!("SELECT id, email, name FROM accounts {rest}"), self.0.view());
+        let sql = format!("SELECT id, email, name FROM accounts {rest}");
+        let view = self.0.view();
         let read =
             |row: &messaging_store::Row<'_>| <(String, String, Option<String>)>::try_from(row);
         let rows = match id {
@@ -207,7 +208,8 @@ fn signer(random: &mut impl Random) -> Signer {
 
 fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
     type Row = (String, String, Option<[u8; 32]>, i64, Option<i64>, Option<i64>);
-    let (mut records, mut signer) = (Vec::new(), None);
+    let mut records = Vec::new();
+    let mut signer = None;
     let rows = view.rows(
         "SELECT kid, x, seed, nbf, retired_at, revoked_at FROM keys ORDER BY number",
         (),
@@ -215,8 +217,8 @@ fn keys(view: &View<'_>) -> Result<KeyChain, StoreError> {
     )?;
     for (kid, x, seed, nbf, retired_at, revoked_at) in rows {
         signer = seed.map(|seed| Signer { kid: kid.clone(), key: SigningKey::from_seed(&seed) });
-        let (retired_at, revoked_at) =
-            (retired_at.map(i64::unsigned_abs), revoked_at.map(i64::unsigned_abs));
+        let retired_at = retired_at.map(i64::unsigned_abs);
+        let revoked_at = revoked_at.map(i64::unsigned_abs);
         records.push(KeyRecord {
             kid,
             x: parsed(&x)?,
@@ -268,12 +270,12 @@ mod tests {
     fn a_replaced_key_and_a_deleted_account_leave_no_bytes_and_a_server_sees_the_change() {
         let folder = tempfile::tempdir().unwrap();
         let open = || Records::open(&folder.path().join("issuer.db"), &mut SystemRandom).unwrap();
-        let (server, account) = (
-            open(),
-            Account { id: "acc_a".parse().unwrap(), email: "gone@example.org".into(), name: None },
-        );
+        let server = open();
+        let account =
+            Account { id: "acc_a".parse().unwrap(), email: "gone@example.org".into(), name: None };
         assert!(server.sign_in(&account, Ms(1)).unwrap());
-        let (version, old) = (server.version().unwrap(), server.keys().unwrap().signer);
+        let version = server.version().unwrap();
+        let old = server.keys().unwrap().signer;
         let kid = open().rotate_key(true, Ms(9_000), &mut SystemRandom).unwrap();
         open().delete(&account.id, Ms(9_000)).unwrap();
 

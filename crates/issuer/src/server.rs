@@ -129,7 +129,8 @@ impl Issuer {
     }
 
     async fn answer(self: Arc<Self>, request: Received) -> Reply {
-        let (ask, now) = (request.ask(), self.clock.now());
+        let ask = request.ask();
+        let now = self.clock.now();
         let from = ClientAddress::behind(
             request.peer,
             &request.head.headers,
@@ -196,7 +197,8 @@ impl Issuer {
         cookie: &str,
         from: IpAddr,
     ) -> Result<String, Failure> {
-        let (mut query, attempt) = (request.query(), self.state().visits.attempt(cookie));
+        let mut query = request.query();
+        let attempt = self.state().visits.attempt(cookie);
         if cookie.is_empty()
             || !query.get("state").is_some_and(|state| visits::matches(&attempt.state, state))
         {
@@ -213,7 +215,8 @@ impl Issuer {
         let provider =
             Provider::discover(&self.config.provider, callback(&self.config), &self.trust).await?;
         let account = provider.redeem(code, attempt).await?;
-        let (mut state, now) = (self.state(), self.clock.now());
+        let mut state = self.state();
+        let now = self.clock.now();
         state.provider = Some(provider);
         if !state
             .records
@@ -250,7 +253,8 @@ impl Issuer {
     }
 
     fn with_cookie(&self, reply: Reply, value: &str) -> Reply {
-        let (name, seconds) = (self.cookie_name(), VISIT_MS / 1_000);
+        let name = self.cookie_name();
+        let seconds = VISIT_MS / 1_000;
         let secure = if name.starts_with("__Host-") { "; Secure" } else { "" };
         with(
             reply,
@@ -267,7 +271,8 @@ impl Issuer {
 impl State {
     /// Takes a typed code, and then the decision about it.
     fn decide(&mut self, request: &Received, cookie: &str, now: Now, log: &Logger) -> Answer {
-        let (ask, csrf) = (request.ask(), self.visits.csrf(cookie));
+        let ask = request.ask();
+        let csrf = self.visits.csrf(cookie);
         let Some(account) = self
             .visits
             .account(cookie, now.mono)
@@ -276,7 +281,8 @@ impl State {
         else {
             return pages::refused(403, "this page has expired");
         };
-        let (id, code) = (account.id.to_string(), ask.field("user_code"));
+        let id = account.id.to_string();
+        let code = ask.field("user_code");
         if self.guesses.is_used_up(&id, now.mono) {
             return pages::code(
                 429,
@@ -315,10 +321,13 @@ impl State {
         from: IpAddr,
         now: Now,
     ) -> Result<Answer, StoreError> {
-        let (ask, version) = (request.ask(), self.records.version()?);
+        let ask = request.ask();
+        let version = self.records.version()?;
         if version != self.version {
-            (self.service.keys, self.service.feed, self.version) =
-                (self.records.keys()?, self.records.feed()?, version);
+            let keys = self.records.keys()?;
+            self.service.feed = self.records.feed()?;
+            self.service.keys = keys;
+            self.version = version;
         }
         if ask.path == AUTHORIZE
             && let Err(wait_ms) = self.codes.take(from, now.mono)

@@ -53,9 +53,9 @@ impl Service {
     /// A service with the usual settings.
     #[must_use]
     pub fn new(issuer: &str, resource: &str, keys: KeyChain) -> Self {
-        let (clients, sign_ins, feed) = Default::default();
-        let (issuer, resource, client) =
-            (issuer.to_owned(), resource.to_owned(), CLIENT.to_owned());
+        let issuer = issuer.to_owned();
+        let resource = resource.to_owned();
+        let client = CLIENT.to_owned();
         Self {
             issuer,
             resource,
@@ -63,9 +63,9 @@ impl Service {
             poll_interval_s: 2,
             events_per_page: 100,
             keys,
-            clients,
-            sign_ins,
-            feed,
+            clients: Default::default(),
+            sign_ins: Default::default(),
+            feed: Default::default(),
         }
     }
 

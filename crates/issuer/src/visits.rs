@@ -116,10 +116,8 @@ mod tests {
 
     #[test]
     fn a_visit_ends_with_its_time_or_the_accounts_next_one() {
-        let (mut visits, ann) = (
-            Visits::new(&mut SystemRandom),
-            Account { id: "acc_a".parse().unwrap(), email: "a@b".into(), name: None },
-        );
+        let mut visits = Visits::new(&mut SystemRandom);
+        let ann = Account { id: "acc_a".parse().unwrap(), email: "a@b".into(), name: None };
         let cookies = [0, 1].map(|at| visits.begin(ann.clone(), Mono(at), &mut SystemRandom));
         assert_eq!(visits.account(&cookies[0], Mono(2)), None);
         assert_eq!(

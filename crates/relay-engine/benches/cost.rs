@@ -90,7 +90,8 @@ impl Relay {
         let mut turns = Loop::new(store, engine, SeededRandom::new(1));
         let mut rng = SeededRandom::new(2);
         let mut machines: Vec<Machine> = (0..n).map(|at| machine(at, &mut rng)).collect();
-        let (founder, name) = (&machines[0], "bench".parse().unwrap());
+        let founder = &machines[0];
+        let name = "bench".parse().unwrap();
         let key = &founder.keys.signing;
         let mut entries = vec![sign_genesis(&name, &founder.member, START.wall, key).unwrap()];
         let mut roster = Roster::from_entries(&entries).unwrap();
@@ -132,7 +133,8 @@ impl Relay {
             let Member { person, machine, .. } = &machine.member;
             json!({"person": person, "device": machine, "agent": "api"})
         };
-        let (sender, recipient) = (&self.machines[from], &self.machines[to]);
+        let sender = &self.machines[from];
+        let recipient = &self.machines[to];
         let mut env = json!({
             "v": "messaging/1", "id": random::ulid(at, &mut self.rng), "type": "message",
             "realm": self.realm, "from": end(sender), "to": end(recipient), "ts": START.wall,

@@ -55,7 +55,8 @@ impl RelayEngine {
             return Ok(());
         };
         *frames = frames.saturating_add(1);
-        let (frames, until) = (*frames, *until);
+        let frames = *frames;
+        let until = *until;
         if frames > most {
             self.too_many_before_hello(conn, out);
             return Ok(());

@@ -421,7 +421,8 @@ impl Machine for RelayEngine {
     }
 
     fn prefetch(&mut self, rows: View<'_>, inputs: &[In]) {
-        let (mut ids, mut places) = (BTreeSet::new(), Vec::new());
+        let mut ids = BTreeSet::new();
+        let mut places = Vec::new();
         for input in inputs {
             let In::Frame { conn, frame, .. } = input else { continue };
             match &frame.kind {

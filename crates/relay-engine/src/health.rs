@@ -126,7 +126,8 @@ mod tests {
 
     #[test]
     fn probes_double_to_a_minute_and_only_a_changed_row_ends_them() {
-        let (mut health, mut rng) = (Health::default(), SeededRandom::new(1));
+        let mut health = Health::default();
+        let mut rng = SeededRandom::new(1);
         assert_eq!(health.settle(false, Mono(0), &mut rng), None);
         let mut now = Mono(0);
         let mut bound = 1_000;
@@ -153,7 +154,8 @@ mod tests {
 
     #[test]
     fn one_bad_write_beside_a_good_one_is_not_a_failing_store() {
-        let (mut health, mut rng) = (Health::default(), SeededRandom::new(1));
+        let mut health = Health::default();
+        let mut rng = SeededRandom::new(1);
         health.failed(StoreError::Constraint);
         assert_eq!(health.settle(true, Mono(0), &mut rng), None);
         assert!(!health.is_failing());

@@ -121,7 +121,8 @@ pub(crate) struct Side {
 
 impl Ready {
     fn of(checked: &Checked, signed: bool) -> Self {
-        let (text, sizes) = (checked.text(), (checked.header_bytes(), checked.body_len()));
+        let text = checked.text();
+        let sizes = (checked.header_bytes(), checked.body_len());
         Self::new(checked.envelope(), sizes, text.as_str(), text.digest(), signed)
     }
 

@@ -97,7 +97,8 @@ impl Quotas {
         bytes: u64,
     ) -> Result<Result<(), Full>, StoreError> {
         let inbox = self.inbox(rows, recipient)?;
-        let (theirs, held) = (inbox.senders.get(&sender.machine).copied(), inbox.total);
+        let theirs = inbox.senders.get(&sender.machine).copied();
+        let held = inbox.total;
         let theirs = theirs.unwrap_or_default();
         let quarter = limits.queue_bytes_per_machine / 4;
         let fits = if theirs.rows >= limits.queue_per_sender

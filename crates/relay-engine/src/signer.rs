@@ -42,7 +42,8 @@ impl Signer {
 
     /// Gives the memory back, until the machine is busy again.
     pub(crate) fn rest(&mut self) {
-        (self.precomputed, self.good) = (None, 0);
+        self.precomputed = None;
+        self.good = 0;
     }
 }
 

@@ -161,7 +161,8 @@ impl Rig {
     fn restart(self) -> Self {
         let config = self.relay.machine().config.clone();
         let now = self.now;
-        let (conns, rng) = (self.conns, self.rng);
+        let conns = self.conns;
+        let rng = self.rng;
         Self { conns, rng, ..Self::over(self.relay.into_store(), config, now) }
     }
 
@@ -317,7 +318,9 @@ impl Rig {
 
     /// Alice founds a team; Bob and Carol are added.
     fn team(&mut self) -> Team {
-        let (alice, bob, carol) = (alice(), bob(), carol());
+        let alice = alice();
+        let bob = bob();
+        let carol = carol();
         let name: TeamName = "demo".parse().unwrap();
         let genesis = sign_genesis(&name, &alice.member, self.now.wall, alice.key()).unwrap();
         let mut roster = Roster::from_entries([&genesis]).unwrap();

@@ -53,10 +53,11 @@ fn request(
     card: &messaging_tau::Card,
     text: &str,
 ) -> Result<(Contact, Entry), Error> {
-    let (content, now) =
-        (Content::Request { name: node.settings()?.name, text: text.to_owned() }, wall());
+    let content = Content::Request { name: node.settings()?.name, text: text.to_owned() };
+    let now = wall();
     node.write(|tx| {
-        let (sign_key, box_key) = (Some(card.sign_key), card.box_key);
+        let sign_key = Some(card.sign_key);
+        let box_key = card.box_key;
         let name = PeerText::new(clean_name(&card.name));
         let mut contact = contacts::get(tx, address)?.unwrap_or(Contact { name, sign_key, box_key, ..Contact::new(address, State::PendingOut, now) });
         if (contact.sign_key, contact.box_key) != (sign_key, box_key) {
@@ -74,7 +75,8 @@ fn request(
 
 /// Accepts a request, and queues the answer.
 pub fn accept(node: &Node, address: &Address) -> Result<(Contact, Entry), Error> {
-    let (content, now) = (Content::Accept { name: node.settings()?.name }, wall());
+    let content = Content::Accept { name: node.settings()?.name };
+    let now = wall();
     node.write(|tx| {
         let contact = known(tx, address)?;
         let refusal = |why: &str, next: String| {
@@ -144,7 +146,8 @@ pub fn send(
 ) -> Result<Entry, Error> {
     node.own()?;
     node.write(|tx| {
-        let (contact, id) = (accepted(tx, address)?, Id::random(&mut SystemRandom));
+        let contact = accepted(tx, address)?;
+        let id = Id::random(&mut SystemRandom);
         let message = match reply_to {
             None => (Place::first(id), Content::Message { text: text.to_owned(), sub }),
             Some(answered) => {

@@ -65,8 +65,9 @@ fn send(
     letter: &Letter,
     now: Ms,
 ) -> Result<Role, Error> {
-    let (contact, settings, id) =
-        (acts::accepted(tx, address)?, node.settings()?, mail::envelope_id(letter.id));
+    let contact = acts::accepted(tx, address)?;
+    let settings = node.settings()?;
+    let id = mail::envelope_id(letter.id);
     if letter.has_files {
         return Err(refused("tau carries only text, and it has an attachment"));
     }

@@ -49,7 +49,8 @@ pub(crate) async fn serve(hub: &Hub, spine: Spine, settings: Settings) {
     waiter.report();
     let Err(error) = waiter.run().await;
     hub.log.write(Level::Error, "tau.failed", &[("error", error.message.as_str().into())]);
-    (waiter.status.state, waiter.status.last_error) = (State::Failed, Some(error.message));
+    waiter.status.state = State::Failed;
+    waiter.status.last_error = Some(error.message);
     waiter.report();
     std::future::pending().await
 }
@@ -85,13 +86,14 @@ impl Waiter<'_> {
     async fn fall_back(&mut self) -> Result<(), Error> {
         let end = Instant::now() + Duration::from_millis(FALLBACK_MS);
         self.status.doorbell.fallbacks += 1;
-        (self.status.link, self.status.doorbell.retry_at) =
-            (Some(Link::Poll), Some(wall().plus(FALLBACK_MS)));
+        self.status.link = Some(Link::Poll);
+        self.status.doorbell.retry_at = Some(wall().plus(FALLBACK_MS));
         self.report();
         while Instant::now() < end {
             self.poll().await?;
         }
-        (self.status.link, self.status.doorbell.retry_at) = (Some(Link::Websocket), None);
+        self.status.link = Some(Link::Websocket);
+        self.status.doorbell.retry_at = None;
         Ok(())
     }
 
@@ -111,7 +113,9 @@ impl Waiter<'_> {
         self.status.doorbell.connects += 1;
         self.report();
         let now = Instant::now();
-        let (mut heard, mut fetched, mut pinged) = (now, now, now);
+        let mut heard = now;
+        let mut fetched = now;
+        let mut pinged = now;
         loop {
             tokio::select! {
                 biased;

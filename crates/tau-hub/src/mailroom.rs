@@ -213,7 +213,8 @@ impl Mailroom<'_> {
 
     /// Takes a guest's new mail, oldest first.
     async fn read_inbox(&mut self, guest: Guest) -> Result<(), Error> {
-        let (node, key) = (&self.hub.node, self.key(&guest).await?);
+        let node = &self.hub.node;
+        let key = self.key(&guest).await?;
         let items = self.new_items(&key).await?;
         if items.is_empty() {
             return Ok(());
@@ -259,7 +260,8 @@ impl Mailroom<'_> {
             limit: Count::clamped(50),
             before: None,
         };
-        let (mut new, oldest) = (Vec::new(), wall().minus(mail::KEPT_MS));
+        let mut new = Vec::new();
+        let oldest = wall().minus(mail::KEPT_MS);
         loop {
             let page = self.client.call::<call::InboxList>(&list).await?;
             list.before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });

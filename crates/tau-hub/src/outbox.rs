@@ -128,9 +128,12 @@ pub async fn first_try(node: &Node, entry: Entry) -> Result<Entry, Error> {
 
 /// Posts what is due, until the future is dropped.
 pub(crate) async fn serve(hub: &Hub) {
-    let (mut busy, mut posting, mut stirs) = (Vec::new(), FuturesUnordered::new(), hub.stirs());
+    let mut busy = Vec::new();
+    let mut posting = FuturesUnordered::new();
+    let mut stirs = hub.stirs();
     loop {
-        let (now, mut wait_ms) = (wall(), RETRY.max_ms());
+        let now = wall();
+        let mut wait_ms = RETRY.max_ms();
         for (address, at) in
             hub.logged(outbox::schedule(&hub.node.view()).map_err(Error::from)).unwrap_or_default()
         {

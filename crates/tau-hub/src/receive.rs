@@ -29,7 +29,8 @@ pub(crate) type Outcome = Result<(), &'static str>;
 /// Handles one envelope. Errors: a local fault; the envelope must then be fetched again.
 pub(crate) async fn receive(node: &Node, wire: &Value) -> Result<Outcome, Error> {
     let Ok(envelope) = Envelope::parse(wire) else { return Ok(Err("malformed")) };
-    let (from, kind) = (&envelope.header.from, envelope.header.kind);
+    let from = &envelope.header.from;
+    let kind = envelope.header.kind;
     let state = contacts::get(&node.view(), from)?.map(|contact| contact.state);
     if envelope.header.to != node.own()?.1.as_str() {
         return Ok(Err("wrong_recipient"));
@@ -117,8 +118,8 @@ fn record(
         return Ok(Err("unopenable"));
     };
     let place = Place { id: header.id.clone(), thread, hops: header.hops, reply_to };
-    let (entry, settings) =
-        (Entry::new(Direction::In, &header.from, &place, &content, now), node.settings()?);
+    let entry = Entry::new(Direction::In, &header.from, &place, &content, now);
+    let settings = node.settings()?;
     store::mark_handled(tx, &header.from, &header.id)?;
     if entry.own_sub.as_ref().is_some_and(|sub| settings.exposed_to(sub, &header.from).is_none()) {
         return Ok(Err("no_public_sub"));
@@ -138,7 +139,8 @@ fn record(
         outbox::queue(node, tx, &contact, answer, Author::Hub(None), now)?;
     }
     if before != Some(State::Accepted) {
-        (contact.state, contact.name) = (step.state, PeerText::new(clean_name(name)));
+        contact.state = step.state;
+        contact.name = PeerText::new(clean_name(name));
         if matches!(content, Content::Request { .. }) {
             contact.note = entry.text;
         }
@@ -158,7 +160,8 @@ fn route(
     place: &Place,
     now: Ms,
 ) -> Result<(), Error> {
-    let (message, address) = (&turn.message, &turn.message.address);
+    let message = &turn.message;
+    let address = &turn.message.address;
     let is_in_limits = limit(tx, settings, address, message.hops, now)?.is_none();
     let began = mail::origin(tx, address, &message.thread)?.filter(|(.., is_first)| *is_first);
     let (session, wake) = match &message.own_sub {

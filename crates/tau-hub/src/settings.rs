@@ -146,7 +146,8 @@ impl Settings {
 
 /// Returns the rule that a key's value breaks.
 fn broken_rule(key: &str, value: &Value) -> Option<&'static str> {
-    let (text, number) = (value.as_str().unwrap_or_default(), value.as_u64());
+    let text = value.as_str().unwrap_or_default();
+    let number = value.as_u64();
     let (holds, rule) = match key {
         "name" => ((1..=NAME_CHARS).contains(&text.chars().count()), "1 to 80 characters"),
         "link" => (Link::deserialize(value).is_ok(), "auto, websocket or poll"),

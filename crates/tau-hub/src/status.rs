@@ -92,7 +92,8 @@ impl Status {
 
     /// Replaces the report. It is not synced, because it means nothing after a crash.
     pub(crate) fn write(&self, node: &Node) -> Result<(), Error> {
-        let (staged, path) = (node.path("status.json.new"), node.path(FILE));
+        let staged = node.path("status.json.new");
+        let path = node.path(FILE);
         let write = || {
             messaging_runtime::files::private()
                 .write(true)

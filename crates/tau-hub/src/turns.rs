@@ -39,8 +39,10 @@ pub(crate) async fn serve(hub: &Hub) {
 
 /// Runs one turn. It stays queued until its answer is, so a crash runs it again.
 async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
-    let (node, message) = (&hub.node, &turn.message);
-    let (address, settings) = (&message.address, node.settings()?);
+    let node = &hub.node;
+    let message = &turn.message;
+    let address = &message.address;
+    let settings = node.settings()?;
     // Earlier turns may have used up the hour since this one was queued.
     let is_in_limits = || {
         Ok::<_, Error>(
@@ -56,10 +58,9 @@ async fn take(hub: &Hub, seq: i64, turn: &Turn) -> Result<(), Error> {
         let (true, Some(answer), true) = (work::remove(tx, seq)?, answer, is_in_limits()?) else {
             return Ok(());
         };
-        let (reply, now) = (
-            message.reply(Id::derived(&["reply", address.as_str(), message.id.as_str()]), answer),
-            wall(),
-        );
+        let reply =
+            message.reply(Id::derived(&["reply", address.as_str(), message.id.as_str()]), answer);
+        let now = wall();
         match outbox::queue(node, tx, &acts::accepted(tx, address)?, reply, Author::Hub(None), now)
         {
             Ok(_) => Ok(store::count(tx, address, Counted::Answers, now)?),
@@ -82,10 +83,12 @@ async fn run(
     argv: &[String],
     Turn { message, seq }: &Turn,
 ) -> Result<String, Error> {
-    let (node, address) = (&hub.node, &message.address);
-    let (own_sub, peer_sub) = (message.own_sub.as_ref(), message.peer_sub.as_ref());
-    let (name, history) =
-        (acts::find(node, address)?.name, log::history(&node.view(), message, *seq)?);
+    let node = &hub.node;
+    let address = &message.address;
+    let own_sub = message.own_sub.as_ref();
+    let peer_sub = message.peer_sub.as_ref();
+    let name = acts::find(node, address)?.name;
+    let history = log::history(&node.view(), message, *seq)?;
     let frame = Frame {
         name: name.as_untrusted(),
         address,

@@ -72,7 +72,8 @@ pub(crate) async fn state(db: &Db, key: &str, request: &mut Request) -> Handled 
             Ok(http::raw(200, db.run(read).await?.ok_or(NOT_FOUND)?))
         }
         Method::PUT => {
-            let (body, now) = (Document::read(request).await?, wall().seconds());
+            let body = Document::read(request).await?;
+            let now = wall().seconds();
             let reply = http::reply(200, &json!({"key": key, "updated_at": now}));
             let stored = db.run(move |tx| {
                 let value = body.member(tx, "value");
@@ -124,7 +125,8 @@ pub(crate) async fn file(db: &Db, name: &str, request: &mut Request) -> Handled 
             Ok(http::text(body.await?.ok_or(NOT_FOUND)?))
         }
         Method::PUT => {
-            let (body, now) = (http::body(request, FILE_BYTES).await?, wall().seconds());
+            let body = http::body(request, FILE_BYTES).await?;
+            let now = wall().seconds();
             std::str::from_utf8(&body).map_err(|_| Error::BadRequest("the body is not UTF-8"))?;
             let reply =
                 http::reply(200, &json!({"name": name, "size": body.len(), "updated_at": now}));

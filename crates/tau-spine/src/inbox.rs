@@ -95,7 +95,9 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     }
     let envelope = Envelope::parse(&http::json_body(request, ENVELOPE_BYTES).await?)
         .map_err(|wrong| Error::BadRequest(wrong.0))?;
-    let (header, own, now) = (&envelope.header, spine.address(request)?, spine.gate.clock.now());
+    let header = &envelope.header;
+    let own = spine.address(request)?;
+    let now = spine.gate.clock.now();
     if header.to != own.as_str() {
         return Err(Error::Code(400, "wrong_recipient"));
     }
@@ -120,8 +122,10 @@ pub(crate) async fn post(spine: &Arc<Spine>, peer: IpAddr, request: &mut Request
     }
     // Later than the protocol has it, so that forgeries do not use up the real sender's limit.
     spine.gate.by_sender.count(&header.from, now.mono)?;
-    let (spine, from, id, wire) =
-        (Arc::clone(spine), header.from.clone(), header.id.clone(), envelope.wire().to_string());
+    let spine = Arc::clone(spine);
+    let from = header.from.clone();
+    let id = header.id.clone();
+    let wire = envelope.wire().to_string();
     // A task of its own rings the doorbell even if the sender hangs up during the commit.
     let queued = tokio::spawn(async move {
         let arrival = spine

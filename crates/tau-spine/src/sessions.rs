@@ -86,10 +86,8 @@ pub(crate) async fn route(db: &Db, path: Option<&str>, request: &mut Request) ->
                     "offset and limit must be integers of at least 0",
                 )
             };
-            (call.offset, call.limit) = (
-                number("offset")?.unwrap_or(0),
-                number("limit")?.unwrap_or(MESSAGES).min(MESSAGES),
-            );
+            call.offset = number("offset")?.unwrap_or(0);
+            call.limit = number("limit")?.unwrap_or(MESSAGES).min(MESSAGES);
         }
         (true, _) => {}
     }
@@ -170,7 +168,8 @@ fn list(tx: &mut Tx<'_>, call: &Call) -> Done {
 }
 
 fn create(tx: &mut Tx<'_>, call: &Call) -> Done {
-    let (sid, data) = (call.id(tx, "session_id")?, call.data(tx)?);
+    let sid = call.id(tx, "session_id")?;
+    let data = call.data(tx)?;
     let rows = call.insert(tx, &sid, &data)?;
     call.created(tx, &sid, rows)
 }
@@ -221,7 +220,8 @@ fn add_event(tx: &mut Tx<'_>, call: &Call) -> Done {
 }
 
 fn add_agent(tx: &mut Tx<'_>, call: &Call) -> Done {
-    let (aid, data) = (call.id(tx, "agent_id")?, call.data(tx)?);
+    let aid = call.id(tx, "agent_id")?;
+    let data = call.data(tx)?;
     tx.row("SELECT 1 FROM sessions WHERE sid = ?1", [&call.sid], |_| Ok(()))?.ok_or(NOT_FOUND)?;
     let rows = tx.execute(
         "INSERT OR IGNORE INTO agents VALUES (?1, ?2, ?3)",

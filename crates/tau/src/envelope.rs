@@ -80,7 +80,8 @@ impl Header {
     /// Signs the header with its box, and returns the body to post.
     pub fn sign(&self, sealed: &SealedBox, identity: &Identity) -> Value {
         let mut payload = json!(self);
-        (payload["v"], payload["box"]) = (json!(1), json!(sealed));
+        payload["v"] = json!(1);
+        payload["box"] = json!(sealed);
         let payload = payload.to_string();
         json!({"payload": b64u::encode(payload.as_bytes()), "sig": b64u::encode(&identity.sign(payload.as_bytes()))})
     }
@@ -159,7 +160,8 @@ mod tests {
     fn a_box_opens_only_for_its_recipient_in_its_own_signed_envelope() {
         let mut rng = SeededRandom::new(7);
         let [alice, bob] = [(); 2].map(|()| Identity::generate(&mut rng));
-        let (id, from) = (Id::random(&mut rng), Address::parse("alice.example").unwrap());
+        let id = Id::random(&mut rng);
+        let from = Address::parse("alice.example").unwrap();
         let header = Header {
             thread: id.to_string(),
             id,

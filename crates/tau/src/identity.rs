@@ -74,8 +74,8 @@ impl Identity {
 
     /// Returns the text of `identity.json`.
     pub fn to_file(&self) -> Zeroizing<String> {
-        let (sign, open) =
-            (b64u::encode(self.signing.as_bytes()), b64u::encode(self.opening.as_bytes()));
+        let sign = b64u::encode(self.signing.as_bytes());
+        let open = b64u::encode(self.opening.as_bytes());
         Zeroizing::new(json!({"v": 1, "sign_seed": sign, "box_seed": open}).to_string() + "\n")
     }
 

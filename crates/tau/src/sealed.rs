@@ -127,7 +127,8 @@ impl SealedBox {
         rng: &mut impl Random,
     ) -> Result<Self, UnusableKey> {
         let secret = StaticSecret::from(random::bytes::<32>(rng));
-        let (epk, nonce) = (PublicKey::from(&secret).to_bytes(), random::bytes::<12>(rng));
+        let epk = PublicKey::from(&secret).to_bytes();
+        let nonce = random::bytes::<12>(rng);
         let cipher = cipher(&secret.diffie_hellman(&to.0.into()), &epk, to).ok_or(UnusableKey)?;
         let payload = Payload { msg: plaintext, aad: &binding.bytes() };
         let ct = cipher.encrypt(&nonce.into(), payload).map_err(|_| UnusableKey)?;
@@ -136,8 +137,8 @@ impl SealedBox {
 
     /// Opens the box. `None` if it is not for this identity and binding, or its content is malformed.
     pub fn open(&self, binding: Binding<'_>, identity: &Identity) -> Option<Content> {
-        let (epk, nonce) =
-            (b64u::decode_array::<32>(&self.epk)?, b64u::decode_array::<12>(&self.nonce)?);
+        let epk = b64u::decode_array::<32>(&self.epk)?;
+        let nonce = b64u::decode_array::<12>(&self.nonce)?;
         let cipher =
             cipher(&identity.opening.diffie_hellman(&epk.into()), &epk, &identity.box_key())?;
         let payload = Payload { msg: &b64u::decode(&self.ct)?, aad: &binding.bytes() };

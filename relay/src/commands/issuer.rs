@@ -141,10 +141,9 @@ impl Issuer {
                 "give a domain, such as example.org",
             ));
         }
-        let (log, fields) = (
-            Logger::stderr(Level::Info),
-            [("issuer", config.url.as_str().into()), ("resource", config.resource.as_str().into())],
-        );
+        let log = Logger::stderr(Level::Info);
+        let fields =
+            [("issuer", config.url.as_str().into()), ("resource", config.resource.as_str().into())];
         log.install();
         fatal::exit_on_panic(log.clone(), "issuer.fatal");
         let unusable = |error: std::io::Error| {

@@ -61,10 +61,8 @@ impl Migrate {
     pub(super) fn run(self) -> Result<String, Refusal> {
         let runtime = super::runtime().map_err(failed("cannot start"))?;
         let _context = runtime.enter();
-        let (from, to) = (
-            Side::new("--from", &self.from, &self.postgres)?,
-            Side::new("--to", &self.to, &self.postgres)?,
-        );
+        let from = Side::new("--from", &self.from, &self.postgres)?;
+        let to = Side::new("--to", &self.to, &self.postgres)?;
         if from.database.is_some() && self.from_files.is_none() {
             return Err(Refusal::usage(
                 "--from-files is missing",
@@ -75,8 +73,8 @@ impl Migrate {
         let witnesses = (layout.marks == DIRECTORY_RELAY.marks)
             .then(|| Ok((from.witness(self.from_witness)?, to.witness(self.to_witness)?)))
             .transpose()?;
-        let ((source, _lock), (target, _other_lock)) =
-            (from.take(layout, false)?, to.take(layout, true)?);
+        let (source, _lock) = from.take(layout, false)?;
+        let (target, _other_lock) = to.take(layout, true)?;
         let is_copy = || {
             target
                 .has_rows_of(source.view(), layout)

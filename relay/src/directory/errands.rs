@@ -43,7 +43,8 @@ impl Errands {
 
     /// Does an errand, without waiting for it.
     pub(crate) fn send(&self, errand: Errand) {
-        let (way_back, outside) = (self.way_back.clone(), Arc::clone(&self.outside));
+        let way_back = self.way_back.clone();
+        let outside = Arc::clone(&self.outside);
         match errand {
             Errand::Resume(conn) => way_back.answer(Answer::Resume(conn)),
             Errand::Epoch(plan) => {

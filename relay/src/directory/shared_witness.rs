@@ -71,7 +71,9 @@ async fn create(objects: &Objects, line: &WitnessLine) -> Result<(), WitnessErro
 
 /// Finds the last head by bisection: sizes have no gaps, and a listing would grow for ever.
 async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError> {
-    let (mut last, mut found, mut missing) = (None, 0_u64, None);
+    let mut last = None;
+    let mut found = 0_u64;
+    let mut missing = None;
     while missing != Some(found + 1) {
         let size = missing.map_or(found * 2 + 1, |missing| found.midpoint(missing));
         match objects.read(&key(size)).await.map_err(WitnessError::Store)? {
@@ -79,7 +81,8 @@ async fn largest(objects: &Objects) -> Result<Option<WitnessLine>, WitnessError>
                 let line = WitnessLine::read(text.trim_ascii_end())
                     .ok()
                     .filter(|line| line.size.get() == size);
-                (last, found) = (Some(line.ok_or(WitnessError::Unreadable { line: size })?), size);
+                last = Some(line.ok_or(WitnessError::Unreadable { line: size })?);
+                found = size;
             }
             None => missing = Some(size),
         }
@@ -100,9 +103,10 @@ mod tests {
 
     #[test]
     fn the_last_head_is_found_and_no_head_is_replaced() {
-        let (runtime, folder) =
-            (tokio::runtime::Runtime::new().unwrap(), tempfile::tempdir().unwrap());
-        let (_context, place) = (runtime.enter(), folder.path().join("a/b"));
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let _context = runtime.enter();
+        let place = folder.path().join("a/b");
         let hash = |byte| Hash::from_bytes(&[byte; 32]);
         let line = |size: u64, root| WitnessLine {
             realm: hash(0),

@@ -144,13 +144,15 @@ fn open(path: &Path, make: bool) -> Result<File, WitnessError> {
 
 /// Where the last whole line ends, and the line of the largest tree head. Cost: bounded, however long the file is.
 fn read(mut file: &File) -> Result<(u64, Option<WitnessLine>), WitnessError> {
-    let (mut length, mut largest) = (0, None);
+    let mut length = 0;
+    let mut largest = None;
     let tail = file.metadata()?.len().saturating_sub(TAIL_BYTES);
     if tail > 0 {
         // The first line says whose file it is.
         read_lines(file, 1, &mut length, &mut largest)?;
         file.seek(SeekFrom::Start(tail))?;
-        let (mut rest, mut cut) = (BufReader::new(file).take(LINE_BYTES), Vec::new());
+        let mut rest = BufReader::new(file).take(LINE_BYTES);
+        let mut cut = Vec::new();
         rest.read_until(b'\n', &mut cut)?;
         length = tail.saturating_add(u64::try_from(cut.len()).unwrap_or(u64::MAX));
     }
@@ -192,7 +194,8 @@ fn read_lines(
 /// The number of the line that begins at `at`, counted from 1.
 fn number_at(mut file: &File, at: u64) -> io::Result<u64> {
     file.seek(SeekFrom::Start(0))?;
-    let (mut before, mut number) = (BufReader::new(file).take(at), 1_u64);
+    let mut before = BufReader::new(file).take(at);
+    let mut number = 1_u64;
     while before.skip_until(b'\n')? > 0 {
         number = number.saturating_add(1);
     }
@@ -238,7 +241,8 @@ mod tests {
     #[test]
     fn a_torn_line_is_cut_off_at_every_byte_and_the_next_one_follows_whole() {
         let folder = TempDir::new().unwrap();
-        let (one, two) = (line(1, 1).print().unwrap(), line(1, 2).print().unwrap());
+        let one = line(1, 1).print().unwrap();
+        let two = line(1, 2).print().unwrap();
         for kept in 0..two.len() {
             let path = folder.path().join("w");
             let torn = format!("{one}{}", &two[..kept]);

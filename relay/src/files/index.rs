@@ -312,7 +312,8 @@ mod tests {
         });
         assert_eq!(refusals, ["too_large", "", "", "device_quota", "", "total_quota", "no_space"]);
 
-        let (whole, unfinished) = (name(1, 2, 1), name(2, 2, 2));
+        let whole = name(1, 2, 1);
+        let unfinished = name(2, 2, 2);
         [(whole, 1), (whole, 0), (unfinished, 1)]
             .into_iter()
             .for_each(|(name, segment)| index.stored(name, segment, Ms(5)));

@@ -83,10 +83,8 @@ impl Files {
             .split_at_checked(32)
             .and_then(|(id, rest)| Some((FileId::parse(id)?, rest)))
             .ok_or(INVALID)?;
-        let (size, segment) = (
-            rest.strip_prefix("?size=").and_then(|it| it.parse().ok()),
-            rest.strip_prefix('/').and_then(|it| it.parse().ok()),
-        );
+        let size = rest.strip_prefix("?size=").and_then(|it| it.parse().ok());
+        let segment = rest.strip_prefix('/').and_then(|it| it.parse().ok());
         match (head.method, size, segment) {
             (Method::PUT, Some(size), _) => {
                 self.reserve(objects, Name { id, layout: Layout(size), owner: by }).await

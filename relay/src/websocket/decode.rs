@@ -121,7 +121,9 @@ impl Decoder {
     /// A head is whole.
     fn begin(&mut self, head: [u8; HEAD]) -> Result<(), Fault> {
         let [first, second, ..] = head;
-        let (last, reserved, opcode) = (first & 0x80 != 0, first & 0x70, first & 0x0f);
+        let last = first & 0x80 != 0;
+        let reserved = first & 0x70;
+        let opcode = first & 0x0f;
         let frame = match (opcode, self.text.is_some()) {
             (0, true) | (1, false) => Frame::Text { last },
             (8, _) => Frame::Close,
@@ -263,7 +265,8 @@ mod tests {
 
     /// Everything that is read until the bytes or the patience end.
     fn read(limit: usize, pieces: &[&[u8]]) -> (Vec<Message>, Option<Fault>) {
-        let (mut decoder, mut messages) = (Decoder::new(limit), Vec::new());
+        let mut decoder = Decoder::new(limit);
+        let mut messages = Vec::new();
         for piece in pieces {
             let mut input = *piece;
             loop {

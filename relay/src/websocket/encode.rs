@@ -205,7 +205,8 @@ mod tests {
 
     /// What a socket takes that accepts at most so many bytes at a time, and blocks in between.
     fn written(encoder: &mut Encoder, sizes: &[usize]) -> (Vec<u8>, usize) {
-        let (mut bytes, mut done) = (Vec::new(), 0);
+        let mut bytes = Vec::new();
+        let mut done = 0;
         let mut sizes = sizes.iter().copied().cycle();
         while !encoder.is_empty() {
             let mut room = sizes.next().unwrap();

@@ -33,7 +33,8 @@ async fn an_auditor_follows_a_directory_from_its_first_epoch_on() {
     let url = format!("ws://{}/v1/connect", directory.relay);
     let (_, _, about) = get(directory.relay, "/.well-known/messaging.json").await;
     let about: Value = serde_json::from_str(&about).unwrap();
-    let (realm, key) = (about["realm"].as_str().unwrap(), about["key"].as_str().unwrap());
+    let realm = about["realm"].as_str().unwrap();
+    let key = about["key"].as_str().unwrap();
     let person = person_id(about["issuer"].as_str().unwrap(), "acc_alice").unwrap();
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();

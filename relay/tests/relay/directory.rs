@@ -89,7 +89,8 @@ impl Directory {
     /// The issuer's keys as a client with an empty archive finds them.
     fn keyring(&self, token: &str) -> JellyKeyring {
         let token = JellyToken::decode(token).unwrap();
-        let (mut keyring, at) = (JellyKeyring::default(), Now { wall: now(), mono: Mono(0) });
+        let mut keyring = JellyKeyring::default();
+        let at = Now { wall: now(), mono: Mono(0) };
         while let Prepared::Fetch(document) = keyring.prepare(token.kid(), at) {
             let path = match document {
                 KeyDocument::KeySet => "/.well-known/jwks.json",
@@ -208,7 +209,9 @@ pub(crate) async fn hear(
         assert_eq!(sth, is.sth);
         let [view] = &*persons else { panic!("one view") };
         if is_there(view) {
-            let (sth, head, consistency) = (is.sth, is.head, is.consistency);
+            let sth = is.sth;
+            let head = is.head;
+            let consistency = is.consistency;
             return Heard { first: first.clone(), sth, head, consistency, view: view.clone() };
         }
         while !changed {
@@ -308,7 +311,8 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
 #[tokio::test]
 async fn an_issuer_that_is_down_is_no_verdict_on_a_token() {
     let directory = Directory::start().await;
-    let (device, person) = (Identity::generate(&mut SystemRandom), directory.person("alice"));
+    let device = Identity::generate(&mut SystemRandom);
+    let person = directory.person("alice");
     let log = DeviceLog::new(directory.realm.realm, person);
     // A key that the directory cannot know yet.
     directory.issuer.with(|service, now| {
@@ -371,7 +375,8 @@ impl DevDirectory {
             line.trim().trim_end_matches('/').to_owned()
         };
         let address = |url: &str| url.split('/').nth(2).unwrap().parse().unwrap();
-        let (relay, issuer_url) = (address(&value("relay")), value("issuer"));
+        let relay = address(&value("relay"));
+        let issuer_url = value("issuer");
         Self { child, relay, issuer: address(&issuer_url), issuer_url }
     }
 

@@ -91,7 +91,8 @@ impl Running {
         let address = |name: &str| listening[name].as_str().unwrap().parse().unwrap();
         let seen = folder.path().strip_prefix("/").unwrap();
         let inside = PathBuf::from(format!("/proc/{}/root", child.id())).join(seen);
-        let (address, metrics) = (address("address"), address("metrics"));
+        let metrics = address("metrics");
+        let address = address("address");
         Self { child, address, metrics, lines, inside, _folder: folder }
     }
 
@@ -185,7 +186,8 @@ impl Load {
     /// Stops writing, and looks for everything that was acknowledged in what the relay's files held.
     async fn end(self, relay: Running) -> usize {
         self.stop.store(true, Ordering::Relaxed);
-        let (mut acked, mut refused) = (BTreeSet::new(), 0);
+        let mut acked = BTreeSet::new();
+        let mut refused = 0;
         for sender in self.senders {
             let sent = soon(sender).await.unwrap();
             acked.extend(sent.acked);

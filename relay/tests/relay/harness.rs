@@ -97,7 +97,8 @@ impl TestRelay {
         let (sender, lines) = mpsc::channel();
         let log = Logger::to(Level::Debug, Lines(sender));
         let relay = Relay::start(config, log).await.unwrap();
-        let (address, id) = (relay.address(), relay.relay_id().to_owned());
+        let address = relay.address();
+        let id = relay.relay_id().to_owned();
         let metrics = relay.metrics_address().unwrap();
         let (stop, stopped) = oneshot::channel::<()>();
         let served = tokio::spawn(relay.serve(async move {

@@ -86,7 +86,8 @@ async fn a_flood_of_what_is_no_message_keeps_nobody_waiting() {
         let served = Arc::new(AtomicBool::new(false));
         // Threads of their own, as the peers of a real relay are: this one is the relay's.
         let floods = [(); 2].map(|()| {
-            let (address, served) = (relay.address, Arc::clone(&served));
+            let address = relay.address;
+            let served = Arc::clone(&served);
             let begin = begin.to_vec();
             tokio::task::spawn_blocking(move || {
                 pour(address, &begin, &flood.repeat(10_000), &served)

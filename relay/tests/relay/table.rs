@@ -14,7 +14,8 @@ use crate::harness::{Client, Machine, Team, TestRelay, code_of, get, soon, two_m
 
 /// A ping of exactly `bytes` bytes.
 fn ping_of(bytes: usize) -> String {
-    let (begin, end) = (r#"{"t":"ping","pad":""#, r#""}"#);
+    let begin = r#"{"t":"ping","pad":""#;
+    let end = r#""}"#;
     format!("{begin}{}{end}", "x".repeat(bytes - begin.len() - end.len()))
 }
 

@@ -30,7 +30,8 @@ struct Pair {
 impl Pair {
     fn new() -> Self {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        let (cert, der) = (made.cert.pem(), made.cert.der().clone());
+        let cert = made.cert.pem();
+        let der = made.cert.der().clone();
         Self { cert, key: made.signing_key.serialize_pem(), der }
     }
 
@@ -80,7 +81,8 @@ const BOTH: [&str; 4] = ["--tls-cert", "relay.crt", "--tls-key", "relay.key"];
 
 #[tokio::test]
 async fn small_and_large_mail_crosses_tls_and_a_stop_closes_with_1001() {
-    let (folder, pair) = (TempDir::new().unwrap(), Pair::new());
+    let folder = TempDir::new().unwrap();
+    let pair = Pair::new();
     let files = pair.save(folder.path());
     let relay = TestRelay::on(folder, |config| config.tls = Some(files)).await;
     assert_eq!(relay.id, format!("wss://{}", relay.address));
@@ -132,7 +134,8 @@ async fn a_silent_or_unfinished_handshake_times_out() {
 
 #[tokio::test]
 async fn handshakes_count_against_the_limit_before_login() {
-    let (folder, pair) = (TempDir::new().unwrap(), Pair::new());
+    let folder = TempDir::new().unwrap();
+    let pair = Pair::new();
     let files = pair.save(folder.path());
     let relay = TestRelay::on(folder, |config| {
         config.tls = Some(files);
@@ -181,10 +184,11 @@ fn pem_is_read_as_people_save_it() {
 
 #[test]
 fn a_bad_file_stops_the_start_and_is_named_with_its_cause() {
-    let (Pair { cert, key, .. }, other) = (Pair::new(), Pair::new());
+    let Pair { cert, key, .. } = Pair::new();
+    let other = Pair::new();
     let encrypted = key.replace("PRIVATE", "ENCRYPTED PRIVATE");
-    let (no_cert, no_key) =
-        (key.replace("PRIVATE KEY", "CERTIFICATE"), cert.replace("CERTIFICATE", "PRIVATE KEY"));
+    let no_cert = key.replace("PRIVATE KEY", "CERTIFICATE");
+    let no_key = cert.replace("CERTIFICATE", "PRIVATE KEY");
     let folder = TempDir::new().unwrap();
     let refused = |file: &str, error: &str| {
         let output = relay_in(folder.path(), &BOTH).output().unwrap();
@@ -227,7 +231,9 @@ impl Drop for Running {
 
 #[tokio::test]
 async fn sighup_reloads_the_certificate_and_a_failed_reload_keeps_the_old_one() {
-    let (folder, old, new) = (TempDir::new().unwrap(), Pair::new(), Pair::new());
+    let folder = TempDir::new().unwrap();
+    let old = Pair::new();
+    let new = Pair::new();
     old.save(folder.path());
     let mut command = relay_in(folder.path(), &BOTH);
     let mut relay = Running(command.args(["--genesis-allow", "any"]).spawn().unwrap());

@@ -60,7 +60,8 @@ impl Auditor {
             if let Some(held) = known.iter().find(|held| held.old == rotation.old)
                 && rotation.is_signed()
             {
-                let (one, other) = (held.clone(), rotation.clone());
+                let one = held.clone();
+                let other = rotation.clone();
                 return Err(Box::new(Lie::Rotation { one, other }));
             }
             // One that does not hold leads to no key, and the head is then unsigned.
@@ -82,7 +83,8 @@ impl Auditor {
     ) -> Judged {
         let path: Vec<_> =
             consistency.iter().flat_map(|path| path.iter()).map(Hash::to_bytes).collect();
-        let (old, new) = (held.root.to_bytes(), sth.root.to_bytes());
+        let old = held.root.to_bytes();
+        let new = sth.root.to_bytes();
         let proven = verify_consistency(held.size.get(), sth.size.get(), &old, &new, &path);
         let epoch = epoch.filter(|epoch| epoch.index == held.last_epoch());
         match epoch.as_ref().map(|epoch| epoch.root_then(sth)) {
@@ -92,7 +94,9 @@ impl Auditor {
             }
             _ if proven => {}
             _ => {
-                let (held, sth, head) = (Some(held.clone()), sth.clone(), head.clone());
+                let held = Some(held.clone());
+                let sth = sth.clone();
+                let head = head.clone();
                 return Err(Box::new(Lie::Unproven { held, sth, head, consistency }));
             }
         }
@@ -118,7 +122,8 @@ impl Auditor {
         self.same_log(sth)?;
         let index = epoch.index;
         if epoch.verify(sth).is_err() {
-            let (held, sth) = (None, sth.clone());
+            let held = None;
+            let sth = sth.clone();
             return Err(Box::new(Lie::Unproven { held, sth, head: epoch, consistency: None }));
         }
         self.in_order(sth, &epoch)?;

@@ -58,21 +58,25 @@ impl Auditor {
         self.same_log(sth)?;
         let asked: Vec<_> = self.followed.iter().skip(self.read.len()).cloned().collect();
         if sth.verify_last(head).is_err() {
-            let (held, sth, head) = (None, sth.clone(), head.clone());
+            let held = None;
+            let sth = sth.clone();
+            let head = head.clone();
             return Err(Box::new(Lie::Unproven { held, sth, head, consistency: None }));
         }
         for (person, asked) in persons.into_iter().zip(asked) {
             let at = At { sth, head, kept: &KeptHeads::new() };
             if person.person != asked || verify_person_head(&person, at).is_err() {
                 let served = Served::Head(Box::new(person));
-                let (sth, head) = (sth.clone(), head.clone());
+                let sth = sth.clone();
+                let head = head.clone();
                 return Err(Box::new(Lie::Uncommitted { asked, sth, head, served }));
             }
             let later = Committed { sth: sth.clone(), head: head.clone(), person };
             if let Some(earlier) = self.history.person(&later.person.person)
                 && rewrites(&earlier.person.committed, &later.person.committed, &[])
             {
-                let (earlier, later) = (Box::new(earlier.clone()), Box::new(later));
+                let earlier = Box::new(earlier.clone());
+                let later = Box::new(later);
                 return Err(Box::new(Lie::Person { earlier, later, log: Vec::new() }));
             }
             self.read.push(later);

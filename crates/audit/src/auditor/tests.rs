@@ -285,7 +285,8 @@ fn what_is_no_answer_is_no_lie() {
     let refused = auditor.answer(Answer::Refused(Code::RateLimited), realm.clock).unwrap_err();
     assert_eq!((refused.code, auditor.ask()), (Code::RateLimited, None));
     auditor.look();
-    let (sth, head) = (realm.sth(), realm.head());
+    let sth = realm.sth();
+    let head = realm.head();
     let other = Answer::Persons { sth, head, persons: Vec::new() };
     assert_eq!(auditor.answer(other.clone(), realm.clock).unwrap_err().code, Code::InvalidRequest);
     auditor.look();
@@ -334,7 +335,8 @@ fn a_swapped_person_is_told_by_the_map() {
     let mut auditor = auditor(&realm, &["alice"]);
     let first = answer(&realm, &ACCOUNTS, &auditor.ask().unwrap());
     auditor.answer(first, realm.clock).unwrap();
-    let (sth, head) = (realm.sth(), realm.head());
+    let sth = realm.sth();
+    let head = realm.head();
     for swapped in [
         realm.person_head("bob"),
         PersonHead { committed: realm.person_head("bob").committed, ..realm.person_head("alice") },

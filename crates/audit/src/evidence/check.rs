@@ -88,7 +88,8 @@ pub(super) fn lie(lie: &Lie, signers: &Signers, found_at: Ms) -> Result<(), Fail
                 signed(signers, held)?;
                 let path: Vec<_> =
                     consistency.iter().flat_map(|path| path.iter()).map(Hash::to_bytes).collect();
-                let (old, new) = (held.root.to_bytes(), sth.root.to_bytes());
+                let old = held.root.to_bytes();
+                let new = sth.root.to_bytes();
                 proven &= verify_consistency(held.size.get(), sth.size.get(), &old, &new, &path);
             }
             shows(!proven, "evidence.consistency")
@@ -116,7 +117,8 @@ fn fork(older: &TreeHead, newer: &TreeHead, epoch: Option<&EpochProof>) -> Resul
 
 /// Whether one epoch of a log can come after another, or be the first.
 pub(crate) fn follows(earlier: &EpochProof, later: &EpochProof) -> bool {
-    let (before, after) = (&earlier.leaf, &later.leaf);
+    let before = &earlier.leaf;
+    let after = &later.leaf;
     if earlier.index == 0 && before.prev_map_root != PersonMap::new().root() {
         return false;
     }
@@ -154,7 +156,8 @@ pub(crate) fn rewrites(
         (Absent {}, _) | (Live { .. }, Erased { .. }) | (Erased { .. }, Erased { .. }) => false,
         (Erased { .. }, Live { .. }) | (Live { .. } | Erased { .. }, Absent {}) => true,
         (Live { value: before }, Live { value: after }) => {
-            let (before, after) = (&before.log, &after.log);
+            let before = &before.log;
+            let after = &after.log;
             if after.seq <= before.seq {
                 after.seq < before.seq || after.hash != before.hash
             } else {
@@ -181,7 +184,8 @@ fn is_left_out(entry: &LogEntry, committed: &CommittedPerson) -> bool {
         CommittedPerson::Absent {} => true,
         CommittedPerson::Erased { .. } => false,
         CommittedPerson::Live { value } => {
-            let (ours, theirs) = (entry.head(), &value.log);
+            let ours = entry.head();
+            let theirs = &value.log;
             theirs.seq < ours.seq || (theirs.seq == ours.seq && theirs.hash != ours.hash)
         }
     }

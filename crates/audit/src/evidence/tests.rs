@@ -101,7 +101,8 @@ fn each_kind_verifies_after_a_way_through_a_file() {
 fn an_honest_directory_cannot_be_accused() {
     let mut realm = realm();
     let earlier = Box::new(committed(&realm, "alice"));
-    let (older, first) = (realm.sth(), realm.head());
+    let older = realm.sth();
+    let first = realm.head();
     realm.link("alice", 2, 1);
     realm.epoch();
     let later = Box::new(committed(&realm, "alice"));

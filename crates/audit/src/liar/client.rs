@@ -82,8 +82,13 @@ impl Client {
         let pin = pin(realm);
         #[allow(clippy::expect_used, reason = "a fixture fails loudly")]
         let history = History::new(pin.clone()).expect("a realm");
-        let (head, kept, persons) = Default::default();
-        Self { pin, notes: Auditor::new(history, Vec::new()), head, kept, persons }
+        Self {
+            pin,
+            notes: Auditor::new(history, Vec::new()),
+            head: Default::default(),
+            kept: Default::default(),
+            persons: Default::default(),
+        }
     }
 
     /// Takes the latest tree head, or says why not.
@@ -174,7 +179,9 @@ fn lies<'a>(
     view: &'a PersonView,
 ) -> impl Iterator<Item = Lie> + use<'a> {
     let served = Served::View(Box::new(view.clone()));
-    let (asked, sth_then, head_then) = (asked.clone(), sth.clone(), head.clone());
+    let asked = asked.clone();
+    let sth_then = sth.clone();
+    let head_then = head.clone();
     let uncommitted = Lie::Uncommitted { asked, sth: sth_then, head: head_then, served };
     let past = held.into_iter().flat_map(move |(state, earlier)| {
         let later = Box::new(committed(sth, head, view));
@@ -192,7 +199,8 @@ fn lies<'a>(
             .into_iter()
             .filter_map(|held| {
                 let served = view.keys.iter().find(|served| served.device == held.device)?;
-                let (held, served) = (Box::new(held), Box::new(served.clone()));
+                let held = Box::new(held);
+                let served = Box::new(served.clone());
                 Some(Lie::Keys { earlier: earlier.clone(), later: later.clone(), held, served })
             })
             .collect();

@@ -70,7 +70,8 @@ fn refused(judged: Result<(), Disbelief>) -> Option<Evidence> {
 /// What a client and an auditor who know the latest heads of all `before` say to that of `after`.
 fn both_at_the_next_head(before: &[&Realm], after: &Realm) -> Vec<Noticed> {
     let (first, more) = before.split_first().expect("a past");
-    let (mut client, mut auditor) = (client(first), auditor(first));
+    let mut client = client(first);
+    let mut auditor = auditor(first);
     for realm in more {
         assert!(client.adopt(realm, realm.clock).is_ok() && look(&mut auditor, realm).is_none());
     }
@@ -87,7 +88,8 @@ fn at_the_view(mut client: Client, realm: &Realm, view: &PersonView) -> Noticed 
 
 pub(super) fn fork() -> Vec<Noticed> {
     let honest = grown();
-    let (mut published, mut other) = (honest.clone(), honest);
+    let mut published = honest.clone();
+    let mut other = honest;
     published.epoch();
     other.bind("mallory", 9);
     other.epoch();
@@ -96,9 +98,12 @@ pub(super) fn fork() -> Vec<Noticed> {
 }
 
 pub(super) fn two_histories() -> Vec<Noticed> {
-    let (mut one, mut other) = (grown(), grown());
-    let (mut alice, mut bob) = (client(&one), client(&other));
-    let (mut first, mut second) = (auditor(&one), auditor(&other));
+    let mut one = grown();
+    let mut other = grown();
+    let mut alice = client(&one);
+    let mut bob = client(&other);
+    let mut first = auditor(&one);
+    let mut second = auditor(&other);
     other.bind("mallory", 9);
     for _ in 0..3 {
         one.epoch();
@@ -199,7 +204,8 @@ pub(super) fn taken_back() -> Vec<Noticed> {
     let before = realm.state_of("alice");
     realm.link("alice", 3, 1);
     realm.epoch();
-    let (client, mut auditor) = (client(&realm), auditor(&realm));
+    let client = client(&realm);
+    let mut auditor = auditor(&realm);
     realm.take_back("alice", before);
     realm.epoch();
     let found = look(&mut auditor, &realm);
@@ -244,7 +250,8 @@ pub(super) fn keys_taken_back() -> Vec<Noticed> {
 
 pub(super) fn swapped() -> Vec<Noticed> {
     let realm = grown();
-    let (bob, alice) = (realm.view("bob", None), realm.person("alice"));
+    let bob = realm.view("bob", None);
+    let alice = realm.person("alice");
     let mut client = Client::new(&realm);
     client.adopt(&realm, realm.clock).expect("an honest head");
     assert!(refused(client.read(&realm, "alice", &bob)).is_some(), "bob's own view is not alice's");
@@ -274,7 +281,8 @@ pub(super) fn two_keys() -> Vec<Noticed> {
         assert!(heard.expect("an answer").evidence.is_none(), "one rotation is no lie");
         auditor
     };
-    let (mut one, other) = (seen(21), seen(22));
+    let mut one = seen(21);
+    let other = seen(22);
     let compared = compare(one.history(), other.history(), realm.clock).expect("one directory");
     one.look();
     let next = answer(&realm, &one.ask().expect("a question"));

@@ -64,7 +64,8 @@ async fn fetch(url: &Url) -> Result<Bytes, Trouble> {
         body.map(|body| body.to_bytes()).map_err(|_| Trouble::NoDirectory)
     };
     // The connection only moves while it is asked to.
-    let (mut asking, mut connection) = (pin!(asking), pin!(connection));
+    let mut asking = pin!(asking);
+    let mut connection = pin!(connection);
     tokio::select! {
         biased;
         answer = &mut asking => answer,

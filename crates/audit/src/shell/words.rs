@@ -42,7 +42,8 @@ impl Voice {
 
     /// One look went through.
     pub(super) fn looked(self, auditor: &Auditor) {
-        let (history, tally) = (auditor.history(), auditor.tally());
+        let history = auditor.history();
+        let tally = auditor.tally();
         let latest = history.latest().map_or(0, |(sth, _)| sth.size.get());
         let mut words = format!(
             "No problems up to epoch {}. Recorded so far: {}, {}.",

@@ -113,7 +113,8 @@ fn a_person_types_a_code_and_the_device_collects_one_token() {
     ];
     let begun = ask(&mut service, "/device/authorize", &form, AT);
     let text = |name: &str| body(&begun)[name].as_str().unwrap().to_owned();
-    let (device_code, user_code) = (text("device_code"), text("user_code"));
+    let device_code = text("device_code");
+    let user_code = text("user_code");
     assert_eq!(text("verification_uri"), format!("{ISSUER}/link"));
     let poll = [
         ("grant_type", "urn:ietf:params:oauth:grant-type:device_code"),
@@ -196,7 +197,8 @@ fn read_feed(service: &mut AccountService, assertion: &str, cursor: &str) -> Ans
 
 #[test]
 fn only_the_known_reader_reads_the_feed_and_each_assertion_once() {
-    let (key, other) = (SigningKey::from_seed(&[5; 32]), SigningKey::from_seed(&[6; 32]));
+    let key = SigningKey::from_seed(&[5; 32]);
+    let other = SigningKey::from_seed(&[6; 32]);
     let mut service = service();
     let good = assertion(&key, &json!({}));
     assert_eq!(read_feed(&mut service, &good, "").status, 401, "nobody is known yet");

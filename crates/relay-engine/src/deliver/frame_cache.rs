@@ -70,8 +70,10 @@ mod tests {
 
     #[test]
     fn room_is_bounded_and_comes_back() {
-        let (shelf, frame) = (FrameCache::with_room(10), Arc::from("four"));
-        let (first, second) = (shelf.take(&frame).unwrap(), shelf.clone().take(&frame).unwrap());
+        let shelf = FrameCache::with_room(10);
+        let frame = Arc::from("four");
+        let first = shelf.take(&frame).unwrap();
+        let second = shelf.clone().take(&frame).unwrap();
         assert!(shelf.take(&frame).is_none());
         assert_eq!(&**first, "four");
         drop(first);

@@ -165,7 +165,8 @@ fn step(
         Some(Next::Lane { sender, after, most }) => (sender, after, most),
     };
     let mut read = 0;
-    let (party, deliveries) = (link.party, &mut link.deliveries);
+    let party = link.party;
+    let deliveries = &mut link.deliveries;
     queue::after(&rows, &party, &sender, after, most, |row| {
         read += 1;
         if row.exp <= now.wall {

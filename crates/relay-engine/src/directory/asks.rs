@@ -36,7 +36,8 @@ impl RelayEngine {
         }
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Own { device, person } = own;
-        let (now, budgets) = (turn.now.mono, &mut directory.budgets);
+        let now = turn.now.mono;
+        let budgets = &mut directory.budgets;
         let found = match ask {
             DirAsk::Resolve(Resolve::Handle(handle)) => {
                 budgets.take(Budget::Handle, device, now)?;
@@ -122,7 +123,8 @@ impl Directory {
         now: Ms,
     ) -> Result<Vec<ConnId>, Halt> {
         let person = HostedPerson::parse(env.from.person.as_str())?;
-        let (end, mut conns) = (End::of(rows, &person)?, Vec::new());
+        let end = End::of(rows, &person)?;
+        let mut conns = Vec::new();
         for (conn, watcher) in self.presence_watches.of(&person) {
             if Some(conn) != sender && audience::may_see(rows, &end, watcher, now)? {
                 conns.push(conn);

@@ -71,7 +71,9 @@ mod tests {
             })
             .unwrap();
         let sees = |watcher: &str, of: &str| {
-            let (watcher, of, rows) = (person(watcher), person(of), store.view());
+            let watcher = person(watcher);
+            let of = person(of);
+            let rows = store.view();
             let one = |end, other| may_see(&rows, &End::of(&rows, end).unwrap(), other, now);
             let seen = one(&watcher, &of).unwrap();
             assert_eq!(seen, one(&of, &watcher).unwrap());

@@ -250,7 +250,8 @@ mod tests {
     #[test]
     fn an_address_costs_device_and_person_or_neither() {
         let mut budgets = DirBudgets::default();
-        let (ann, mut now) = (person("ann"), Mono(0));
+        let ann = person("ann");
+        let mut now = Mono(0);
         for at in 0..200 {
             budgets.take_email(&device(at / 50), &ann, now).unwrap();
         }

@@ -102,7 +102,8 @@ impl Served {
         map: PersonMap,
     ) -> Option<Self> {
         let head = proof(log, leaf, sth.size.get())?;
-        let (sth_text, head_text) = (text::json(&sth).into(), text::json(&head).into());
+        let sth_text = text::json(&sth).into();
+        let head_text = text::json(&head).into();
         Some(Self { sth, map, sth_text, head_text })
     }
 

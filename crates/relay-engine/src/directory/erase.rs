@@ -104,7 +104,8 @@ impl RelayEngine {
         let mut removals = Vec::new();
         for device in devices::at(&turn.tx, person, head.seq)? {
             let act = (&op, &device, Authority::Service);
-            let (realm, key) = (&directory.realm.realm, &directory.epoch_key);
+            let realm = &directory.realm.realm;
+            let key = &directory.epoch_key;
             let entry = sign_log_entry(realm, person, Some(&head), act, turn.now.wall, key)?;
             head = entry.head();
             removals.push(Logged { entry, claims: None });

@@ -81,7 +81,8 @@ impl Feed {
     /// A feed that was read so far. It is asked at once.
     pub(crate) fn new(place: FeedCursor, now: Mono) -> Self {
         let sweep_from = now.plus(DAY_MS);
-        let (swept, read_at) = (String::new(), Ms(0));
+        let swept = String::new();
+        let read_at = Ms(0);
         Self { place, due: Some(now), backoff_ms: 0, sweep_from, swept, read_at }
     }
 

@@ -24,7 +24,8 @@ impl RelayEngine {
         out: &mut Effects<Out>,
     ) -> Result<(), Halt> {
         let Some(known) = self.conns.get(conn) else { return Ok(()) };
-        let (nonce, address) = (known.nonce, known.address);
+        let nonce = known.nonce;
+        let address = known.address;
         let challenge = Challenge { relay: self.config.relay.clone(), nonce };
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let budget = match &ask {

@@ -56,7 +56,8 @@ impl RelayEngine {
         let Some(directory) = self.realms.directory.as_deref_mut() else {
             return refuse(Code::InvalidRequest, "from.person");
         };
-        let (device, kind) = (&recipient.machine, kind(mail));
+        let device = &recipient.machine;
+        let kind = kind(mail);
         let letter = Letter { sender: &sender, target: &target, device, kind };
         directory.pacing.judge(&turn.tx, &letter, turn.now.wall)
     }
@@ -72,7 +73,8 @@ impl RelayEngine {
     ) -> Result<(), Halt> {
         let (sender, target) = ends(env)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
-        let (device, kind) = (&recipient.machine, kind(mail));
+        let device = &recipient.machine;
+        let kind = kind(mail);
         let letter = Letter { sender: &sender, target: &target, device, kind };
         let counts = directory.pacing.count(&mut turn.tx, &letter, passed, turn.now.wall)?;
         self.staged.push(Staged::Paced(counts));

@@ -263,7 +263,8 @@ impl Pacing {
         asked: Ms,
         now: Ms,
     ) -> Result<Counts, Refusal> {
-        let (sender, target) = (sender.clone(), target.clone());
+        let sender = sender.clone();
+        let target = target.clone();
         let key = (sender, target);
         let is_copy = self.copies.get(&key).is_some_and(|copies| {
             now.distance(copies.first) <= COPIES_MS

@@ -289,7 +289,8 @@ mod tests {
     fn an_erased_person_is_never_answered() {
         let store = people();
         store.write(|tx| erasure::erase(tx, &person("anna"), Ms(5))).unwrap();
-        let (bob, anna) = (person("bob"), person("anna"));
+        let bob = person("bob");
+        let anna = person("anna");
         let rows = store.view();
         assert_eq!(names(search(&rows, &bob, "anna", 25)), []);
         assert_eq!(names(of_handle(&rows, &bob, &"anna-mueller".parse().unwrap())), []);

@@ -62,7 +62,8 @@ impl Directory {
         }
         let (leaf, sth) = epochs::get(rows, size.saturating_sub(1))?.ok_or(StoreError::Corrupt)?;
         let head = self.epochs.proof(leaf, size).ok_or(StoreError::Corrupt)?;
-        let (sth, head) = (text::json(&sth), text::json(&head));
+        let sth = text::json(&sth);
+        let head = text::json(&head);
         Ok(text::sth_is(req, text::At { sth: &sth, head: &head }, &proofs))
     }
 
@@ -195,7 +196,8 @@ impl Directory {
         if !known.is_sound {
             return Ok(None);
         }
-        let (mut log, mut witnesses) = (String::new(), Vec::new());
+        let mut log = String::new();
+        let mut witnesses = Vec::new();
         logs::committed(rows, person, known.seq, at, |entry| {
             if !log.is_empty() {
                 log.push(',');

@@ -50,7 +50,8 @@ mod tests {
 
     #[test]
     fn an_assertion_is_for_this_issuer_a_minute_long_and_used_once() {
-        let (keys, mut rng) = (keys(), SeededRandom::new(1));
+        let keys = keys();
+        let mut rng = SeededRandom::new(1);
         let issuer = "https://id.example/";
         let first = assertion(&keys[0], issuer, Ms(1_700_000_000_999), &mut rng);
         let jws = Jws::read(&first, 4_096).unwrap();

@@ -224,7 +224,8 @@ impl Directory {
         if line.realm != self.realm.realm {
             return Err(DirectoryRefused::OtherWitness);
         }
-        let (held, witnessed) = (epochs::size(rows)?, line.size.get());
+        let held = epochs::size(rows)?;
+        let witnessed = line.size.get();
         let root = self.epochs.root_at(witnessed);
         if root == Some(line.root) {
             return Ok(());

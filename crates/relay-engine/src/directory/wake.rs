@@ -146,7 +146,8 @@ pub(crate) fn arm(
     let before = wakes::get(tx, device)?;
     let (next_at, presented) =
         before.map_or((Ms(0), Vec::new()), |old| (old.next_at, old.presented));
-    let (url, ticket) = (armed.url.to_owned(), armed.ticket.to_owned());
+    let url = armed.url.to_owned();
+    let ticket = armed.ticket.to_owned();
     let wake = Wake { url, ticket, exp, next_at, retry_at: None, presented };
     wakes::put(tx, device, &wake, armed.agents, armed.awaiting)
 }
@@ -216,11 +217,13 @@ pub(crate) fn answered(
                 WakeAnswer::Silence => None,
             };
             let wait = asked.unwrap_or(HOUR_MS).clamp(MINUTE_MS, DAY_MS);
-            (wake.next_at, wake.retry_at) = (now.plus(wait), None);
+            wake.next_at = now.plus(wait);
+            wake.retry_at = None;
             wakes::pace(tx, device, &wake)?;
         }
         WakeOutcome::Failed | WakeOutcome::Budget => {
-            (wake.next_at, wake.retry_at) = (now.plus(MINUTE_MS), Some(now.plus(MINUTE_MS)));
+            wake.next_at = now.plus(MINUTE_MS);
+            wake.retry_at = Some(now.plus(MINUTE_MS));
             wakes::pace(tx, device, &wake)?;
         }
     }

@@ -90,7 +90,10 @@ mod tests {
     #[test]
     fn a_list_replaces_the_one_before_and_an_empty_one_clears_it() {
         let mut watches = Watches::default();
-        let (one, two, eve, eva) = (ConnId(1), ConnId(2), person("eve"), person("eva"));
+        let one = ConnId(1);
+        let two = ConnId(2);
+        let eve = person("eve");
+        let eva = person("eva");
         watches.set(one, &eve, list(&["ann", "bob"]));
         watches.set(two, &eva, list(&["bob"]));
         let bob = person("bob");

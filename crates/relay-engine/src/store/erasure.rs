@@ -64,7 +64,8 @@ mod tests {
     fn hashes_are_all_that_is_left_and_others_are_untouched() {
         let store = store();
         let add = |account: &str| {
-            let (person, other) = (person(account), person("other"));
+            let other = person("other");
+            let person = person(account);
             store.write(|tx| {
                 for sql in [
                     "INSERT INTO dir_persons(person, name, email, handle, org, active_at)

@@ -16,7 +16,8 @@ pub(crate) fn all(view: &View<'_>) -> Result<Vec<(String, ArchivedKey)>, StoreEr
                 let seconds = row.get::<_, Option<i64>>(index)?;
                 Ok::<_, rusqlite::Error>(seconds.and_then(|seconds| u64::try_from(seconds).ok()))
             };
-            let (retired_at, revoked_at) = (seconds(3)?, seconds(4)?);
+            let retired_at = seconds(3)?;
+            let revoked_at = seconds(4)?;
             let window = seconds(2)?.map(|nbf| KeyWindow { nbf, retired_at, revoked_at });
             let Id(x) = row.get(1)?;
             let checked_at = Ms::from_i64(row.get(5)?);

@@ -209,7 +209,9 @@ impl RelayEngine {
         };
         let to = |machine| Party { machine, ..*party };
         pairs.extend(others.into_iter().map(|other| (to(other), party.machine)));
-        let (mut rows, mut bytes, mut recipients) = (0, 0, vec![*party]);
+        let mut rows = 0;
+        let mut bytes = 0;
+        let mut recipients = vec![*party];
         self.prefetched.queued.clear();
         for (recipient, sender) in &pairs {
             let gone = queue::delete_pair(&mut turn.tx, recipient, sender)?;

@@ -49,7 +49,8 @@ fn hello_is_judged_in_order() {
 fn a_hello_for_another_nonce_does_not_verify() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (one, two) = (rig.open(), rig.open());
+    let one = rig.open();
+    let two = rig.open();
     let hello = rig.hello(one, &team.alice, &team.id);
     rig.look(two);
     rig.say(two, &hello);
@@ -149,7 +150,8 @@ fn a_second_connection_replaces_the_first_silently_even_at_the_cap() {
 fn a_hello_must_come_within_ten_seconds() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (late, in_time) = (rig.open(), rig.open());
+    let late = rig.open();
+    let in_time = rig.open();
     rig.look(late);
     rig.pass(9_999);
     assert_eq!(rig.look(late), []);
@@ -242,7 +244,8 @@ fn after_hello_a_second_hello_and_a_join_are_refused_and_the_link_stays() {
 fn a_stop_closes_everybody_once_what_they_sent_is_answered() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (rig.connect(&team.alice, &team.id), rig.connect(&team.bob, &team.id));
+    let alice = rig.connect(&team.alice, &team.id);
+    let bob = rig.connect(&team.bob, &team.id);
     rig.look(alice);
     let env = rig.mail(&team, &team.alice, &team.bob);
     let input = rig.input(alice, &send(&env).to_string());

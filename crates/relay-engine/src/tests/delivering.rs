@@ -30,7 +30,8 @@ fn all_delivered(envs: &[Value]) -> Vec<Value> {
 fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, carol) = (team.alice.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let carol = team.carol.clone();
     let from_alice = backlog(&mut rig, &team, &alice, 70);
     let from_carol = backlog(&mut rig, &team, &carol, 3);
     let bob = rig.connect_and_keep(&team.bob, &team.id);
@@ -66,7 +67,8 @@ fn a_window_of_64_for_each_sender_and_the_next_for_each_ack() {
 fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 66);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent[..WINDOW]));
@@ -85,7 +87,8 @@ fn a_live_delivery_waits_for_the_window_too_and_keeps_its_order() {
 fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 1);
     assert_eq!(deliveries(rig.frames(b)), all_delivered(&sent));
@@ -105,7 +108,8 @@ fn what_is_not_acked_is_sent_again_after_10_20_40_60_60_seconds() {
 fn a_new_link_starts_from_the_oldest_row() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let sent = backlog(&mut rig, &team, &alice, 5);
     let b = rig.connect_and_keep(&bob, &team.id);
     assert_eq!(rig.frames(b), all_delivered(&sent));
@@ -125,7 +129,8 @@ fn a_new_link_starts_from_the_oldest_row() {
 fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let sent = backlog(&mut rig, &team, &alice, 70);
     let b = rig.connect_and_keep(&bob, &team.id);
     rig.look(b);
@@ -145,7 +150,9 @@ fn an_ack_on_a_link_that_has_not_delivered_it_yet_counts() {
 fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
     let b = rig.connect(&bob, &team.id);
     let one = backlog(&mut rig, &team, &alice, 1).remove(0);
     let bare = json!({"t": "recv.ack", "id": one["id"]});
@@ -174,7 +181,8 @@ fn an_ack_without_a_sender_settles_the_only_delivery_of_that_id() {
 fn nobody_acks_what_is_for_another() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, carol) = (team.alice.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let carol = team.carol.clone();
     let sent = backlog(&mut rig, &team, &alice, 1);
     let c = rig.connect(&carol, &team.id);
     rig.say(c, &ack_of(&sent[0]));
@@ -185,7 +193,8 @@ fn nobody_acks_what_is_for_another() {
 fn what_has_expired_is_not_delivered_and_is_purged() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 15_000;
@@ -211,7 +220,8 @@ fn what_has_expired_is_not_delivered_and_is_purged() {
 fn an_expired_delivery_gives_its_place_in_the_window_back() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let b = rig.connect(&bob, &team.id);
     let a = rig.connect(&alice, &team.id);
     let exp = rig.now.wall.0 + 5_000;
@@ -234,7 +244,9 @@ fn an_expired_delivery_gives_its_place_in_the_window_back() {
 fn a_full_socket_pauses_its_pump_and_no_other() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
     let a = rig.connect(&alice, &team.id);
     let big = "A".repeat(600_000);
     let mut envs = Vec::new();
@@ -272,7 +284,8 @@ fn a_full_socket_pauses_its_pump_and_no_other() {
 fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let a = rig.connect(&alice, &team.id);
     let b = rig.connect(&bob, &team.id);
     rig.stuck.push(b);
@@ -293,8 +306,11 @@ fn nothing_is_delivered_to_a_full_socket_from_memory_either() {
 fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
-    let (a, c) = (rig.connect(&alice, &team.id), rig.connect(&carol, &team.id));
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
+    let a = rig.connect(&alice, &team.id);
+    let c = rig.connect(&carol, &team.id);
     let one = rig.presence(&team, &alice, 1);
     let two = rig.presence(&team, &carol, 1);
     rig.say_all(&[
@@ -314,7 +330,8 @@ fn a_long_list_of_presences_is_paced_like_deliveries_and_comes_before_them() {
 fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let b = rig.connect(&bob, &team.id);
     let sent = backlog(&mut rig, &team, &alice, 3);
     let last = rig.count("SELECT MAX(pos) FROM queue");

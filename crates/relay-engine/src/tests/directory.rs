@@ -176,7 +176,8 @@ impl Rig {
     }
 
     fn again_with(mut self, directory: DirectoryConfig) -> Self {
-        let (now, conns) = (self.now, self.conns);
+        let now = self.now;
+        let conns = self.conns;
         let mut outside = self.outside.take().unwrap();
         outside.held = None;
         let started = Self::serve(self.relay.into_store(), directory, outside, now);
@@ -256,7 +257,9 @@ impl Rig {
     fn hosted(&mut self, conn: ConnId, account: &str, number: u8) -> Value {
         let (_, nonce) = self.preparers[&conn];
         let challenge = Challenge { relay: RELAY.to_owned(), nonce };
-        let (realm, person, ts) = (self.realm(), person(account), self.now.wall);
+        let realm = self.realm();
+        let person = person(account);
+        let ts = self.now.wall;
         named(
             "hello",
             json!(HostedHello::sign(&challenge, &realm, &person, ts, &key(number)).unwrap()),

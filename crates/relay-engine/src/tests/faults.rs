@@ -38,7 +38,8 @@ fn audit(rig: &Rig) {
 fn a_write_that_fails_alone_is_refused_alone() {
     for how in [How::Lost, How::AppliedButReportedLost] {
         let (mut rig, team, a, b) = pair();
-        let (alice, bob) = (team.alice.clone(), team.bob.clone());
+        let alice = team.alice.clone();
+        let bob = team.bob.clone();
         let envs: Vec<Value> = (0..3).map(|_| rig.mail(&team, &alice, &bob)).collect();
         // Each send writes twice; the second one's second write fails.
         rig.relay.set_faults(FaultPlan::nth(3, how, StoreError::Io));
@@ -62,7 +63,8 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
     for (step, how) in (0..5).flat_map(|step| WAYS.map(|how| (step, how))) {
         let mut rig = Rig::with(|config| config.limits.queue_per_sender = 1);
         let team = rig.team();
-        let (alice, bob) = (team.alice.clone(), team.bob.clone());
+        let alice = team.alice.clone();
+        let bob = team.bob.clone();
         let a = rig.connect(&alice, &team.id);
         let exp = rig.now.wall.0 + 1_000;
         let short = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
@@ -88,7 +90,8 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
 fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
     for how in WAYS {
         let (mut rig, team, a, b) = pair();
-        let (alice, bob) = (team.alice.clone(), team.bob.clone());
+        let alice = team.alice.clone();
+        let bob = team.bob.clone();
         let envs: Vec<Value> = (0..2).map(|_| rig.mail(&team, &alice, &bob)).collect();
         rig.relay.set_faults(FaultPlan::nth(4, how, StoreError::Full));
         rig.say_all(&[(a, send(&envs[0])), (a, json!({"t": "ping"})), (a, send(&envs[1]))]);
@@ -124,7 +127,8 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
     for how in WAYS {
         let mut rig = Rig::with(|config| config.limits.frames_per_minute = 2);
         let team = rig.team();
-        let (alice, bob) = (team.alice.clone(), team.bob.clone());
+        let alice = team.alice.clone();
+        let bob = team.bob.clone();
         rig.pass(120_000);
         let a = rig.connect(&alice, &team.id);
         let b = rig.connect(&bob, &team.id);
@@ -157,7 +161,9 @@ fn a_failed_ack_keeps_its_delivery_in_flight_and_its_payment() {
 /// Alice is about to remove Bob, who has something waiting for Carol; all are connected.
 fn removal() -> (Rig, Team, [ConnId; 3], Value) {
     let (mut rig, mut team, a, b) = pair();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
     let c = rig.connect(&carol, &team.id);
     let env = rig.mail(&team, &bob, &carol);
     rig.say(b, &send(&env));
@@ -249,7 +255,8 @@ fn a_failed_presence_is_not_told() {
 #[test]
 fn a_full_disk_is_told_probed_and_recovered_from() {
     let (mut rig, team, a, b) = pair();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     let env = rig.mail(&team, &alice, &bob);
     for _ in 0..3 {
@@ -289,7 +296,8 @@ fn a_full_disk_is_told_probed_and_recovered_from() {
 #[test]
 fn the_purge_survives_a_failing_store_and_comes_again() {
     let (mut rig, team, a, _) = pair();
-    let (alice, bob) = (team.alice.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.carol.clone();
     let exp = rig.now.wall.0 + 1_000;
     let env = rig.mail_with(&team, &alice, &bob, |env| env["exp"] = json!(exp));
     rig.say(a, &send(&env));
@@ -367,7 +375,8 @@ impl Run {
         for _ in 0..random::below(rng, 4) {
             let from = usize::try_from(random::below(rng, 3)).unwrap();
             let to = (from + 1 + usize::try_from(random::below(rng, 2)).unwrap()) % 3;
-            let (sender, recipient) = (self.peers[from].clone(), self.peers[to].clone());
+            let sender = self.peers[from].clone();
+            let recipient = self.peers[to].clone();
             let env = self.rig.mail(&self.team, &sender, &recipient);
             self.open.push((from, to, env.clone()));
             frames.push((self.links[from], send(&env)));
@@ -424,7 +433,8 @@ impl Run {
 
     /// First deliveries of one sender on one link are in queue order.
     fn in_order(&mut self, link: ConnId, env: &Value) {
-        let (id, device) = (env["id"].to_string(), env["from"]["device"].to_string());
+        let id = env["id"].to_string();
+        let device = env["from"]["device"].to_string();
         let (ids, last) = self.told.entry(link).or_default();
         if ids.contains(&id) {
             return;

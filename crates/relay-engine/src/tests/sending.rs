@@ -21,7 +21,8 @@ impl Sender {
 
     /// Sends Alice's envelope to Bob, changed before it is signed.
     fn send(&mut self, change: impl FnOnce(&mut Value)) -> (Value, Vec<Value>) {
-        let (alice, bob) = (self.team.alice.clone(), self.team.bob.clone());
+        let alice = self.team.alice.clone();
+        let bob = self.team.bob.clone();
         let env = self.rig.mail_with(&self.team, &alice, &bob, change);
         let replies = self.rig.ask(self.conn, &send(&env));
         (env, replies)
@@ -105,7 +106,8 @@ fn the_checks_and_their_codes() {
     s.refused("expired", |env| env["ts"] = json!(START.wall.0 + 300_001));
     s.refused("expired", |env| env["exp"] = json!(START.wall.0));
     s.refused("expired", |env| env["exp"] = json!(START.wall.0 + 604_800_001));
-    let (alice, bob) = (s.team.alice.clone(), s.team.bob.clone());
+    let alice = s.team.alice.clone();
+    let bob = s.team.bob.clone();
     let mut env = s.rig.mail(&s.team, &alice, &bob);
     env["body"] = json!("AAAB");
     nacked(&s.rig.ask(s.conn, &send(&env)), &env["id"], "bad_signature");
@@ -184,7 +186,8 @@ fn the_first_broken_rule_gives_the_code() {
         ("too_large", vec![("body", big), ("exp", json!(START.wall.0))]),
     ];
     for (code, faults) in cases {
-        let (alice, bob) = (s.team.alice.clone(), s.team.bob.clone());
+        let alice = s.team.alice.clone();
+        let bob = s.team.bob.clone();
         let mut sig = None;
         let mut env = s.rig.mail_with(&s.team, &alice, &bob, |env| {
             for (name, value) in &faults {
@@ -242,7 +245,8 @@ fn an_identical_resend_is_acked_without_a_second_copy_and_another_content_refuse
 #[test]
 fn the_resend_of_an_uncommitted_first_copy_is_answered_after_it() {
     let mut s = Sender::new();
-    let (alice, bob) = (s.team.alice.clone(), s.team.bob.clone());
+    let alice = s.team.alice.clone();
+    let bob = s.team.bob.clone();
     let env = s.rig.mail(&s.team, &alice, &bob);
     let conn = s.conn;
     s.rig.look(conn);
@@ -255,7 +259,8 @@ fn the_resend_of_an_uncommitted_first_copy_is_answered_after_it() {
 fn the_same_id_from_another_sender_is_another_envelope() {
     let mut s = Sender::new();
     let (env, _) = s.send(|_| {});
-    let (bob, carol) = (s.team.bob.clone(), s.team.carol.clone());
+    let bob = s.team.bob.clone();
+    let carol = s.team.carol.clone();
     let id = env["id"].clone();
     let other = s.rig.mail_with(&s.team, &carol, &bob, |other| other["id"] = id);
     let conn = s.rig.connect(&carol, &s.team.id);
@@ -292,7 +297,9 @@ fn an_id_is_remembered_until_the_envelope_could_not_be_valid_any_more() {
 #[test]
 fn one_commit_holds_the_sends_and_acks_of_a_turn() {
     let mut s = Sender::new();
-    let (alice, bob, carol) = (s.team.alice.clone(), s.team.bob.clone(), s.team.carol.clone());
+    let alice = s.team.alice.clone();
+    let bob = s.team.bob.clone();
+    let carol = s.team.carol.clone();
     let (first, _) = s.send(|_| {});
     let conn_b = s.rig.connect(&bob, &s.team.id);
     let conn_c = s.rig.connect(&carol, &s.team.id);
@@ -319,7 +326,8 @@ fn one_commit_holds_the_sends_and_acks_of_a_turn() {
 #[test]
 fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
     let mut s = Sender::new();
-    let (alice, bob) = (s.team.alice.clone(), s.team.bob.clone());
+    let alice = s.team.alice.clone();
+    let bob = s.team.bob.clone();
     let conn_b = s.rig.connect(&bob, &s.team.id);
     let conn = s.conn;
     let two = s.rig.presence(&s.team, &alice, 2);
@@ -355,7 +363,8 @@ fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
 #[test]
 fn presence_is_judged_like_a_send() {
     let mut s = Sender::new();
-    let (alice, carol) = (s.team.alice.clone(), s.team.carol.clone());
+    let alice = s.team.alice.clone();
+    let carol = s.team.carol.clone();
     let conn = s.conn;
     let mut check = |code: &str, change: &dyn Fn(&mut Value)| {
         let env = s.rig.presence_with(&s.team, &alice, 1, change);
@@ -392,7 +401,8 @@ fn presence_is_judged_like_a_send() {
 #[test]
 fn the_first_broken_rule_of_a_presence_gives_the_code() {
     let mut s = Sender::new();
-    let (alice, carol) = (s.team.alice.clone(), s.team.carol.clone());
+    let alice = s.team.alice.clone();
+    let carol = s.team.carol.clone();
     let conn = s.conn;
     let other = || json!(Hash::from_bytes(&[4; 32]));
     type Break = Box<dyn Fn(&mut Value)>;

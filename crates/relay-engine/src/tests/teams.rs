@@ -64,14 +64,16 @@ fn a_genesis_must_be_fresh_signed_and_of_its_founder() {
 fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
     let mut rig =
         Rig::with(|config| config.genesis = GenesisPolicy::Machines([alice().machine()].into()));
-    let (old, strangers) = (genesis(&rig, &alice(), "demo"), genesis(&rig, &bob(), "demo"));
+    let old = genesis(&rig, &alice(), "demo");
+    let strangers = genesis(&rig, &bob(), "demo");
     let roster = Roster::from_entries([&old]).unwrap();
     let rekey = Op::MemberRekey { machine: alice().machine(), enc: bob().member.enc };
     let second = roster.sign_next(&rekey, rig.now.wall, alice().key()).unwrap();
     let mut forged = old.clone();
     forged["name"] = json!("other");
     rig.now.wall = rig.now.wall.plus(400 * 86_400_000);
-    let (name, later) = ("demo".parse().unwrap(), rig.now.wall.plus(300_001));
+    let name = "demo".parse().unwrap();
+    let later = rig.now.wall.plus(300_001);
     let future = sign_genesis(&name, &alice().member, later, alice().key()).unwrap();
     let conn = rig.open();
     for (entry, code) in
@@ -228,9 +230,11 @@ fn before_hello_only_a_genesis_and_a_redeem_are_appended_and_after_it_neither() 
 fn an_append_is_judged_told_and_kept() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (a, b) = (rig.connect(&team.alice, &team.id), rig.connect(&team.bob, &team.id));
+    let a = rig.connect(&team.alice, &team.id);
+    let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let op = Op::MemberRole { machine: bob.machine(), role: Role::Admin };
 
     // Signed by another than this link's machine, for another team, by one without the right, out of turn, out of time.
@@ -274,8 +278,11 @@ fn an_append_is_judged_told_and_kept() {
 
 /// The relay, with a database that is an older copy: it knows the first `entries` of its team, and ten minutes went by.
 fn restored(rig: Rig, entries: i64) -> Rig {
-    let (config, now) = (rig.relay.machine().config.clone(), rig.now.plus_ms(600_000));
-    let (conns, rng, store) = (rig.conns, rig.rng, rig.relay.into_store());
+    let config = rig.relay.machine().config.clone();
+    let now = rig.now.plus_ms(600_000);
+    let conns = rig.conns;
+    let rng = rig.rng;
+    let store = rig.relay.into_store();
     let forget = "DELETE FROM roster WHERE seq >= ?1";
     let last = "UPDATE teams SET seq = CAST(?1 AS BIGINT) - 1, hash = (SELECT hash FROM roster WHERE seq = ?1 - 1)";
     store.write(|tx| tx.execute(forget, [entries]).and(tx.execute(last, [entries]))).unwrap();
@@ -290,7 +297,9 @@ fn give_back(rig: &mut Rig, conn: ConnId, entry: &Value) -> Vec<Value> {
 fn what_an_older_copy_lacks_comes_back_from_any_member() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
     let a = rig.connect(&alice, &team.id);
     let mut lost = Vec::new();
     for enc in [bob.member.enc, carol.member.enc] {
@@ -299,7 +308,8 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
         assert_eq!(rig.append(a, "k", &lost[lost.len() - 1])[0]["t"], "roster.ok");
     }
     let mut rig = restored(rig, 3);
-    let (b, c) = (rig.connect(&bob, &team.id), rig.connect(&carol, &team.id));
+    let b = rig.connect(&bob, &team.id);
+    let c = rig.connect(&carol, &team.id);
     let env = rig.mail(&team, &bob, &carol);
     nacked(&rig.ask(b, &send(&env)), &env["id"], "roster_conflict");
 
@@ -325,7 +335,9 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
 fn a_removal_that_comes_back_removes_again() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
     let a = rig.connect(&alice, &team.id);
     let removal = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &alice);
     assert_eq!(rig.append(a, "x", &removal)[0]["t"], "roster.ok");
@@ -342,8 +354,10 @@ fn a_removal_that_comes_back_removes_again() {
 fn nothing_new_gets_in_as_something_that_comes_back() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
-    let (a, b) = (rig.connect(&alice, &team.id), rig.connect(&bob, &team.id));
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let a = rig.connect(&alice, &team.id);
+    let b = rig.connect(&bob, &team.id);
     let (entry, invite, secret) = team.invite(&mut rig, "mallory");
     assert_eq!(rig.append(a, "i", &entry)[0]["t"], "roster.ok");
 
@@ -382,13 +396,15 @@ fn nothing_new_gets_in_as_something_that_comes_back() {
 fn two_appends_at_once_one_wins() {
     let mut rig = Rig::new();
     let team = rig.team();
-    let (a, b) = (rig.connect(&team.alice, &team.id), rig.connect(&team.bob, &team.id));
+    let a = rig.connect(&team.alice, &team.id);
+    let b = rig.connect(&team.bob, &team.id);
     rig.look(a);
     let rekey = |peer: &Peer| {
         let op = Op::MemberRekey { machine: peer.machine(), enc: team.carol.member.enc };
         team.roster.sign_next(&op, rig.now.wall, peer.key()).unwrap()
     };
-    let (first, second) = (rekey(&team.alice), rekey(&team.bob));
+    let first = rekey(&team.alice);
+    let second = rekey(&team.bob);
     let frame =
         |req: &str, entry: &Value| json!({"t": "roster.append", "req": req, "entry": entry});
     rig.say_all(&[(a, frame("1", &first)), (b, frame("2", &second))]);
@@ -435,8 +451,11 @@ fn pages_hold_256_entries_and_say_when_there_are_more() {
 fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob, carol) = (team.alice.clone(), team.bob.clone(), team.carol.clone());
-    let (a, b) = (rig.connect(&alice, &team.id), rig.connect(&bob, &team.id));
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let carol = team.carol.clone();
+    let a = rig.connect(&alice, &team.id);
+    let b = rig.connect(&bob, &team.id);
     let presence = rig.presence(&team, &bob, 1);
     rig.say(b, &json!({"t": "presence", "env": presence}));
     let to_bob = rig.mail(&team, &alice, &bob);
@@ -496,7 +515,8 @@ fn who_removes_itself_is_answered_first() {
     let mut rig = Rig::new();
     let mut team = rig.team();
     let bob = team.bob.clone();
-    let (a, b) = (rig.connect(&team.alice, &team.id), rig.connect(&bob, &team.id));
+    let a = rig.connect(&team.alice, &team.id);
+    let b = rig.connect(&bob, &team.id);
     rig.look(a);
     let entry = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &bob);
     let head = team.roster.head().unwrap();
@@ -522,7 +542,8 @@ fn who_removes_itself_is_answered_first() {
 fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
     let a = rig.connect(&alice, &team.id);
     let op = Op::MemberRemove { machine: alice.machine() };
     let entry = team.roster.sign_next(&op, rig.now.wall, alice.key()).unwrap();
@@ -541,8 +562,10 @@ fn the_last_admin_stays_and_a_rekey_changes_nothing_but_the_chain() {
 fn an_append_in_a_turn_commits_what_came_before_it() {
     let mut rig = Rig::new();
     let mut team = rig.team();
-    let (alice, bob) = (team.alice.clone(), team.bob.clone());
-    let (a, b) = (rig.connect(&alice, &team.id), rig.connect(&bob, &team.id));
+    let alice = team.alice.clone();
+    let bob = team.bob.clone();
+    let a = rig.connect(&alice, &team.id);
+    let b = rig.connect(&bob, &team.id);
     rig.look(a);
     let before = rig.mail(&team, &bob, &alice);
     let after = rig.mail(&team, &bob, &alice);

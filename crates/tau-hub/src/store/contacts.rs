@@ -128,7 +128,8 @@ mod tests {
 
     #[test]
     fn a_guests_name_is_a_session_name() {
-        let (longest, long) = ("a".repeat(60), "a".repeat(61));
+        let longest = "a".repeat(60);
+        let long = "a".repeat(61);
         for (address, name) in [
             ("ada.example:8443/@ada", "tau.ada.example_8443__ada"),
             (&longest, &format!("tau.{longest}")),

@@ -71,7 +71,8 @@ pub(crate) fn take(
         Role::Reply => "reply",
         Role::Unsent => "unsent",
     };
-    let (address, id) = (address.map_or("", Address::as_str), envelope_id(mail));
+    let address = address.map_or("", Address::as_str);
+    let id = envelope_id(mail);
     let sql =
         "INSERT INTO taken (mail, address, at, session, id, role) VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
     tx.execute(

@@ -43,7 +43,8 @@ pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<F
     let key = MapKey::of(person);
     let person = person.clone();
     if logs::is_erased(rows, &person)? {
-        let (value, statements) = (tombstone(), Vec::new());
+        let value = tombstone();
+        let statements = Vec::new();
         return Ok(Found::Person(Gathered {
             person,
             key,
@@ -57,7 +58,8 @@ pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<F
     if let Some(stale) = entries.iter().find(late) {
         return Ok(Found::Stale(stale.seq.0));
     }
-    let (mut hashes, mut statements) = (Vec::new(), Vec::new());
+    let mut hashes = Vec::new();
+    let mut statements = Vec::new();
     for device in devices::at(rows, &person, head.seq)? {
         if let Some(stated) = statements::latest(rows, &device, None)? {
             hashes.push(stated.hash);

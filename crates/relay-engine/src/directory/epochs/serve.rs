@@ -67,7 +67,8 @@ impl Epochs {
         if !left.is_empty() {
             return Ok(());
         }
-        let (ts, changes) = (*ts, std::mem::take(changes));
+        let ts = *ts;
+        let changes = std::mem::take(changes);
         let plan = EpochPlan {
             number: self.log.size(),
             ts,

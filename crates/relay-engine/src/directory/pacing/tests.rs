@@ -28,7 +28,9 @@ impl Rig {
         kind: LetterKind,
         undone: bool,
     ) -> Result<(), u64> {
-        let (sender, target, device) = (person(sender), person(target), device(to));
+        let sender = person(sender);
+        let target = person(target);
+        let device = device(to);
         let letter = Letter { sender: &sender, target: &target, device: &device, kind };
         let passed = match self.pacing.judge(&self.store.view(), &letter, self.now) {
             Ok(passed) => passed,

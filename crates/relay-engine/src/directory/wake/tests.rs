@@ -152,8 +152,10 @@ fn presented(call: Call) -> Option<String> {
 
 #[test]
 fn own_mail_to_an_armed_agent_and_awaited_updates_wake_and_nothing_else() {
-    let (ada, bob): (SessionName, SessionName) = ("ada".parse().unwrap(), "bob".parse().unwrap());
-    let (ours, other) = (awaited(), "01HF7YAT00CCCCCCCCCCCCCCCC".parse().unwrap());
+    let ada: SessionName = "ada".parse().unwrap();
+    let bob: SessionName = "bob".parse().unwrap();
+    let ours = awaited();
+    let other = "01HF7YAT00CCCCCCCCCCCCCCCC".parse().unwrap();
     let wakes = |kind, own, agent: Option<&SessionName>, reply_to: Option<&Ulid>| match Rig::new()
         .arrives(&Arrived { kind, own, agent, reply_to })
     {

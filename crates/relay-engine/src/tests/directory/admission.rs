@@ -197,7 +197,8 @@ fn refused_changes_have_no_log_verified() {
     rig.bind("alice", 1);
     rig.bind("alice", 2);
     let mut rig = rig.again();
-    let (one, two) = (rig.enter("alice", 1), rig.enter("alice", 2));
+    let one = rig.enter("alice", 1);
+    let two = rig.enter("alice", 2);
     let verified = |rig: &Rig| rig.relay.machine().realms.directory.as_deref().unwrap().verified();
     assert_eq!(verified(&rig), 2, "once, with the first hello");
     let append = |entry: &Value| json!({"t": "dir.append", "req": "a", "entry": entry});
@@ -250,7 +251,8 @@ fn lengthen(rig: &Rig, bytes: usize) {
     // Each entry is served with its witness.
     let size = "SELECT SUM(LENGTH(entry) + 4096) FROM dir_log";
     while rig.count(size) < i64::try_from(bytes).unwrap() {
-        let (head, alice) = (rig.log_head("alice"), person("alice"));
+        let head = rig.log_head("alice");
+        let alice = person("alice");
         let act = (&attest, &device(1), Authority::Jelly { token: token.clone() });
         let entry = sign_log_entry(&rig.realm(), &alice, head.as_ref(), act, rig.now.wall, &key(1))
             .unwrap();
@@ -290,7 +292,8 @@ fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
 fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
     let mut rig = Rig::directory();
     rig.join("alice", 1);
-    let (bob, carol) = (rig.join("bob", 2), rig.join("carol", 3));
+    let bob = rig.join("bob", 2);
+    let carol = rig.join("carol", 3);
     let iat = rig.now.wall.0 / 1_000;
     let told = |rig: &mut Rig, revoked_at: Option<u64>| {
         let key = json!({"kty": "OKP", "crv": "Ed25519", "x": rig.outside().issuer.public(),
@@ -348,7 +351,9 @@ fn a_device_appends_for_itself_and_approves_others() {
 
     let link = |rig: &Rig, number: u8| {
         let LogOp::Bind { label, kind } = bind_op() else { unreachable!() };
-        let (realm, enc, ts) = (rig.realm(), EncKey::from_bytes(&[number; 32]), rig.now.wall);
+        let realm = rig.realm();
+        let enc = EncKey::from_bytes(&[number; 32]);
+        let ts = rig.now.wall;
         let draft = LinkDraft { realm, enc, label: &label, kind, nonce: [number; 16], ts };
         let link = Box::new(draft.sign(&key(number)).unwrap());
         Authority::Device { approver: device(1), link }
@@ -378,7 +383,9 @@ fn keys_statements_are_ones_own_and_rise() {
 #[test]
 fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
     let mut rig = Rig::directory();
-    let (one, two, bob) = (rig.join("alice", 1), rig.join("alice", 2), rig.join("bob", 3));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
+    let bob = rig.join("bob", 3);
     rig.epoch();
     let mail = rig.letter(("bob", 3), ("alice", 2));
     assert_eq!(rig.ask(bob, &send(&mail)), [acked(&mail)]);
@@ -417,7 +424,8 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
 #[test]
 fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() {
     let mut rig = Rig::directory();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
         let mut env = rig.letter(("alice", 1), ("bob", 2));
         change(&mut env);

@@ -174,7 +174,8 @@ fn what_followed_from_dropped_entries_goes_with_them() {
 fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_device() {
     const HOURS_MS: u64 = 7_200_000;
     let mut rig = Rig::directory();
-    let (one, two) = (rig.join("alice", 1), rig.join("alice", 2));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
     rig.epoch();
     // The machine's own clock stood still, and the relay cannot know.
     rig.now.wall = rig.now.wall.plus(HOURS_MS);

@@ -176,7 +176,9 @@ fn a_change_that_cannot_be_stored_is_refused_and_can_be_made_again() {
 fn a_removal_that_is_stored_although_its_commit_failed_ends_the_device() {
     for step in 0.. {
         let mut rig = Rig::directory();
-        let (one, two, bob) = (rig.join("alice", 1), rig.join("alice", 2), rig.join("bob", 3));
+        let one = rig.join("alice", 1);
+        let two = rig.join("alice", 2);
+        let bob = rig.join("bob", 3);
         rig.epoch();
         let watch = json!({"t": "presence.watch", "req": "p", "persons": [person("bob")]});
         assert_eq!(rig.ask(two, &watch)[0]["t"], "dir.ok");

@@ -37,7 +37,8 @@ fn tombstones(rig: &mut Rig, conn: ConnId, accounts: &[&str]) {
 #[test]
 fn a_deleted_account_is_erased_and_its_devices_are_told() {
     let mut rig = rig();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     rig.bind("alice", 3);
     rig.epoch();
     rig.look(alice);
@@ -81,12 +82,16 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
     rig.look(conn);
     let bound = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry}));
     assert_eq!(bound[0]["t"], "dir.ok", "{bound:?}");
-    let (one, two) = (rig.enter("alice", 1), rig.join("alice", 2));
+    let one = rig.enter("alice", 1);
+    let two = rig.join("alice", 2);
     rig.epoch();
 
-    let (realm, alice, now) = (rig.realm(), person("alice"), rig.now.wall);
+    let realm = rig.realm();
+    let alice = person("alice");
+    let now = rig.now.wall;
     let unbind = |head: &LogHead, reason: UnbindReason, about: u8, authority: Authority| {
-        let (op, about) = (LogOp::Unbind { reason }, device(about));
+        let op = LogOp::Unbind { reason };
+        let about = device(about);
         let act = (&op, &about, authority);
         sign_log_entry(&realm, &alice, Some(head), act, now, &key(1)).unwrap()
     };
@@ -119,7 +124,8 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
 #[test]
 fn nothing_of_an_erased_person_stays_in_the_file() {
     let mut rig = rig();
-    let (alice, _) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let _ = rig.join("bob", 2);
     for _ in 0..2 {
         let op = LogOp::Attest { label: None, kind: None };
         let entry = rig.entry("alice", &op, 1, rig.token("alice", 1), 1);
@@ -228,7 +234,8 @@ fn a_page_is_stored_whole_or_read_again() {
 #[test]
 fn an_erasure_outlives_a_crash_before_its_epoch() {
     let mut rig = rig();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     assert_eq!(rig.unbind(alice, "alice", 1, 1)[0]["t"], "dir.ok");
     rig.epoch();
     let mut reader = Reader::new(&rig, bob);

@@ -22,7 +22,8 @@ fn colleagues_are_not_paced() {
 #[test]
 fn a_stranger_is_paced_and_a_resend_is_not_paced_again() {
     let mut rig = of_strangers();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     let mut first = None;
     for _ in 0..20 {
         let env = rig.letter(("alice", 1), ("bob", 2));

@@ -57,7 +57,8 @@ fn of(account: &str) -> Value {
 #[test]
 fn persons_are_found_within_their_organisation_and_by_their_address() {
     let mut rig = Rig::directory();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
     let by_handle = json!({"t": "dir.resolve", "handle": "bob"});
     let by_email = json!({"t": "dir.resolve", "email": "bob@example.org"});
@@ -91,7 +92,8 @@ fn an_operator_who_changes_the_domains_changes_the_organisations() {
 #[test]
 fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
     let mut rig = Rig::directory();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     rig.epoch();
     let watch = |accounts: &[&str]| {
         let persons: Vec<_> = accounts.iter().map(|account| person(account)).collect();
@@ -121,7 +123,8 @@ fn whoever_watches_a_person_is_told_of_each_epoch_that_changes_them() {
 #[test]
 fn presence_is_told_to_the_persons_audience_alone() {
     let mut rig = Rig::directory();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     let eve = rig.join_from_elsewhere("eve", 3);
     let watch = json!({"t": "presence.watch", "persons": [person("alice"), person("bob")]});
     rig.done(alice, &watch);
@@ -168,7 +171,9 @@ fn presence_is_told_to_the_persons_audience_alone() {
 #[test]
 fn a_removed_device_watches_nobody_from_then_on() {
     let mut rig = Rig::directory();
-    let (one, two, bob) = (rig.join("alice", 1), rig.join("alice", 2), rig.join("bob", 3));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
+    let bob = rig.join("bob", 3);
     rig.epoch();
     rig.done(two, &json!({"t": "presence.watch", "persons": [person("bob")]}));
     rig.done(two, &json!({"t": "dir.watch", "persons": [person("bob")]}));
@@ -186,7 +191,9 @@ fn a_removed_device_watches_nobody_from_then_on() {
 #[test]
 fn a_removed_device_is_not_told_the_presences_that_wait_for_its_socket() {
     let mut rig = Rig::directory();
-    let (one, two, bob) = (rig.join("alice", 1), rig.join("alice", 2), rig.join("bob", 3));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
+    let bob = rig.join("bob", 3);
     let here = rig.here("bob", 3, 1);
     rig.say(bob, &json!({"t": "presence", "env": here}));
     // Her second device reads slowly.

@@ -88,7 +88,8 @@ fn tree_heads_are_proven_at_every_size() {
             let held = TreeHead::read(&rig.ask(alice, &ask)[0]["sth"]).unwrap();
             let path =
                 messaging_core::json::decode::<List<Hash, 0, 64>>(&reply["consistency"]).unwrap();
-            let (realm, first) = (rig.realm(), device(EPOCH_KEY));
+            let realm = rig.realm();
+            let first = device(EPOCH_KEY);
             adopt_tree_head(&realm, &first, Some(&held), &sth, Some(&path), &[]).unwrap();
         }
     }

@@ -4,7 +4,8 @@
 use super::*;
 
 fn refused(rig: Rig, config: DirectoryConfig) -> DirectoryRefused {
-    let (now, outside) = (rig.now, rig.outside.unwrap());
+    let now = rig.now;
+    let outside = rig.outside.unwrap();
     match Rig::serve(rig.relay.into_store(), config, outside, now) {
         Ok(_) => panic!("it started"),
         Err((refused, _)) => refused,
@@ -132,7 +133,8 @@ fn missing_lines_are_made_in_pieces() {
     for _ in 0..4 {
         rig.pass(600_000);
     }
-    let (engine, rows) = (rig.relay.machine(), rig.relay.view());
+    let engine = rig.relay.machine();
+    let rows = rig.relay.view();
     let mut lines = engine.unwitnessed(&rows, None, 2).unwrap();
     assert_eq!(lines.len(), 2);
     while let Some(last) = lines.last().copied() {

@@ -66,7 +66,8 @@ fn a_person_has_ten_devices_and_binds_ten_a_day() {
 #[test]
 fn lookups_over_the_limit_are_refused_and_others_are_served() {
     let mut rig = Rig::directory();
-    let (alice, bob) = (rig.join("alice", 1), rig.join("bob", 2));
+    let alice = rig.join("alice", 1);
+    let bob = rig.join("bob", 2);
     rig.epoch();
     let asked = |count: usize| {
         let persons: Vec<Value> =

@@ -26,7 +26,8 @@ impl Rig {
 #[test]
 fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
     let mut rig = Rig::directory();
-    let (one, two) = (rig.join("alice", 1), rig.join("alice", 2));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
     let conn = rig.open();
     nacked(&rig.arm(conn, URL), &json!("w"), "forbidden");
     nacked(&rig.arm(one, "https://evil.example/hosts/hst_1/wake"), &json!("w"), "invalid_request");
@@ -53,7 +54,8 @@ fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
 #[test]
 fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
     let mut rig = Rig::directory();
-    let (one, two) = (rig.join("alice", 1), rig.join("alice", 2));
+    let one = rig.join("alice", 1);
+    let two = rig.join("alice", 2);
     rig.arm(one, URL);
     rig.turn(vec![In::Closed { conn: one }]);
     rig.outside().wake_status = 503;
@@ -76,7 +78,8 @@ fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
 fn a_ticket_is_forgotten_when_it_is_disarmed_or_its_device_removed() {
     for removed in [false, true] {
         let mut rig = Rig::directory();
-        let (one, two) = (rig.join("alice", 1), rig.join("alice", 2));
+        let one = rig.join("alice", 1);
+        let two = rig.join("alice", 2);
         rig.arm(one, URL);
         assert_eq!(rig.count("SELECT COUNT(*) FROM dir_wakes WHERE ticket <> ''"), 1);
         if removed {

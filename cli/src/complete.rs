@@ -215,7 +215,8 @@ fn of_line(mut environment: Environment, line: &[OsString]) -> Environment {
             _ => PathBuf::from(value),
         })
     };
-    let (home, run) = (folder("--home"), folder("--run"));
+    let home = folder("--home");
+    let run = folder("--run");
     // An option is nearer than a variable.
     if home.is_some() || run.is_some() {
         environment.run = run;

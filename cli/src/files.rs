@@ -96,10 +96,8 @@ pub(crate) async fn save_in(
 
 /// Says how far a transfer is, in one short and safe line.
 pub(crate) fn progress_text(verb: &str, progress: Progress<'_>) -> String {
-    let (name, percent) = (
-        one_line(progress.name, 20),
-        progress.bytes.saturating_mul(100).checked_div(progress.size).unwrap_or(100),
-    );
+    let name = one_line(progress.name, 20);
+    let percent = progress.bytes.saturating_mul(100).checked_div(progress.size).unwrap_or(100);
     match progress.waiting {
         Some(why) => format!("{percent}%, waiting: {why}"),
         None => format!("{verb} {name}: {percent}% of {}", size_text(progress.size)),
@@ -112,8 +110,9 @@ async fn transfer<T: Send + 'static>(
     verb: &'static str,
     work: impl FnOnce(&Place, Observer<'_>) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Fault> {
-    let (place, label, (tell, told)) =
-        (context.place()?, Arc::new(Mutex::new(verb.to_owned())), tokio::sync::oneshot::channel());
+    let place = context.place()?;
+    let label = Arc::new(Mutex::new(verb.to_owned()));
+    let (tell, told) = tokio::sync::oneshot::channel();
     let shared = Arc::clone(&label);
     std::thread::spawn(move || {
         tell.send(work(&place, &mut |progress| {

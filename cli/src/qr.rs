@@ -27,7 +27,8 @@ pub(crate) fn picture(screen: &Screen, rows: usize, text: &str) -> Option<String
     let whole = side + 2 * border;
     let modules = code.to_colors();
     let is_dark = |x: usize, y: usize| {
-        let (x, y) = (x.checked_sub(border), y.checked_sub(border));
+        let x = x.checked_sub(border);
+        let y = y.checked_sub(border);
         let (Some(x), Some(y)) = (x.filter(|x| *x < side), y) else { return false };
         modules.get(y * side + x) == Some(&Color::Dark)
     };

@@ -35,7 +35,8 @@ pub(crate) async fn after_send(link: &Link<'_>, id: Ulid) -> Option<Waiting> {
 
 /// Says why a message waits, and until when.
 pub(crate) fn reason(screen: &Screen, waiting: &Waiting) -> String {
-    let (code, next) = (waiting.code, until(screen, waiting.retry_at));
+    let code = waiting.code;
+    let next = until(screen, waiting.retry_at);
     format!(
         "waiting ({code}): the relay limits messages to a person who has not answered or whose queue is full. \
          It is sent when they write to you; next try {next}"

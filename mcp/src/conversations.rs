@@ -33,7 +33,8 @@ impl Conversations {
 
     /// The tools of a conversation; `None` when it cannot get a session of its own.
     pub(crate) async fn tools(&self, conversation: Option<&str>) -> Option<Arc<SessionTools>> {
-        let (link, first) = (self.first.link(), Some(Arc::clone(&self.first)));
+        let link = self.first.link();
+        let first = Some(Arc::clone(&self.first));
         // Without a daemon the first session's tools report that; without seats there is only one.
         let Some(conversation) = conversation else { return first };
         let Ok(session) = link.session().await else { return first };

@@ -171,7 +171,8 @@ impl Prepared {
                 let _ = to_push.try_send(item.id);
             }
         }));
-        let (staying, host) = (Arc::clone(&tools), met.clone());
+        let staying = Arc::clone(&tools);
+        let host = met.clone();
         let home_gone = tokio::spawn(async move {
             // Others see the session from the host's first request on, whichever that is.
             host.spoke().await;

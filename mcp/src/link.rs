@@ -286,7 +286,8 @@ impl DaemonLink {
     }
 
     async fn register(&self, client: Client) -> Result<Open, ClientError> {
-        let (key, tier) = (self.key(), self.tier());
+        let key = self.key();
+        let tier = self.tier();
         let asks_name = self.wish.is_named || self.wish.ticket_file.is_none();
         let register = Register {
             name: asks_name.then(|| self.wish.name.clone()),

@@ -36,8 +36,10 @@ pub(crate) async fn spawn(
         extra: Vec::new(),
         resume: None,
     };
-    let (name, title, scope, key) =
-        (asked.name, asked.title.map(Str::into_string), asked.scope, asked.key);
+    let name = asked.name;
+    let title = asked.title.map(Str::into_string);
+    let scope = asked.scope;
+    let key = asked.key;
     let request = Request { name, title, scope, key, ..Request::new(parent, job, cwd) };
     match tokio::task::spawn_blocking(move || worker::spawn(&place, request)).await {
         Ok(Ok(spawned)) => Ok(spawned.worker),

@@ -599,7 +599,9 @@ fn upgrade(path: &Path, release: &str, marker: &Path) {
 /// A daemon that is of release 9.9.9 once `newer` is set, to everybody but a program that was upgraded too. It hangs up
 /// when it becomes so.
 fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
-    let (said, is_newer, marker) = (Arc::clone(newer), Arc::clone(newer), marker.to_owned());
+    let said = Arc::clone(newer);
+    let is_newer = Arc::clone(newer);
+    let marker = marker.to_owned();
     let fits = move || !said.load(Ordering::SeqCst) || marker.exists();
     let greet = {
         let fits = fits.clone();
@@ -624,7 +626,8 @@ fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
 #[test]
 fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, marker) = (folder.path().join("messaging-mcp"), folder.path().join("upgraded"));
+    let path = folder.path().join("messaging-mcp");
+    let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(false));
     let daemon = upgrading(&newer, &marker);
@@ -675,7 +678,8 @@ fn a_server_becomes_the_daemons_release_in_place_and_loses_no_request() {
 #[test]
 fn without_a_program_of_the_daemons_release_a_call_says_the_one_step() {
     let folder = tempfile::tempdir().unwrap();
-    let (path, marker) = (folder.path().join("messaging-mcp"), folder.path().join("upgraded"));
+    let path = folder.path().join("messaging-mcp");
+    let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(true));
     let daemon = upgrading(&newer, &marker);

@@ -193,7 +193,8 @@ async fn copy(
     manifest: &mut Manifest,
 ) -> Result<BTreeMap<Ulid, Vec<StoredFile>>, Fault> {
     sinks.begin()?;
-    let (mut names, mut attached) = (Names::default(), BTreeMap::new());
+    let mut names = Names::default();
+    let mut attached = BTreeMap::new();
     loop {
         let HeldPage { entries, cursor } = link.call::<call::MailExport>(&ask).await?;
         let persons: Vec<&PersonId> = entries.iter().map(other).collect();

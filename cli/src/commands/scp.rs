@@ -63,7 +63,8 @@ pub(crate) struct Serve {
 
 impl Serve {
     pub(crate) fn run(&self, context: &Context) -> Result<ExitCode, Fault> {
-        let (home, is_child) = (context.home()?, follow::parent_if_asked());
+        let home = context.home()?;
+        let is_child = follow::parent_if_asked();
         let log = is_child
             .then(|| Logger::file(Level::Info, &home.join("logs/scp.log")).ok())
             .flatten()
@@ -72,7 +73,9 @@ impl Serve {
         let mailbox = Mailbox::of(context, None)?;
         let mailbox =
             Box::new(move || Mailbox::registration(mailbox.key().ok()?, mailbox.name.clone()).ok());
-        let (place, protocol, folder) = (context.place()?, self.protocol, self.dir.clone());
+        let place = context.place()?;
+        let protocol = self.protocol;
+        let folder = self.dir.clone();
         let options = Options {
             home,
             place,

@@ -529,7 +529,8 @@ async fn follow(
         match timeout_at(until, link.events.next()).await {
             Ok(Some(Event::Delivery { key: of, envelope_id, stage, code, .. })) if of == *key => {
                 if let Some(result) = results.iter_mut().find(|it| it.envelope_id == envelope_id) {
-                    (result.stage, result.code) = (stage, code);
+                    result.stage = stage;
+                    result.code = code;
                 }
             }
             Ok(Some(_)) => {}

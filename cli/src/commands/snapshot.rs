@@ -152,7 +152,8 @@ impl Staged {
         let mut source = File::open(from.join(name))?;
         let mut target = disk::create_new(&self.path.join(name))?;
         let mut hash = Sha256::new();
-        let (mut bytes, mut chunk) = (0, vec![0; CHUNK]);
+        let mut bytes = 0;
+        let mut chunk = vec![0; CHUNK];
         loop {
             let read = source.read(&mut chunk)?;
             let Some(part) = chunk.get(..read).filter(|part| !part.is_empty()) else { break };
@@ -216,7 +217,8 @@ mod tests {
     #[test]
     fn a_copy_has_its_name_once_it_is_whole_and_a_broken_one_leaves_nothing() {
         let folder = tempfile::tempdir().unwrap();
-        let (from, to) = (folder.path().join("held"), folder.path().join("backup/monday"));
+        let from = folder.path().join("held");
+        let to = folder.path().join("backup/monday");
         fs::create_dir(&from).unwrap();
         fs::write(from.join("messaging.db"), b"store").unwrap();
         fs::write(from.join("manifest.json"), b"{}").unwrap();

@@ -112,7 +112,8 @@ impl Spawn {
             None => None,
         };
         let mut caller = Caller::open(context, &self.mailbox).await?;
-        let (wait, request) = (self.wait, self.request(&caller, prompt).await?);
+        let wait = self.wait;
+        let request = self.request(&caller, prompt).await?;
         let warning = match &request.job {
             Job::Harness { preset, extra, .. }
                 if !extra.iter().any(|it| it == "--dangerously-bypass-hook-trust") =>
@@ -161,7 +162,8 @@ impl Spawn {
             })
         });
         let groups = groups.collect::<Result<_, _>>()?;
-        let (parent, cwd) = (caller.key.clone(), self.cwd.unwrap_or_else(|| ".".into()));
+        let parent = caller.key.clone();
+        let cwd = self.cwd.unwrap_or_else(|| ".".into());
         let base = match (self.resume, self.harness, prompt) {
             (Some(name), _, Some(prompt)) => {
                 // With its key, the call that started the running worker can be repeated.

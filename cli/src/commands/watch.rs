@@ -25,8 +25,9 @@ pub(crate) struct Watch {}
 
 impl Watch {
     pub(crate) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (mut feed, mut watcher, clock) =
-            (Feed::new(context.home()?, context.place()?), Watcher::default(), Clock::local());
+        let mut feed = Feed::new(context.home()?, context.place()?);
+        let mut watcher = Watcher::default();
+        let clock = Clock::local();
         let mut overview = Some(feed.read().await?);
         loop {
             let at = wall();

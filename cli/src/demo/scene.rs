@@ -38,7 +38,8 @@ impl Scene {
         tap.pass_on_to(household.relay(&origin).await?.0);
         let (alice, alice_events, _) = household.daemon("alice").await?;
         let (bob, bob_events, _) = household.daemon("bob").await?;
-        let (alice, bob) = (Side(alice), Side(bob));
+        let alice = Side(alice);
+        let bob = Side(bob);
         let relay = format!("{origin}/v1/connect");
         alice
             .call(

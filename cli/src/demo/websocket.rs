@@ -57,7 +57,8 @@ struct Frame {
 impl Frame {
     /// The first frame and its length in bytes; none while it is not whole.
     fn read(bytes: &[u8]) -> Option<(Self, usize)> {
-        let (first, second) = (*bytes.first()?, *bytes.get(1)?);
+        let first = *bytes.first()?;
+        let second = *bytes.get(1)?;
         let (len, mut at) = match second & 0x7F {
             126 => (u64::from(u16::from_be_bytes(bytes.get(2..4)?.try_into().ok()?)), 4),
             127 => (u64::from_be_bytes(bytes.get(2..10)?.try_into().ok()?), 10),

@@ -51,7 +51,8 @@ impl Pasted {
 
     /// Returns the `T` in it as one line. Errors: usage, with the cause and none of the text.
     fn line<T: TextForm>(&self) -> Result<String, Fault> {
-        let (prefix, name) = (T::PREFIX, name_of::<T>());
+        let prefix = T::PREFIX;
+        let name = name_of::<T>();
         let whole = format!("paste the whole {name}, starting with `{prefix}`");
         input::pasted(&self.0, prefix).map_err(|error| {
             let other = KINDS.iter().find(|(other, ..)| input::pasted(&self.0, other).is_ok());

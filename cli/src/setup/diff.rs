@@ -6,7 +6,8 @@ use similar::{Algorithm, DiffTag, capture_diff_slices};
 
 /// The changed lines: runs of removed (`-`) and added (`+`) lines, each run behind a line that says where it begins.
 pub(crate) fn diff(before: &str, after: &str) -> Vec<String> {
-    let (old, new): (Vec<&str>, Vec<&str>) = (before.lines().collect(), after.lines().collect());
+    let old: Vec<&str> = before.lines().collect();
+    let new: Vec<&str> = after.lines().collect();
     let mut rows = Vec::new();
     for step in capture_diff_slices(Algorithm::Myers, &old, &new) {
         let (tag, removed, added) = step.as_tag_tuple();

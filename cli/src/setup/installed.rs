@@ -101,7 +101,8 @@ impl Installed {
                 let plugin = edit::get(text, &["enabledPlugins", "messaging@messaging"])?;
                 if plugin == Some(Value::Bool(true)) {
                     self.is_doubled = self.has_server;
-                    (self.has_server, self.has_hooks) = (true, true);
+                    self.has_server = true;
+                    self.has_hooks = true;
                     self.programs.extend(["messaging", "messaging-mcp"].map(str::to_owned));
                 }
             }
@@ -116,7 +117,8 @@ impl Installed {
             }
             Form::Generated(kind @ Generated::OpencodePlugin) if generated::is_ours(kind, text) => {
                 let options = generated::plugin_options(text).unwrap_or_default();
-                (self.has_server, self.has_hooks) = (true, true);
+                self.has_server = true;
+                self.has_hooks = true;
                 self.is_unsafe |= !text.contains("messaging_files");
                 self.is_outdated |= !generated::plugin(&options).lines().eq(text.lines());
                 let server = options.get("server").cloned().unwrap_or_default();

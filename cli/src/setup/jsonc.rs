@@ -219,7 +219,8 @@ impl Reader<'_> {
             if items.last().is_some_and(|last| last.comma.is_none()) {
                 return Err(self.malformed());
             }
-            let (lead, after_line_comment) = (self.filled, self.in_line_comment);
+            let lead = self.filled;
+            let after_line_comment = self.in_line_comment;
             let start = self.at;
             let key = if object {
                 if self.next() != Some(b'"') {
@@ -245,7 +246,8 @@ impl Reader<'_> {
             }
             items.push(Item { lead, after_line_comment, span, key, value, comma });
         }
-        let (filled, ends_in_line_comment) = (self.filled, self.in_line_comment);
+        let filled = self.filled;
+        let ends_in_line_comment = self.in_line_comment;
         self.pass(1);
         Ok(Container { object, items, filled, ends_in_line_comment })
     }

@@ -22,7 +22,8 @@ pub(super) const GEMINI: &str = "mcp_messaging_";
 /// Lists each tool that setup can approve, and whether `want` approves it.
 pub(super) fn approvals(want: Option<&Want>) -> impl Iterator<Item = (&'static str, bool)> {
     let want = want.filter(|want| want.allow);
-    let (on, workers) = (want.is_some(), want.is_some_and(Want::has_workers));
+    let on = want.is_some();
+    let workers = want.is_some_and(Want::has_workers);
     TOOLS.map(|tool| (tool, on)).into_iter().chain(WORKER_TOOLS.map(|tool| (tool, workers)))
 }
 

@@ -125,7 +125,8 @@ impl Plan {
         for change in changes() {
             if let Err(problem) = change.apply() {
                 for earlier in done.into_iter().rev() {
-                    let (was, is) = (earlier.now.as_deref(), earlier.after.as_deref());
+                    let was = earlier.now.as_deref();
+                    let is = earlier.after.as_deref();
                     // What somebody changed in between is theirs.
                     let _ = files::replace(&earlier.path, is, was);
                 }
@@ -166,7 +167,8 @@ impl Change {
     }
 
     fn apply(&self) -> Result<(), Problem> {
-        let (now, after) = (self.now.as_deref(), self.after.as_deref());
+        let now = self.now.as_deref();
+        let after = self.after.as_deref();
         if self.removing {
             self.kept.keep(&self.path, now, &self.former, now.unwrap_or_default())?;
             files::replace(&self.path, now, after)?;

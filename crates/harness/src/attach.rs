@@ -242,7 +242,8 @@ mod tests {
     fn nothing_is_read_from_the_home_folder_or_above() {
         let (home, work) = tree();
         symlink(&work, home.path().join("link")).unwrap();
-        let (link, below) = (home.path().join("link"), work.join("src"));
+        let link = home.path().join("link");
+        let below = work.join("src");
         for (folder, user) in [
             (Some(&*work), Some(&*work)),
             (Some(&work), Some(&link)),

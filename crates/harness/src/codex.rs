@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn only_a_call_after_an_output_proves_a_new_request() {
-        let (call, output) = ("custom_tool_call", "custom_tool_call_output");
+        let call = "custom_tool_call";
+        let output = "custom_tool_call_output";
         for (kinds, proves) in [
             (&["message", output, call][..], true),
             (&["function_call_output", "reasoning", "function_call"], true),

@@ -113,8 +113,10 @@ impl Sender {
 pub fn run(harness: Harness, place: Option<&Place>, options: &Options) {
     // A panic is no word to a harness either.
     std::panic::set_hook(Box::new(|_| std::process::exit(0)));
-    let (printing, extra) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-    let (guard, seconds) = (Arc::clone(&printing), Arc::clone(&extra));
+    let printing = Arc::new(AtomicBool::new(false));
+    let extra = Arc::new(AtomicU64::new(0));
+    let guard = Arc::clone(&printing);
+    let seconds = Arc::clone(&extra);
     std::thread::spawn(move || {
         std::thread::sleep(END);
         std::thread::sleep(Duration::from_secs(seconds.load(Ordering::SeqCst)));
@@ -252,7 +254,8 @@ impl Hook<'_> {
         print: Print<'_>,
         rng: &mut impl Random,
     ) -> Option<Ending> {
-        let (event, until) = (&self.event, Instant::now() + CALLS);
+        let event = &self.event;
+        let until = Instant::now() + CALLS;
         let mut held = Held::open_by(&seat.shown, until)?;
         if wait.is_overtaken(&held.shown) {
             return Some(Ending::Done);
@@ -263,7 +266,8 @@ impl Hook<'_> {
             shown.begin(&event.conversation, clock::wall());
         }
         if event.moment.is_persons() {
-            (shown.holds, shown.stops) = (0, Stops::default());
+            shown.holds = 0;
+            shown.stops = Stops::default();
         }
         let step = self.turn(shown).step(self.harness, event);
         if event.peer.is_none() {
@@ -327,10 +331,13 @@ impl Hook<'_> {
 
     /// Tells the daemon what the event proves, and that the person acted.
     fn settle(&self, session: &mut Session<'_>, proof: Proof) -> Option<()> {
-        let (key, peer) = (session.key(), self.event.peer.clone());
+        let key = session.key();
+        let peer = self.event.peer.clone();
         if self.event.moment.is_persons() && peer.is_none() {
             // This call resets the loop budget.
-            let (repo, branch, doing) = (Nullable::Absent, Nullable::Absent, Nullable::Absent);
+            let repo = Nullable::Absent;
+            let branch = Nullable::Absent;
+            let doing = Nullable::Absent;
             let update = Update { key: key.clone(), state: None, tier: None, repo, branch, doing };
             session.daemon.call::<SessionUpdate>(&update).ok()?;
         }
@@ -377,8 +384,10 @@ impl Hook<'_> {
         print: Print<'_>,
         rng: &mut impl Random,
     ) -> Option<u64> {
-        let (event, NewsPage { mut entries, items, mark, has_waiter, .. }) = (&self.event, page);
-        let (address, unread) = (session.registered.address.clone(), session.registered.unread);
+        let event = &self.event;
+        let NewsPage { mut entries, items, mark, has_waiter, .. } = page;
+        let address = session.registered.address.clone();
+        let unread = session.registered.unread;
         let mut texts = Vec::new();
         let mut lines = Vec::new();
         let mut pushed = Vec::new();

@@ -114,7 +114,8 @@ impl Scene {
 
     /// One event of the conversation `c`, and what is printed. `takes` is false for a harness that is gone by then.
     fn at(&mut self, moment: Moment, takes: bool) -> Option<Value> {
-        let (place, event) = (Place::home(self.daemon.home()), Event::new("c", "x", moment));
+        let place = Place::home(self.daemon.home());
+        let event = Event::new("c", "x", moment);
         let mut printed = None;
         let hook =
             Hook { harness: Harness::ClaudeCode, place: &place, options: &self.options, event };

@@ -260,7 +260,9 @@ fn row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> Row {
 }
 
 fn task_head(task: &TaskListItem) -> String {
-    let (id, peer, state) = (task.id, address(&task.peer), word(task.status.state));
+    let id = task.id;
+    let peer = address(&task.peer);
+    let state = word(task.status.state);
     match task.role {
         TaskRole::Requester => format!("- task {id} that you asked {peer} for is now {state}"),
         TaskRole::Executor => {

@@ -67,7 +67,8 @@ enum Body {
 ///
 /// Errors: `invalid_request` for an inline part that is not base64.
 pub fn plan(message: &A2aObject) -> Result<Vec<Entry>, Error> {
-    let (mut entries, mut names) = (Vec::new(), BTreeSet::new());
+    let mut entries = Vec::new();
+    let mut names = BTreeSet::new();
     for ((content, part), number) in message.parts().zip(1..) {
         let (ending, body) = match (content, StoredFile::of_part(part)) {
             (_, Some(file)) => ("bin", Body::Stored(file)),
@@ -216,7 +217,9 @@ fn download(
     let layout = Layout(stored.size);
     let have = file.metadata().map_err(unwritable)?.len().min(stored.size);
     let from = u32::try_from(have / SEGMENT_BYTES).unwrap_or(0);
-    let (mut hash, mut at, mut piece) = (Sha256::new(), layout.offset(from), vec![0; 1 << 16]);
+    let mut hash = Sha256::new();
+    let mut at = layout.offset(from);
+    let mut piece = vec![0; 1 << 16];
     file.set_len(at).and_then(|()| file.rewind()).map_err(unwritable)?;
     if let Some(free) = folder.free_bytes().filter(|free| *free < stored.size - at) {
         let message =

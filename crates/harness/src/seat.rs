@@ -154,7 +154,8 @@ impl Seat {
         let Wish { key, agent, name, ticket_file, cwd, channels } = wish;
         // A path that is no text cannot be written down.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
-        let (server, tier) = (family.me, SessionTier::Pull);
+        let server = family.me;
+        let tier = SessionTier::Pull;
         let mut record = Record {
             key,
             server,
@@ -189,8 +190,10 @@ impl Seat {
             }
             None => {
                 if let Some(worker) = worker::vacant(folder, place, family) {
-                    (record.key, record.name) = (worker.key, worker.name);
-                    (record.is_worker, record.ticket_file) = (true, None);
+                    record.key = worker.key;
+                    record.name = worker.name;
+                    record.is_worker = true;
+                    record.ticket_file = None;
                 }
                 paths().find(|path| is_free(path))?
             }
@@ -530,7 +533,9 @@ mod tests {
     #[test]
     fn the_agents_shell_is_known_through_the_programs_between() {
         let scene = Scene::new();
-        let (server, make, shell) = (Living::new(), Living::new(), Living::new());
+        let server = Living::new();
+        let make = Living::new();
+        let shell = Living::new();
         scene.take(&server, wish(1, "mcp"));
         let above = |ancestors: &[&Living]| {
             let named = |living: &&Living| (living.process(), "x".to_owned());
@@ -551,7 +556,8 @@ mod tests {
     #[test]
     fn a_server_beside_another_has_its_own_seat_and_one_that_follows_takes_the_left_one() {
         let scene = Scene::new();
-        let (first, second) = (Living::new(), Living::new());
+        let first = Living::new();
+        let second = Living::new();
         assert_eq!(scene.take(&first, wish(1, "mcp")).key(), &key(1));
         assert_eq!(scene.take(&second, wish(2, "mcp")).key(), &key(2));
         assert_eq!(scene.seats(&scene.host).len(), 2);
@@ -581,7 +587,8 @@ mod tests {
         let server = Living::new();
         let seat = scene.take(&server, wish(1, "mcp"));
         let of = |conversation| seat.of_conversation(conversation).unwrap();
-        let (a, b) = (of("a"), of("b"));
+        let a = of("a");
+        let b = of("b");
         assert_eq!((&a.key, &a.beside), (&key(1), &None));
         assert_eq!(b.beside, Some(key(1)));
         assert_ne!(b.key, a.key);
@@ -678,7 +685,8 @@ mod tests {
     #[test]
     fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
         let scene = Scene::new();
-        let (worker, server) = (Worker::new(&scene), Living::new());
+        let worker = Worker::new(&scene);
+        let server = Living::new();
         let family = worker.family(&server, &[]);
         Seat::take_in(&scene.folder(), &scene.place(), &family, wish(1, "mcp")).unwrap();
         let above = above_in(&scene.folder(), &scene.place(), &family, &[]);

@@ -129,7 +129,9 @@ impl Turn {
             }
             Moment::Tool { .. } | Moment::BeforeModel if self.subagents > 0 => SILENT,
             Moment::Tool { ours } | Moment::Batch { ours } => {
-                (self.open, self.interrupted, self.id) = (true, false, event.turn.clone());
+                self.open = true;
+                self.interrupted = false;
+                self.id = event.turn.clone();
                 let is_batch = matches!(event.moment, Moment::Batch { .. });
                 Step {
                     proof: self.answered(event),
@@ -146,7 +148,10 @@ impl Turn {
             // Offers stay open until the next prompt. Retracting them now would wake the agent
             // that its person has just stopped.
             Moment::Interrupt => {
-                (self.interrupted, self.id, self.sealed, self.subagents) = (true, None, None, 0);
+                self.interrupted = true;
+                self.id = None;
+                self.sealed = None;
+                self.subagents = 0;
                 SILENT
             }
             Moment::End
@@ -179,7 +184,8 @@ impl Turn {
     /// open: a prompt that comes next then shows the text again.
     pub(crate) fn held(&mut self, harness: Harness, event: &Event) {
         if harness.row().hooks.may_ignore_hold {
-            (self.open, self.id) = (true, event.turn.clone());
+            self.open = true;
+            self.id = event.turn.clone();
         }
     }
 
@@ -259,7 +265,9 @@ mod tests {
 
     #[test]
     fn a_subagents_events_prove_nothing() {
-        let (start, end, model) = (Moment::SubagentStart, Moment::SubagentEnd, Moment::BeforeModel);
+        let start = Moment::SubagentStart;
+        let end = Moment::SubagentEnd;
+        let model = Moment::BeforeModel;
         let events = [PROMPT, TOOL, start, model, TOOL, end.clone(), TOOL].map(|it| (it, None));
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, NONE, NONE, NONE]);
         let events = [PROMPT, TOOL, end].map(|it| (it, None));

@@ -128,7 +128,8 @@ mod tests {
     fn repositories_and_worktrees_are_read_as_git_writes_them() {
         let root = tempfile::tempdir().unwrap();
         let root = messaging_runtime::files::real(root.path()).unwrap();
-        let (shop, fix) = (root.join("shop"), root.join("shop-fix"));
+        let shop = root.join("shop");
+        let fix = root.join("shop-fix");
         std::fs::create_dir_all(shop.join("src/deep")).unwrap();
         git(&shop, &["init", "-q", "-b", "trunk"]);
         git(&shop, &["commit", "-q", "--allow-empty", "-m", "x"]);

@@ -43,7 +43,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let key = asked.key.map_or_else(|| self.derived_key(call, arguments), Ok)?;
         let members =
             self.ask::<GroupResolve>(&Resolve { key: session.key.clone(), to }).await?.members;
-        let (mut results, mut context, mut reached) = (Vec::new(), None, false);
+        let mut results = Vec::new();
+        let mut context = None;
+        let mut reached = false;
         for member in members {
             let address = Address::parse(member.as_str())
                 .map_err(|it| ToolError::new(it.code, "invalid member"))?;

@@ -85,7 +85,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
 
 /// Writes an object's single values on one line, then each list and inner object under its name.
 fn write_members(members: &Map<String, Value>, indent: &str, text: &mut String) {
-    let (mut line, mut nested) = (Vec::new(), Vec::new());
+    let mut line = Vec::new();
+    let mut nested = Vec::new();
     for (name, value) in members.iter().filter(|(name, _)| !LEFT_OUT.contains(&name.as_str())) {
         // The address of the other end already holds its person, agent and label.
         let is_peer = name == "from" || name == "with";

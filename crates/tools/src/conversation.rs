@@ -135,7 +135,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if !forward {
             shown.reverse();
         }
-        let (first, last) = (shown.first().map(|(seq, _)| *seq), shown.last().map(|(seq, _)| *seq));
+        let first = shown.first().map(|(seq, _)| *seq);
+        let last = shown.last().map(|(seq, _)| *seq);
         let at = |seq: Option<u64>| seq.map(|seq| LineSpot { seq, offset: 0 }.cursor());
         let mut answer = Map::new();
         answer.insert("kind".into(), "lines".into());

@@ -116,9 +116,16 @@ pub struct Tools<L, R> {
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     /// The tools over a link. `rng` makes the fences' nonces.
     pub fn new(link: L, rng: R, options: Options) -> Self {
-        let (state, guarded_state) = Default::default();
         let rng = Arc::new(Mutex::new(rng));
-        Self { link, rng, options, state, guarded_state, is_guarded: false, recipients: None }
+        Self {
+            link,
+            rng,
+            options,
+            state: Default::default(),
+            guarded_state: Default::default(),
+            is_guarded: false,
+            recipients: None,
+        }
     }
 
     /// Lets the agent write to its own person's chat and to those of `persons`. It cannot read them.

@@ -50,7 +50,9 @@ impl Spot {
         let bytes = b64::decode(cursor).ok()?;
         let mut numbers = std::str::from_utf8(&bytes).ok()?.split('.');
         let mut next = || numbers.next()?.parse::<usize>().ok();
-        let (section, part, offset) = (next()?, next()?, next()?);
+        let section = next()?;
+        let part = next()?;
+        let offset = next()?;
         let as_of = numbers.next().and_then(|at| at.parse().ok()).unwrap_or_default();
         Some(Self { section, part, offset, as_of })
     }

@@ -60,7 +60,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         &self,
         start: Str<1, 64>,
     ) -> Result<(FoundContacts, Option<ToolError>), ToolError> {
-        let (query, limit) = (PeopleQuery::Name(start), Count::clamped(u64::MAX));
+        let query = PeopleQuery::Name(start);
+        let limit = Count::clamped(u64::MAX);
         let params = FindContacts { query, limit, local: false };
         match self.ask::<ContactsFind>(&params).await {
             Err(error) if NO_ANSWER.contains(&error.code) => {

@@ -248,7 +248,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let section = standing(start.section, border);
         let start = Spot { section, as_of: record.updated_at.0, ..start };
         let filled = self.fill(&sections, start, &mut room);
-        let (mut history, mut artifacts) = (Vec::new(), Vec::new());
+        let mut history = Vec::new();
+        let mut artifacts = Vec::new();
         for (number, parts) in filled.shown {
             if number == 0 {
                 if shown.contains_key("statusTruncated") {

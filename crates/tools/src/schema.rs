@@ -554,7 +554,8 @@ mod tests {
     fn the_short_definitions_are_small_and_name_every_argument_but_request() {
         let mut bytes = 0;
         for tool in TOOLS {
-            let (full, short) = (tool.input_schema(), tool.short_input_schema());
+            let full = tool.input_schema();
+            let short = tool.short_input_schema();
             for (name, about) in full["properties"].as_object().unwrap() {
                 let listed = &short["properties"][name]["type"];
                 assert_eq!(*listed == about["type"], name != "request", "{name}");
@@ -580,7 +581,8 @@ mod tests {
     #[test]
     fn schemas_are_plain_inputs_closed_and_outputs_open_to_an_error() {
         for tool in TOOLS {
-            let (input, output) = (tool.input_schema(), tool.output_schema());
+            let input = tool.input_schema();
+            let output = tool.output_schema();
             assert_eq!(input["additionalProperties"], false, "{}", tool.name);
             assert_eq!(output["anyOf"][1]["required"], json!(["error"]), "{}", tool.name);
             assert!(output.get("additionalProperties").is_none(), "{}", tool.name);

@@ -93,7 +93,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         decided: Option<ConsentClass>,
     ) -> Value {
         let title = task.title.as_untrusted();
-        let (role, peer, status) = (task.role, &task.peer, &task.status);
+        let role = task.role;
+        let peer = &task.peer;
+        let status = &task.status;
         let mut shown = self.task_head(session, &task.id, role, peer, title, status, decided);
         put(&mut shown, "note", reached(status.state, task.delivery.as_ref()));
         put(&mut shown, "chain", self.chain(task.chain.as_ref(), from_of(&task.peer)));

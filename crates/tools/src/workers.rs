@@ -83,8 +83,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         session: &Session,
         asked: Manage,
     ) -> Result<Value, ToolError> {
-        let (key, names) =
-            (session.key.clone(), asked.names.map(List::into_vec).unwrap_or_default());
+        let key = session.key.clone();
+        let names = asked.names.map(List::into_vec).unwrap_or_default();
         let wait_ms = asked.wait.value() * 1_000;
         let workers = match (asked.action, &names[..]) {
             (Action::Peek, [name]) => return self.peek(session, name).await,
@@ -122,7 +122,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let until = self.link().now().saturating_add(ms);
         loop {
             let left = until.saturating_sub(self.link().now());
-            let (key, wait_ms) = (session.key.clone(), Count::clamped(left.min(POLL_MS)));
+            let key = session.key.clone();
+            let wait_ms = Count::clamped(left.min(POLL_MS));
             let params = WaitForWorkers { key, names: List::first(names), any: false, wait_ms };
             let waited =
                 self.ask::<WorkerWait>(&params).await.map_err(|error| if_missing(error, LIST))?;
@@ -202,7 +203,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     async fn peek(&self, session: &Session, name: &SessionName) -> Result<Value, ToolError> {
-        let (key, agent) = (session.key.clone(), name.clone());
+        let key = session.key.clone();
+        let agent = name.clone();
         let peeked = self
             .ask::<AgentsPeek>(&Peek {
                 key,

@@ -208,7 +208,8 @@ pub(crate) fn open_tasks<'a>(
 
 /// Names a task's requester and executor.
 pub(crate) fn parties(overview: &Overview, task: &TaskListItem) -> (String, String) {
-    let (own, peer) = (overview.own_name(&task.session), peer_name(overview, &task.peer));
+    let own = overview.own_name(&task.session);
+    let peer = peer_name(overview, &task.peer);
     if task.role == TaskRole::Requester { (own, peer) } else { (peer, own) }
 }
 
@@ -249,8 +250,8 @@ fn conversation(
     let (session, person, agent) = match thread {
         Thread::Mail { session, person, agent } => (session, person, agent),
         Thread::Room(room) => {
-            let (name, to) =
-                (overview.title(thread), |thread| Recipient::Room { room: room.clone(), thread });
+            let name = overview.title(thread);
+            let to = |thread| Recipient::Room { room: room.clone(), thread };
             let reply = message.map(|id| reply(&name, to(Some(id))));
             let has_files = |id: &Ulid| matches!(content, Some(Content::Lines { lines, .. }) if lines.iter().any(|it| it.id == *id && !it.files.is_empty()));
             let save = message.filter(has_files).map(|id| save(Source::Line(id)));

@@ -117,7 +117,8 @@ impl App {
             Update::Overview(overview) => {
                 let needed = self.overview.as_ref().map_or(0, Overview::needs_you);
                 let is_first_need = needed == 0 && overview.needs_you() > 0;
-                (self.overview, self.away) = (Some(*overview), None);
+                self.overview = Some(*overview);
+                self.away = None;
                 self.rebuild();
                 let is_idle = matches!(self.mode, Mode::Browse) && !self.is_open;
                 if is_first_need && (is_idle || self.view != View::NeedsYou) {
@@ -139,7 +140,8 @@ impl App {
             }
             Update::Content(..) => {}
             Update::Found(query, hits) => {
-                (self.found, self.flash) = (Some((query, hits)), None);
+                self.found = Some((query, hits));
+                self.flash = None;
                 self.switch(View::Conversations);
                 self.lists_mut().step(isize::MIN);
                 self.show_selection();
@@ -259,7 +261,9 @@ impl App {
     }
 
     fn switch(&mut self, view: View) {
-        (self.view, self.is_open, self.moved_at) = (view, false, None);
+        self.view = view;
+        self.is_open = false;
+        self.moved_at = None;
         self.rebuild();
     }
 

@@ -133,7 +133,8 @@ pub(crate) async fn load(
                 Some(PageCursor::Entry(cursor)) => Some(cursor.clone()),
                 _ => None,
             };
-            let (agent, conversation) = (session.clone(), Some(thread.with()));
+            let agent = session.clone();
+            let conversation = Some(thread.with());
             let read = ReadAgent { agent, conversation, before, limit: Count::clamped(PAGE) };
             mail(client, read, *pages, bodies).await
         }
@@ -152,9 +153,11 @@ async fn lines(
     before: Option<PageCursor>,
     pages: usize,
 ) -> Result<Content, ClientError> {
-    let (conversation, limit) = (Conversation::Room(room.clone()), Some(Count::clamped(PAGE)));
+    let conversation = Conversation::Room(room.clone());
+    let limit = Some(Count::clamped(PAGE));
     let mut read = Read { key: None, conversation, thread: None, before, after: None, limit };
-    let (mut all, mut has_more) = (Vec::new(), true);
+    let mut all = Vec::new();
+    let mut has_more = true;
     for _ in 0..pages {
         let ConvPage::Lines { lines, more, .. } = client.call::<call::ConvRead>(&read).await?
         else {
@@ -176,7 +179,8 @@ async fn mail(
     pages: usize,
     bodies: &mut Bodies,
 ) -> Result<Content, ClientError> {
-    let (mut listed, mut has_more) = (Vec::new(), true);
+    let mut listed = Vec::new();
+    let mut has_more = true;
     for _ in 0..pages {
         let AgentRead::Entries { entries, more, .. } =
             client.call::<call::AgentsRead>(&read).await?
@@ -247,7 +251,9 @@ pub(crate) async fn search(client: &Client, query: Str<1, 256>) -> Result<Vec<Hi
     found.sort_by_key(|mail| (mail.id, mail.session.as_str() != MAILBOX));
     found.dedup_by_key(|mail| mail.id);
     hits.extend(found.into_iter().filter_map(|mail| {
-        let (session, person, agent) = (mail.session, mail.peer.person, mail.peer.agent?);
+        let session = mail.session;
+        let person = mail.peer.person;
+        let agent = mail.peer.agent?;
         Some(Hit {
             thread: Thread::Mail { session, person, agent },
             before: PageCursor::Entry(EntryCursor { at: mail.at.plus(1), id: mail.id }),

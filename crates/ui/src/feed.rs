@@ -80,7 +80,8 @@ impl Feed {
         self.is_stale = read.is_err();
         let mut rest = (began.elapsed() * REST_FACTOR).clamp(REST_MIN, REST_MAX);
         if read.is_err() {
-            (self.link, rest) = (None, RETRY);
+            self.link = None;
+            rest = RETRY;
         }
         self.not_before = Instant::now() + rest;
         read

@@ -300,7 +300,8 @@ impl Builder<'_> {
 
     fn tasks(self) -> Vec<Row> {
         let rows = self.overview.tasks.iter().map(|task| {
-            let ((from, to), state) = (parties(self.overview, task), task.status.state);
+            let (from, to) = parties(self.overview, task);
+            let state = task.status.state;
             let cells = vec![
                 cell(words::task_state(state), theme::task(state)),
                 cell(&from, PLAIN),
@@ -398,8 +399,8 @@ impl Lists {
 
     /// Replaces the rows. The selection stays on its subject, or moves to the nearest row if the subject is gone.
     pub(crate) fn replace(&mut self, sections: Vec<Section>) {
-        let (subject, (section, row)) =
-            (self.subject().cloned(), self.selected.unwrap_or_default());
+        let subject = self.subject().cloned();
+        let (section, row) = self.selected.unwrap_or_default();
         self.sections = sections;
         let rows = self.sections.get(section).map_or(&[][..], |section| &section.rows);
         let same = rows.iter().position(|it| Some(&it.subject) == subject.as_ref());

@@ -22,8 +22,10 @@ fn gather(
     first: Event,
     mut next: impl FnMut(Duration) -> io::Result<Option<Event>>,
 ) -> io::Result<Vec<Event>> {
-    let (mut events, mut text) = (Vec::new(), Vec::new());
-    let (mut is_varied, mut is_paste) = (false, false);
+    let mut events = Vec::new();
+    let mut text = Vec::new();
+    let mut is_varied = false;
+    let mut is_paste = false;
     let mut event = Some(first);
     while let Some(this) = event {
         if let Some(typed) = this.as_key_event().and_then(character) {
@@ -86,7 +88,8 @@ mod tests {
     }
 
     fn gathered(input: &[(u64, Event)]) -> Vec<Event> {
-        let (mut input, mut events) = (VecDeque::from(input.to_vec()), Vec::new());
+        let mut input = VecDeque::from(input.to_vec());
+        let mut events = Vec::new();
         while let Some((_, first)) = input.pop_front() {
             let next = |gap| {
                 let is_soon =

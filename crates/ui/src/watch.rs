@@ -59,7 +59,8 @@ impl Watcher {
 
 /// Reports the end of a request, a prompt, an alarm, an alert or an agent. Tasks and conversations only drop off their lists.
 fn gone(old: &Change, now: &[Change]) -> Option<Change> {
-    let (kind, id) = (&old.json["type"], &old.json["id"]);
+    let kind = &old.json["type"];
+    let id = &old.json["id"];
     let can_end =
         matches!(kind.as_str(), Some("request" | "approval" | "alarm" | "alert" | "agent"));
     let stays = || now.iter().any(|it| it.json["type"] == *kind && it.json["id"] == *id);
@@ -122,7 +123,8 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
         add(json, &format!("{id} is {state}, {unread} unread{}", call.unwrap_or_default()), false);
     }
     for task in &overview.tasks {
-        let (state, (from, to)) = (words::task_state(task.status.state), parties(overview, task));
+        let state = words::task_state(task.status.state);
+        let (from, to) = parties(overview, task);
         let is_requester = task.role == TaskRole::Requester;
         let json = json!({
             "type": "task", "id": task.id, "state": state, "agent": task.session, "peer": task.peer.address,
@@ -139,11 +141,13 @@ fn states(overview: &Overview) -> Vec<(Change, bool)> {
             Thread::Room(_) => None,
             Thread::Mail { session, .. } => Some(session),
         };
-        let (id, unread) = (listed.thread.with(), listed.unread);
+        let id = listed.thread.with();
+        let unread = listed.unread;
         let json = json!({"type": "conversation", "id": id, "agent": agent, "unread": unread, "lastAt": listed.last_at});
         add(json, &format!("{}, {unread} unread", overview.title(&listed.thread)), unread == 0);
     }
-    let (needs_you, unread) = (overview.needs_you(), overview.counts.unread + overview.counts.mail);
+    let needs_you = overview.needs_you();
+    let unread = overview.counts.unread + overview.counts.mail;
     let json = json!({"type": "summary", "needsYou": needs_you, "requests": overview.requests.len() + overview.tau_requests.len(), "unread": unread});
     add(
         json,

@@ -58,7 +58,8 @@ fn line<const MAX: usize>(
 
 impl Note {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (title, now) = (line("--title", self.title)?, line("--now", self.now)?);
+        let title = line("--title", self.title)?;
+        let now = line("--now", self.now)?;
         let link = context.connect().await?;
         let key = Mailbox::of(context, None)?.open(&link).await?;
         let note =

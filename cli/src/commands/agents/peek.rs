@@ -73,7 +73,8 @@ impl Peek {
 }
 
 fn text(context: &Context, peeked: &Peeked, activity: Option<&Activity>) -> String {
-    let (from, status) = (format!("me/{}", peeked.agent), peeked.status.as_ref());
+    let from = format!("me/{}", peeked.agent);
+    let status = peeked.status.as_ref();
     let line = |text: &PeerText| untrusted::line(context, &from, text);
     let mut facts = Facts::default();
     facts.add("Agent", &peeked.agent).maybe("Title", peeked.title.as_ref().map(line));

@@ -108,7 +108,9 @@ impl Follow {
     ) -> Self {
         let globals = Globals { quiet: true, ..context.globals.clone() };
         let context = Context::new(globals, context.environment.clone(), context.screen.clone());
-        let (last, open, unsent) = (0, BTreeMap::new(), None);
+        let last = 0;
+        let open = BTreeMap::new();
+        let unsent = None;
         Self { context, room, with, thread, reads, view, last, open, unsent }
     }
 

@@ -36,7 +36,8 @@ pub(super) struct Transcript {
 impl Transcript {
     /// A transcript that shows where the unread lines begin, after the line of number `read_up_to`.
     pub(super) fn new(screen: &Screen, ids: bool, read_up_to: Option<u64>) -> Self {
-        let (clock, header) = (Clock::local(), screen.header);
+        let clock = Clock::local();
+        let header = screen.header;
         Self { clock, ids, header, day: String::new(), read_up_to, names: Names::default() }
     }
 

@@ -45,7 +45,8 @@ impl Get {
             let document = json!({"key": key.as_str(), "value": value, "default": is_default});
             return Ok(Report::new(document, text));
         }
-        let (mut settings, mut text) = (Map::new(), String::new());
+        let mut settings = Map::new();
+        let mut text = String::new();
         for key in group {
             let value = file.get(&key.path())?.unwrap_or_else(|| key.default_value());
             if !value.is_null() || Key::editable(key.as_str()).is_ok() {

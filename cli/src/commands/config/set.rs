@@ -67,7 +67,8 @@ fn read(key: &Key, typed: &str) -> Result<Value, Fault> {
             .filter(|_| key.as_str() == "presence.share"),
     ];
     readings.into_iter().flatten().find(is_valid).ok_or_else(|| {
-        let (name, typed) = (one_line(key.as_str(), 100), one_line(typed, 100));
+        let name = one_line(key.as_str(), 100);
+        let typed = one_line(typed, 100);
         let message = format!("invalid {name} \"{typed}\": expected {}", key.expected());
         Fault::usage(message, "nothing was changed; run it again with a valid value.")
     })

@@ -71,7 +71,8 @@ impl Service {
             })
         };
         let digest: String = sha256(&home.to_string_lossy()).chars().take(8).collect();
-        let (plain, suffixed) = (with_suffix("")?, with_suffix(&format!("-{digest}"))?);
+        let plain = with_suffix("")?;
+        let suffixed = with_suffix(&format!("-{digest}"))?;
         let own = manager.home_argument(&home)?;
         let is_taken = fs::read_to_string(&plain.file)
             .is_ok_and(|text| is_ours(&text) && text.contains("--home") && !text.contains(&own));

@@ -57,10 +57,8 @@ fn clock(health: &Health) -> Option<Check> {
         .duration_since(health.date?)
         .unwrap_or_else(|ahead| ahead.duration())
         .as_secs();
-    let (text, next) = (
-        format!("this device's clock is {seconds} s from the spine's"),
-        "correct the clock that is wrong.",
-    );
+    let text = format!("this device's clock is {seconds} s from the spine's");
+    let next = "correct the clock that is wrong.";
     Some(match seconds {
         0..60 => Check::ok("tau_clock", "it agrees with the spine's"),
         60..=300 => Check::warn("tau_clock", text, next),
@@ -69,10 +67,8 @@ fn clock(health: &Health) -> Option<Check> {
 }
 
 async fn card(node: &Node, health: &Health) -> Result<Check, Error> {
-    let (card, own) = (
-        messaging_tau_hub::card(node, &health.address).await?,
-        node.find_identity()?.ok_or_else(Node::not_set_up)?,
-    );
+    let card = messaging_tau_hub::card(node, &health.address).await?;
+    let own = node.find_identity()?.ok_or_else(Node::not_set_up)?;
     Ok(match (card.sign_key, card.box_key) == (own.sign_key(), Some(own.box_key())) {
         true => Check::ok("tau_card", format!("{} serves this device's keys", health.address)),
         false => Check::fail(

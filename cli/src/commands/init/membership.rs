@@ -193,7 +193,8 @@ impl Membership {
                     steps.push(format!("Archive your {team} team, with its keys and mail; your agents move to the new team"));
                 }
                 let name = ticket.name.as_ref().map_or("", TeamName::as_str);
-                let (person, relay) = (&ticket.person, &ticket.relay);
+                let person = &ticket.person;
+                let relay = &ticket.relay;
                 steps.push(render::line(&format!("Join the team \"{name}\" as {person}@{label}, through {relay}")));
             }
             (None, State::Nothing) => steps.push(format!(
@@ -248,7 +249,8 @@ impl Membership {
             }
             (None, State::Nothing) => {
                 let team = TeamName::parse(&format!("{}'s team", self.person))?;
-                let (person, label) = (self.person.clone(), self.label.clone());
+                let person = self.person.clone();
+                let label = self.label.clone();
                 link.call::<call::TeamCreatePersonal>(&CreatePersonal { team, person, label })
                     .await?;
             }

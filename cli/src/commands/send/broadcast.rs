@@ -36,7 +36,8 @@ pub(super) async fn send(
             "name one agent, as in me/api.",
         ));
     }
-    let (wanted, mailbox) = (letter.wait, Mailbox::of(context, letter.mailbox.as_ref())?);
+    let wanted = letter.wait;
+    let mailbox = Mailbox::of(context, letter.mailbox.as_ref())?;
     let (draft, body) = letter.draft(context).await?;
     let mut link = context.connect().await?;
     let key = mailbox.open(&link).await?;
@@ -117,7 +118,9 @@ fn summary(
     members: &[SessionAddress],
     outcomes: &[Result<SendResult, Code>],
 ) -> Result<Report, Fault> {
-    let (mut results, mut text, mut refusals) = (Vec::new(), String::new(), Vec::new());
+    let mut results = Vec::new();
+    let mut text = String::new();
+    let mut refusals = Vec::new();
     for (member, outcome) in members.iter().zip(outcomes) {
         let name = format!("me/{}", member.session());
         let line = match outcome {

@@ -157,7 +157,9 @@ impl List {
         let cursor = self.cursor.map(Str::new).transpose()?;
         let link = context.connect().await?;
         let page = if self.all {
-            let (role, state, limit) = (filter.role, filter.states()?, Count::clamped(self.limit));
+            let role = filter.role;
+            let state = filter.states()?;
+            let limit = Count::clamped(self.limit);
             link.call::<call::AgentsTasks>(&ListAll {
                 role,
                 state,

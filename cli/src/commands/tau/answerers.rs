@@ -73,7 +73,8 @@ impl Expose {
             argv: checked(context, self.argv)?,
             to,
         };
-        let (who, sub) = (audience(&new.to), &new.sub);
+        let who = audience(&new.to);
+        let sub = &new.sub;
         let sentence = match (&new.session, &new.argv) {
             (Some(agent), _) => Some(format!(
                 "Give messages from {who} for /{sub} to the agent {agent}. Each of them can then put text before an agent that has its own tools. \
@@ -103,7 +104,8 @@ impl Expose {
 
 impl AutoReply {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (node, argv) = (open(context)?, checked(context, self.argv)?);
+        let node = open(context)?;
+        let argv = checked(context, self.argv)?;
         let shown = argv.as_ref().map(|argv| line(&argv.join(" ")));
         if let Some(shown) = &shown
             && !context
@@ -142,7 +144,8 @@ pub(super) fn sub(text: &str) -> Result<Sub, Fault> {
 /// Checks a command's program as the hub will. `None` for no command.
 fn checked(context: &Context, argv: Vec<String>) -> Result<Option<Vec<String>>, Fault> {
     let Some(program) = argv.first() else { return Ok(None) };
-    let (path, shown) = (Path::new(program), one_line(program, 200));
+    let path = Path::new(program);
+    let shown = one_line(program, 200);
     match command::check_program(path) {
         Ok(()) if is_executable(path) => Ok(Some(argv)),
         Err(Failure::Unsafe) => Err(Fault::usage(

@@ -39,7 +39,8 @@ pub(crate) struct Allow {
 
 impl Add {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (node, address) = (open(context)?, address(&self.one.address)?);
+        let node = open(context)?;
+        let address = address(&self.one.address)?;
         let text = body::line(context, Some(self.text.unwrap_or_default())).await?;
         let (contact, entry) =
             context.step("sending the request", acts::add(&node, &address, &text)).await?;
@@ -49,7 +50,8 @@ impl Add {
 
 impl One {
     pub(super) async fn accept(self, context: &Context) -> Result<Report, Fault> {
-        let (node, address) = (open(context)?, address(&self.address)?);
+        let node = open(context)?;
+        let address = address(&self.address)?;
         if acts::find(&node, &address)?.state == State::PendingIn
             && !context.confirm(&acts::accept_sentence(&address)).await?
         {
@@ -68,7 +70,8 @@ impl One {
     }
 
     pub(super) fn remove(self, context: &Context) -> Result<Report, Fault> {
-        let (node, address) = (open(context)?, address(&self.address)?);
+        let node = open(context)?;
+        let address = address(&self.address)?;
         let removed = acts::remove(&node, &address)?;
         let text = if removed {
             format!("removed {address}\n")
@@ -81,7 +84,8 @@ impl One {
 
 impl Allow {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (node, address) = (open(context)?, address(&self.one.address)?);
+        let node = open(context)?;
+        let address = address(&self.one.address)?;
         let sentence = format!(
             "Let all your agents write to {address} without asking you, up to five new threads an hour. Its answers go to the agent that wrote."
         );

@@ -43,7 +43,8 @@ pub(crate) struct Log {
 
 impl Send {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (node, (address, sub)) = (open(context)?, target(&self.to)?);
+        let node = open(context)?;
+        let (address, sub) = target(&self.to)?;
         let text = body::line(context, Some(self.text)).await?;
         if text.trim().is_empty() {
             return Err(Fault::usage(

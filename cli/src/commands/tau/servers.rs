@@ -47,7 +47,8 @@ impl Spine {
 }
 
 pub(super) fn hub(context: &Context) -> Result<ExitCode, Fault> {
-    let (home, is_child) = (context.home()?, follow::parent_if_asked());
+    let home = context.home()?;
+    let is_child = follow::parent_if_asked();
     let file =
         is_child.then(|| Logger::file(Level::Info, &home.join("logs/tau.log")).ok()).flatten();
     let log = file.unwrap_or_else(|| Logger::stderr(Level::Info));

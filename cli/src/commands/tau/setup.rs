@@ -96,8 +96,8 @@ impl Init {
 
 impl Set {
     pub(super) async fn run(self, context: &Context) -> Result<Report, Fault> {
-        let (node, key) =
-            (super::open(context)?, self.key.trim().to_ascii_lowercase().replace('-', "_"));
+        let node = super::open(context)?;
+        let key = self.key.trim().to_ascii_lowercase().replace('-', "_");
         let settings = json!(node.change_settings(|settings| settings.set(&key, &self.value))?);
         // The hub reads the others again for each envelope.
         if matches!(key.as_str(), "enabled" | "name" | "link" | "poll_timeout_seconds") {
@@ -113,8 +113,9 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
         let json = json!({"configured": false, "address": null, "name": null, "signKey": null, "boxKey": null, "outbox": 0, "hub": Status::default()});
         return Ok(Report::new(json, "Tau is not set up. Run `messaging tau init`.\n"));
     };
-    let ((mut json, mut facts), hub, outbox) =
-        (describe(&node)?, Status::read(&node)?, node.waiting()?);
+    let (mut json, mut facts) = describe(&node)?;
+    let hub = Status::read(&node)?;
+    let outbox = node.waiting()?;
     let configured =
         !json["signKey"].is_null() && node.spine(None, None).is_ok_and(|spine| spine.is_some());
     facts.add(
@@ -130,8 +131,9 @@ pub(super) fn status(context: &Context) -> Result<Report, Fault> {
         },
     );
     facts.maybe("Last error", hub.last_error.as_ref()).add("Outbox", outbox);
-    (json["configured"], json["outbox"], json["hub"]) =
-        (configured.into(), outbox.into(), json!(hub));
+    json["configured"] = configured.into();
+    json["outbox"] = outbox.into();
+    json["hub"] = json!(hub);
     let report = Report::new(json, facts.render(&context.screen));
     Ok(if configured { report } else { report.noting(NO_SPINE) })
 }

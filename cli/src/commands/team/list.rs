@@ -44,7 +44,8 @@ impl List {
                 Cell::id(by.map_or_else(|| invite.by.to_string(), super::place)),
             ]);
         }
-        let (members, invites) = (members.render(screen), invites.render(screen));
+        let members = members.render(screen);
+        let invites = invites.render(screen);
         let text = if screen.tty {
             let title = |text| screen.paint(Style::Strong, text);
             format!("{}\n{members}\n{}\n{invites}", title("MEMBERS"), title("INVITES"))

@@ -123,7 +123,9 @@ async fn all(context: &Context, link: &Link<'_>, person: &RosterPerson) -> Resul
     if !context.confirm(&sentence).await? {
         return Ok(Report::declined());
     }
-    let (mut text, mut revoked, mut removed) = (String::new(), Vec::new(), Vec::new());
+    let mut text = String::new();
+    let mut revoked = Vec::new();
+    let mut removed = Vec::new();
     // First the invites: a machine that one of them lets in meanwhile is in the list that is read after them.
     for invite_id in open {
         match link.call::<call::TeamRevoke>(&Revoke { invite_id }).await {

@@ -262,7 +262,8 @@ impl Hook<'_> {
     /// Blocks until there is news, no worker is left or the time is over, through restarts of the
     /// daemon. Returns false when the stop no longer matters.
     fn block<'s>(&self, session: &mut Option<Session<'s>>, seat: &'s Found, wait: &Wait) -> bool {
-        let (mut answered, mut rejoined) = (Instant::now(), Instant::now());
+        let mut answered = Instant::now();
+        let mut rejoined = Instant::now();
         let connect = || {
             let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
             Session::open(daemon.ok()?, seat, &self.registration(seat, SessionState::Busy)?)
@@ -297,7 +298,8 @@ impl Hook<'_> {
                     answered = Instant::now();
                 }
                 Some(Err(_)) | None => {
-                    (*session, rejoined) = (None, Instant::now() + REJOIN);
+                    *session = None;
+                    rejoined = Instant::now() + REJOIN;
                     std::thread::sleep(RETRY);
                 }
             }

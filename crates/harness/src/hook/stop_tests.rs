@@ -137,7 +137,8 @@ fn flags_stand_beside_the_fence() {
 #[test]
 fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_writes() {
     let (mut scene, state) = start();
-    (scene.options.hold_stop, scene.options.wait_workers) = (true, Duration::from_secs(600));
+    scene.options.hold_stop = true;
+    scene.options.wait_workers = Duration::from_secs(600);
     state.lock().unwrap().unanswered = vec![asking(3, false)];
     let words = [AFTER_STEER, "the worker exited", "you have not answered"];
     for expected in [[5, 20, 1], [5, 20, 0]] {
@@ -264,7 +265,8 @@ fn asking_about_a_stop_changes_nothing() {
     let (mut scene, state) = start();
     assert_eq!(scene.text(Moment::BeforeStop), None);
     state.lock().unwrap().entries = vec![steer(1)];
-    let (before, acks) = (crate::shown::look(&scene.shown()), scene.calls("news.ack"));
+    let before = crate::shown::look(&scene.shown());
+    let acks = scene.calls("news.ack");
     assert_eq!(scene.text(Moment::BeforeStop).unwrap(), "");
     assert_eq!((crate::shown::look(&scene.shown()), scene.calls("news.ack")), (before, acks));
 }

@@ -45,7 +45,8 @@ impl Found {
 /// All seats of the server whose own seat is `first`, that one first.
 fn of_server(first: &Found) -> Option<Vec<Found>> {
     let path = first.shown.with_extension("seat");
-    let (folder, name) = (path.parent()?, parse_name(path.file_name()?.to_str()?)?);
+    let folder = path.parent()?;
+    let name = parse_name(path.file_name()?.to_str()?)?;
     let of_host = names(folder, name.scope).into_iter().filter(|(host, _)| *host == name.host);
     let mut seats: Vec<Found> =
         of_host.filter_map(|(_, file)| Found::at(&folder.join(file))).collect();
@@ -85,7 +86,8 @@ fn has_one_window(seat: &Found) -> bool {
 
 fn add(first: &Found) -> Option<Found> {
     let path = first.shown.with_extension("seat");
-    let (folder, name) = (path.parent()?, parse_name(path.file_name()?.to_str()?)?);
+    let folder = path.parent()?;
+    let name = parse_name(path.file_name()?.to_str()?)?;
     let mut paths = (1..=SEATS).map(|number| path_of(folder, name.scope, name.host, number));
     let path = paths.find(|path| is_free(path))?;
     let beside = Some(first.record.key.clone());

@@ -36,8 +36,8 @@ impl WorkerSeat {
     /// Writes a seat whose host is another process. `None` if no folder is private, or the host has no free seat.
     #[must_use]
     pub fn take_for(place: &Place, host: Process, record: &Record) -> Option<Self> {
-        let (folder, scope) =
-            (folder::of(place).filter(|folder| folder::prepare(folder))?, scope(place)?);
+        let folder = folder::of(place).filter(|folder| folder::prepare(folder))?;
+        let scope = scope(place)?;
         crate::caller::record_host(host);
         let _lock = super::lock(&folder)?;
         let path = (1..=super::SEATS)

@@ -67,7 +67,8 @@ fn shared() -> Under {
 }
 
 fn guarded(tools: &Under, tool: &str, arguments: Value) -> Result<Value, Code> {
-    let (bob, tool) = (PersonId::parse("bob").unwrap(), format!("messaging_{tool}"));
+    let bob = PersonId::parse("bob").unwrap();
+    let tool = format!("messaging_{tool}");
     let answer = wait(tools.call_guarded(&bob, &tool, arguments, &json!(1))).unwrap();
     assert_eq!(answer.news, None);
     answer.result.map_err(|error| error.code)
@@ -121,7 +122,8 @@ fn lists_hold_and_count_only_the_peers_items_on_every_page() {
     for (tool, list, count, total, limit) in
         [("inbox", "items", "unread", 225, 50), ("tasks", "tasks", "total", 4, 3)]
     {
-        let (mut seen, mut asked) = (0, json!({"limit": limit}));
+        let mut seen = 0;
+        let mut asked = json!({"limit": limit});
         loop {
             let page = guarded(&tools, tool, asked.clone()).unwrap();
             assert!(!page.to_string().contains("carol"));

@@ -82,7 +82,8 @@ fn a_handle_that_names_nobody_or_several_sends_nothing() {
 
 #[test]
 fn a_query_finds_colleagues_and_in_a_guarded_turn_only_the_peer() {
-    let (tools, query) = (directory(true), json!({"query": "bo"}));
+    let tools = directory(true);
+    let query = json!({"query": "bo"});
     let found = tools.ok("contacts", query.clone());
     harmless(&found);
     let bobby = &found["persons"][1];

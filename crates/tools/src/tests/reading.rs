@@ -252,7 +252,8 @@ fn a_result_that_comes_in_between_two_pages_moves_none_and_is_mentioned() {
         }
         _ => Ok(page(vec![], 0, false)),
     });
-    let (mut text, mut notes) = (String::new(), Vec::new());
+    let mut text = String::new();
+    let mut notes = Vec::new();
     let mut asked = json!({"id": ID});
     loop {
         let answer = tools.ok("read", asked);

@@ -25,8 +25,8 @@ impl Writer<'_> {
         self.maybe("Now", agent.status.as_ref().and_then(|status| status.note.as_ref()));
         self.maybe("Title", agent.title.as_ref());
         for task in open_tasks(overview, name) {
-            let (state, (from, _)) =
-                (words::task_state(task.status.state), parties(overview, task));
+            let state = words::task_state(task.status.state);
+            let (from, _) = parties(overview, task);
             self.fact(
                 "Task",
                 &format!("{state}, from {from}: {}", task.title.as_untrusted()),

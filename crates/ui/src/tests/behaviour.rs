@@ -155,8 +155,9 @@ fn a_peers_text_cannot_leave_its_place() {
             Overview { requests: vec![of(scene::request(1, &hostile))], ..scene::overview() };
         let text = Some(PeerText::new(hostile.clone()));
         for session in &mut overview.sessions {
-            (session.title, session.folder, session.branch) =
-                (text.clone(), text.clone(), text.clone());
+            session.title = text.clone();
+            session.folder = text.clone();
+            session.branch = text.clone();
         }
         overview.directory.iter_mut().for_each(|entry| entry.doing = text.clone());
         overview.tasks.iter_mut().for_each(|task| task.title = PeerText::new(hostile.clone()));

@@ -26,14 +26,16 @@ fn colour(cell: &Cell) -> &'static str {
 /// Draws each run of equally styled cells, with every word stretched to its columns.
 fn svg(buffer: &Buffer) -> String {
     let columns = usize::from(buffer.area.width);
-    let (width, height) = ((columns + 2) * CELL.0, (usize::from(buffer.area.height) + 1) * CELL.1);
+    let width = (columns + 2) * CELL.0;
+    let height = (usize::from(buffer.area.height) + 1) * CELL.1;
     let mut svg = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" font-size=\"15\" \
          font-family=\"'DejaVu Sans Mono', Menlo, Consolas, monospace\">\n\
          <rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
     );
     for (row, cells) in buffer.content.chunks(columns).enumerate() {
-        let (y, mut x) = (row * CELL.1 + CELL.1 / 2, CELL.0);
+        let y = row * CELL.1 + CELL.1 / 2;
+        let mut x = CELL.0;
         for run in cells.chunk_by(|a, b| a.style() == b.style()) {
             let mut fill = colour(&run[0]);
             if run[0].modifier.contains(Modifier::REVERSED) {
@@ -49,10 +51,11 @@ fn svg(buffer: &Buffer) -> String {
             let weight =
                 if run[0].modifier.contains(Modifier::BOLD) { " font-weight=\"bold\"" } else { "" };
             for word in run.chunk_by(|a, b| (a.symbol() == " ") == (b.symbol() == " ")) {
-                let (text, width) =
-                    (String::from_iter(word.iter().map(Cell::symbol)), word.len() * CELL.0);
+                let text = String::from_iter(word.iter().map(Cell::symbol));
+                let width = word.len() * CELL.0;
                 if !text.starts_with(' ') {
-                    let (text, y) = (text.replace('&', "&amp;").replace('<', "&lt;"), y + 14);
+                    let text = text.replace('&', "&amp;").replace('<', "&lt;");
+                    let y = y + 14;
                     writeln!(svg, "<text x=\"{x}\" y=\"{y}\" textLength=\"{width}\" fill=\"{fill}\"{weight}>{text}</text>").unwrap();
                 }
                 x += width;

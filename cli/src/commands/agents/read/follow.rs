@@ -97,7 +97,8 @@ async fn news(
     let mut now_seen = Seen(seen.0.clone());
     let mut news = Vec::new();
     for conversation in conversations {
-        (page.conversation, page.before) = (Some(conversation), None);
+        page.conversation = Some(conversation);
+        page.before = None;
         while let AgentRead::Entries { entries, more, .. } =
             link.call::<call::AgentsRead>(&page).await?
         {

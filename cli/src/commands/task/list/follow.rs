@@ -86,7 +86,9 @@ impl From<std::io::Error> for End {
 impl<'a> Follow<'a> {
     /// Follows the tasks of a mailbox that a filter lets through.
     pub(super) fn new(context: &'a Context, mailbox: Mailbox, filter: Filter) -> Self {
-        let (clock, shown, newest) = (Clock::local(), BTreeMap::new(), Ms(0));
+        let clock = Clock::local();
+        let shown = BTreeMap::new();
+        let newest = Ms(0);
         Self { context, mailbox, filter, clock, names: Names::default(), shown, newest }
     }
 
@@ -258,7 +260,9 @@ impl Change<'_> {
             let cells = [&id, self.what, &peer, &at, self.title, &self.said];
             return cells.map(line).join("\t") + "\n";
         }
-        let (at, id, title) = (clock.minute(self.at), self.id, line(self.title));
+        let at = clock.minute(self.at);
+        let id = self.id;
+        let title = line(self.title);
         let head = format!("{at}  {id}  {}  {}  {title}", self.what, line(&peer));
         let mut out = cut(&head, screen.columns());
         if !self.said.is_empty() {

@@ -95,7 +95,8 @@ impl Crew {
         let mut crew = Self { url: url.to_owned(), senders: Vec::new(), takers: Vec::new() };
         for number in 0..teams {
             let part = |all: usize| all / teams + usize::from(number < all % teams);
-            let (writing, taking) = (part(senders), part(recipients));
+            let writing = part(senders);
+            let taking = part(recipients);
             let mut writers: Vec<Machine> = (0..writing + taking)
                 .map(|n| Machine::new(n, &mut SystemRandom))
                 .collect::<Result<_, _>>()?;
@@ -110,7 +111,8 @@ impl Crew {
                 let socket = login(url, &team, &machine).await?;
                 let taker = first + n % taking;
                 let to = crew.takers.get(taker).ok_or("a team without recipients")?;
-                let (to, roster) = (to.machine.member.clone(), Arc::clone(&roster));
+                let to = to.machine.member.clone();
+                let roster = Arc::clone(&roster);
                 let writer = Arc::new(Writer { machine, roster, to, taker });
                 crew.senders.push(Sender { writer, socket });
             }
@@ -207,7 +209,8 @@ impl Crew {
             .zip(bags)
             .zip(0_u32..)
             .map(|((mut sender, bag), place)| {
-                let (start, sheet) = (start + turn * place, Arc::clone(sheet));
+                let start = start + turn * place;
+                let sheet = Arc::clone(sheet);
                 tokio::spawn(async move {
                     let socket = &mut sender.socket;
                     let sent = send_all(socket, bag, load.pace, start, until, &sheet).await?;
@@ -231,7 +234,8 @@ impl Crew {
     fn take(&mut self, sheet: &Arc<Sheet>) -> Vec<Taking> {
         let takers = std::mem::take(&mut self.takers);
         let tasks = takers.into_iter().map(|mut taker| {
-            let ((tell, expected), sheet) = (oneshot::channel(), Arc::clone(sheet));
+            let (tell, expected) = oneshot::channel();
+            let sheet = Arc::clone(sheet);
             let task = tokio::spawn(async move {
                 take_all(&mut taker.socket, expected, &sheet).await.map(|()| taker)
             });

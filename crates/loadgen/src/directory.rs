@@ -87,7 +87,8 @@ pub(crate) async fn run(plan: Plan, folder: &Path) -> Result<Figures, Problem> {
 
     let began = Instant::now();
     let work = spread(residents).into_iter().map(|own| bind_all(own, relay.url(), realm, devices));
-    let (mut times, mut sockets) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut sockets = Vec::new();
     for (took, open) in try_join_all(work).await? {
         times.extend(took);
         sockets.extend(open);
@@ -144,12 +145,14 @@ async fn bind_all(
     realm: Hash,
     stay: usize,
 ) -> Result<(Vec<u64>, Vec<Socket>), Problem> {
-    let (mut times, mut open) = (Vec::new(), Vec::new());
+    let mut times = Vec::new();
+    let mut open = Vec::new();
     for resident in residents {
         let (took, (mut socket, challenge)) = resident.bind(url).await?;
         times.push(took);
         if resident.number < stay {
-            let (person, key) = (&resident.person, &resident.device.signing);
+            let person = &resident.person;
+            let key = &resident.device.signing;
             let hello = HostedHello::sign(&challenge, &realm, person, now()?, key)?;
             socket.send(Message::text(ClientFrame::HostedHello(hello).print())).await?;
             match next(&mut socket).await? {

@@ -121,7 +121,8 @@ pub(crate) async fn measure(
     }
     if let Some(relay) = &busy.relay {
         let beside = format!("{:.0} KiB after the first round", kib(relay.warm.resident));
-        let (what, bound) = ("KiB under load", Bound::AtMost(32.0 * 1_024.0));
+        let what = "KiB under load";
+        let bound = Bound::AtMost(32.0 * 1_024.0);
         goals.push(Goal { name: "P6", what, value: kib(relay.end.resident), bound, beside });
     }
     progress.end();
@@ -159,7 +160,8 @@ fn busy_goals(busy: &Figures, goals: &mut Vec<Goal>) {
 
 fn alone_goals(alone: &Figures, least: Bounds, goals: &mut Vec<Goal>) {
     let probe = alone.yardsticks.probe;
-    let (ack, delivered) = (alone.ack(), alone.delivered());
+    let ack = alone.ack();
+    let delivered = alone.delivered();
     let times = if alone.yardsticks.is_contended() {
         vec![("one in flight: ack p99, in syncs", ack.p99, 3.0)]
     } else {

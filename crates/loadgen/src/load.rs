@@ -75,10 +75,14 @@ pub(crate) async fn run(
     let before = yardsticks::measure(folder)?;
     progress.step("connecting");
     let mut crew = Crew::connect(target.url, plan.size).await?;
-    let (mut times, mut refused) = (Vec::new(), Refused::new());
-    let (mut sending, mut taking) = (Duration::ZERO, Duration::ZERO);
-    let (mut cpu, mut held) = (Duration::ZERO, Vec::new());
-    let (mut asked, ticks) = (0, Ticks::now());
+    let mut times = Vec::new();
+    let mut refused = Refused::new();
+    let mut sending = Duration::ZERO;
+    let mut taking = Duration::ZERO;
+    let mut cpu = Duration::ZERO;
+    let mut held = Vec::new();
+    let mut asked = 0;
+    let ticks = Ticks::now();
     while let Some(load) = plan.next(asked, times.len() + refused.values().sum::<usize>(), sending)
     {
         progress.step("signing");
@@ -127,7 +131,8 @@ impl Plan {
 impl Spent {
     /// Of the CPU and of what was held after each round, by when it ended.
     fn new(cpu: Duration, held: &[(Duration, Held)]) -> Option<Self> {
-        let (first, (ended, end)) = (held.first()?, held.last()?);
+        let first = held.first()?;
+        let (ended, end) = held.last()?;
         let warm = held.iter().find(|(at, _)| *at >= WARM && at < ended).unwrap_or(first);
         Some(Self { cpu, warm: warm.1, end: *end })
     }
@@ -178,7 +183,9 @@ mod tests {
         let size = Size { teams: 1, senders: 4, recipients: 1 };
         let plan = |messages, time| Plan { size, pace: Pace::InFlight(1), body: 1, messages, time };
         let sizes = |plan: Plan, each: Duration| {
-            let (mut asked, mut spent, mut sizes) = (0, Duration::ZERO, Vec::new());
+            let mut asked = 0;
+            let mut spent = Duration::ZERO;
+            let mut sizes = Vec::new();
             while let Some(load) = plan.next(asked, asked, spent) {
                 sizes.push(load.messages);
                 asked += load.messages;

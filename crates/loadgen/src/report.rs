@@ -15,7 +15,8 @@ pub(crate) const BODY: usize = 1_024;
 
 /// A short summary.
 pub(crate) fn text(plan: &Plan, figures: &Figures) -> String {
-    let (size, yardsticks) = (plan.size, &figures.yardsticks);
+    let size = plan.size;
+    let yardsticks = &figures.yardsticks;
     let pace = match plan.pace {
         Pace::InFlight(count) => format!("{count} in flight from each"),
         Pace::Every(pause) => format!("one every {:.2} ms from each", ms(pause)),

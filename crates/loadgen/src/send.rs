@@ -72,7 +72,8 @@ pub(crate) async fn send_all(
         while pace.allows(waiting.len(), start, sent, now)
             && let Some(Outgoing { number, frame }) = mail.next()
         {
-            let (due, now) = (pace.due(start, sent), Instant::now());
+            let due = pace.due(start, sent);
+            let now = Instant::now();
             let late = due.is_some_and(|due| now.saturating_duration_since(due) > LATE);
             sheet.sent(number, due.filter(|_| late).unwrap_or(now));
             socket.feed(Message::text(frame)).await?;
@@ -183,7 +184,8 @@ mod tests {
     async fn an_answer_that_is_lost_ends_the_run_though_the_relay_lives() {
         let mut socket = only_pings(PATIENCE / 2).await;
         let mail = vec![Outgoing { number: 0, frame: "{}".to_owned() }];
-        let (pace, sheet) = (Pace::InFlight(1), Sheet::new([]));
+        let pace = Pace::InFlight(1);
+        let sheet = Sheet::new([]);
         let ended = send_all(&mut socket, mail, pace, Instant::now(), None, &sheet).await;
         assert_eq!(ended.unwrap_err().to_string(), "timed out waiting for an answer");
     }

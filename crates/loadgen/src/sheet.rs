@@ -96,7 +96,8 @@ impl Sheet {
         let time = at.saturating_duration_since(self.made).as_nanos();
         let time = u64::try_from(time).unwrap_or(u64::MAX).max(1);
         self.lines.get(number).is_some_and(|line| {
-            let (relaxed, column) = (Ordering::Relaxed, column(line));
+            let relaxed = Ordering::Relaxed;
+            let column = column(line);
             column.compare_exchange(0, time, relaxed, relaxed).is_ok()
         })
     }

@@ -40,7 +40,8 @@ impl Ticks {
 
     fn steal_until(self, later: Self) -> Steal {
         let ticks = |from: u64, to: u64| u32::try_from(to.saturating_sub(from)).unwrap_or(u32::MAX);
-        let (stolen, wanted) = (ticks(self.stolen, later.stolen), ticks(self.wanted, later.wanted));
+        let stolen = ticks(self.stolen, later.stolen);
+        let wanted = ticks(self.wanted, later.wanted);
         Steal(f64::from(stolen) / f64::from(wanted.max(1)))
     }
 }

@@ -25,7 +25,8 @@ pub(crate) async fn take_all(
     mut expected: oneshot::Receiver<usize>,
     sheet: &Sheet,
 ) -> Result<(), Problem> {
-    let (mut taken, mut last) = (0, None);
+    let mut taken = 0;
+    let mut last = None;
     // What else comes, such as the relay's pings, is no delivery.
     let mut since = Instant::now();
     while last.is_none_or(|last| taken < last) {

@@ -95,13 +95,15 @@ fn verify() -> Result<(f64, f64), String> {
     let text = jcs::canonical(&json!("x".repeat(TEXT))).map_err(|error| error.to_string())?;
     let sig = key.sign(Domain::Envelope, &text);
     let public = PublicKey::of(key.machine()).ok_or("the bench's own key is not usable")?;
-    let (start, cpu) = (Instant::now(), thread_cpu());
+    let start = Instant::now();
+    let cpu = thread_cpu();
     for _ in 0..TIMES {
         if !std::hint::black_box(&public).verify(Domain::Envelope, &text, &sig) {
             return Err("a good signature did not verify".to_owned());
         }
     }
-    let (wall, cpu) = (start.elapsed(), thread_cpu().saturating_sub(cpu));
+    let wall = start.elapsed();
+    let cpu = thread_cpu().saturating_sub(cpu);
     // Where the system does not tell, the wall clock must do.
     let cpu = if cpu.is_zero() { wall } else { cpu };
     Ok((f64::from(TIMES) / wall.as_secs_f64(), f64::from(TIMES) / cpu.as_secs_f64()))
@@ -142,7 +144,8 @@ fn commit(path: &Path) -> Result<f64, String> {
     let mut rows = Loop::new(store, Rows, SystemRandom);
     let row = "x".repeat(1_536);
     let now = Now { mono: Mono(1), ..Now::default() };
-    let (start, mut done) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut done = 0;
     while done < TIMES && start.elapsed() < MOST {
         let _ = rows.turn(now, [row.clone()]);
         rows.make_room();

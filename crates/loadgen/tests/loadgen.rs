@@ -61,7 +61,8 @@ fn a_closed_loop_sends_everything_and_tells_it_second_by_second() {
     for figure in ["acknowledgedPerSecond", "deliveredPerSecond"] {
         assert!(told[figure].as_f64().unwrap() > 0.0, "{told}");
     }
-    let (ack, delivered) = (&told["acknowledged"], &told["delivered"]);
+    let ack = &told["acknowledged"];
+    let delivered = &told["delivered"];
     for spread in [ack, delivered] {
         let times = ["p50Ms", "p90Ms", "p99Ms", "maxMs"].map(|name| spread[name].as_f64().unwrap());
         assert!(times[0] > 0.0 && times.is_sorted(), "{told}");

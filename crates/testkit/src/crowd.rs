@@ -73,7 +73,8 @@ impl People {
 
     fn hello(&self, number: u32, nonce: Nonce32, at: Ms) -> Result<String, Problem> {
         let challenge = Challenge { relay: RELAY.to_owned(), nonce };
-        let (person, key) = (Self::person(number), device_key(number, 0));
+        let person = Self::person(number);
+        let key = device_key(number, 0);
         let hello = HostedHello::sign(&challenge, &self.realm, &person, at, &key);
         let mut hello = json!(hello.map_err(|failure| format!("{failure:?}"))?);
         if let Some(hello) = hello.as_object_mut() {

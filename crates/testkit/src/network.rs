@@ -311,7 +311,8 @@ mod tests {
     #[test]
     fn a_connection_keeps_its_order() {
         for seed in 0..50 {
-            let (mut network, mut agenda) = (Network::new(Dice::new(seed)), Agenda::new());
+            let mut network = Network::new(Dice::new(seed));
+            let mut agenda = Agenda::new();
             network.set_quality(0, Quality { delay: 10, worst: 3_000 });
             let link = network.dial(&mut agenda, 0, true);
             for number in 0..20 {
@@ -332,7 +333,8 @@ mod tests {
     #[test]
     fn a_break_loses_a_tail_and_both_ends_notice() {
         for seed in 0..50 {
-            let (mut network, mut agenda) = (Network::new(Dice::new(seed)), Agenda::new());
+            let mut network = Network::new(Dice::new(seed));
+            let mut agenda = Agenda::new();
             let link = network.dial(&mut agenda, 0, true);
             drain(&mut network, &mut agenda, 1_000);
             for number in 0..20 {
@@ -357,7 +359,8 @@ mod tests {
 
     #[test]
     fn nobody_dials_through_a_partition() {
-        let (mut network, mut agenda) = (Network::new(Dice::new(1)), Agenda::<Carried>::new());
+        let mut network = Network::new(Dice::new(1));
+        let mut agenda = Agenda::<Carried>::new();
         network.set_cut_off(&mut agenda, 0, true);
         network.dial(&mut agenda, 0, true);
         network.dial(&mut agenda, 1, false);
@@ -371,7 +374,8 @@ mod tests {
 
     #[test]
     fn a_dead_process_hears_nothing() {
-        let (mut network, mut agenda) = (Network::new(Dice::new(1)), Agenda::<Carried>::new());
+        let mut network = Network::new(Dice::new(1));
+        let mut agenda = Agenda::<Carried>::new();
         let link = network.dial(&mut agenda, 0, true);
         drain(&mut network, &mut agenda, 1_000);
         network.send(&mut agenda, link, End::Daemon, "lost".into());

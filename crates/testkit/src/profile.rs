@@ -108,19 +108,25 @@ impl Profile {
             5 => (profile.crashes, profile.file_faults, profile.store_faults) = (50, 25, 25),
             6 => (profile.clock_jumps, profile.cuts) = (60, 40),
             7 => {
-                (profile.clock_jumps, profile.crashes) = (60, 40);
+                profile.clock_jumps = 60;
+                profile.crashes = 40;
                 profile.clock_reach = 1_200_000;
             }
             _ => {
-                (profile.cuts, profile.partitions, profile.crashes) = (25, 15, 25);
-                (profile.store_faults, profile.file_faults, profile.clock_jumps) = (20, 5, 10);
+                profile.cuts = 25;
+                profile.partitions = 15;
+                profile.crashes = 25;
+                profile.store_faults = 20;
+                profile.file_faults = 5;
+                profile.clock_jumps = 10;
             }
         }
         // By dice of its own: the other seeds stay what they are.
         let mut dice = Dice::stream(seed, 5);
         if profile.away == 0 && dice.chance(CIRCLES) {
             profile.circle = true;
-            (profile.machines, profile.persons) = (7, 3);
+            profile.machines = 7;
+            profile.persons = 3;
             profile.actions = u32::try_from(dice.between(100, 220)).unwrap_or(100);
             profile.team_acts = 2;
             profile.pace = *dice.pick(&[400, 1_500, 4_000]).unwrap_or(&1_500);
@@ -140,7 +146,8 @@ impl Profile {
         profile.machines = 2 * profile.persons;
         profile.circle = dice.chance(40);
         profile.team_acts = *dice.pick(&[3, 10]).unwrap_or(&3);
-        (profile.away, profile.large) = (0, 0);
+        profile.away = 0;
+        profile.large = 0;
         // Nobody is anywhere before the first epochs.
         profile.pace = *dice.pick(&[700, 2_000, 4_000]).unwrap_or(&2_000);
         profile.actions = profile.actions.max(60);

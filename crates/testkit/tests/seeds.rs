@@ -98,7 +98,8 @@ fn what_the_rules_of_a_key_directory_allow_is_no_violation() {
 fn a_seed_is_the_same_run_every_time() {
     let run = |seed| messaging_testkit::run(seed, None);
     for seed in [3, 8, 15, 17, 23] {
-        let (first, second) = (run(seed), run(seed));
+        let first = run(seed);
+        let second = run(seed);
         assert_eq!(first.fingerprint, second.fingerprint, "seed {seed}");
         assert_eq!(first.steps, second.steps);
     }

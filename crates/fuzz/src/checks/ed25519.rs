@@ -21,8 +21,10 @@ pub(super) fn precomputed(input: &[u8]) -> bool {
     let point = |scalar, torsion: u8| {
         (EdwardsPoint::mul_base(scalar) + EIGHT_TORSION[usize::from(torsion % 8)]).compress().0
     };
-    let (a, r) = (Scalar::from_bytes_mod_order(*secret), Scalar::from_bytes_mod_order(*nonce));
-    let (key, big_r) = (point(&a, *key_torsion), point(&r, *r_torsion));
+    let a = Scalar::from_bytes_mod_order(*secret);
+    let r = Scalar::from_bytes_mod_order(*nonce);
+    let key = point(&a, *key_torsion);
+    let big_r = point(&r, *r_torsion);
     let hash = Sha512::new().chain_update(big_r).chain_update(key).chain_update(message);
     let s = r + Scalar::from_bytes_mod_order_wide(&hash.finalize().into()) * a;
 

@@ -59,7 +59,9 @@ fn has_duplicates(text: &[u8], value: &Value) -> bool {
 
 /// Counts the colons outside strings.
 fn members(text: &[u8]) -> usize {
-    let (mut count, mut quoted, mut bytes) = (0, false, text.iter());
+    let mut count = 0;
+    let mut quoted = false;
+    let mut bytes = text.iter();
     while let Some(byte) = bytes.next() {
         match byte {
             b'\\' => _ = bytes.next(),

@@ -10,7 +10,8 @@ use crate::websocket::encode::Encoder;
 /// The input is a read size, a message limit in units of 4 bytes, and a client's stream.
 pub(super) fn codec(input: &[u8]) -> bool {
     let [step, limit, stream @ ..] = input else { return false };
-    let (step, limit) = (usize::from(*step) + 1, usize::from(*limit) * 4);
+    let step = usize::from(*step) + 1;
+    let limit = usize::from(*limit) * 4;
     let (messages, fault) = decode(stream, step, limit);
     assert_eq!(decode(stream, usize::MAX, limit), (messages.clone(), fault));
 
@@ -69,7 +70,8 @@ fn encode(texts: &[Message], step: usize) -> Vec<u8> {
     while !encoder.is_empty() {
         let mut room = Some(step);
         let written = encoder.write(|slices| {
-            let (before, room) = (stream.len(), room.take().ok_or(ErrorKind::WouldBlock)?);
+            let before = stream.len();
+            let room = room.take().ok_or(ErrorKind::WouldBlock)?;
             stream.extend(slices.iter().flat_map(|slice| slice.iter()).take(room));
             Ok(stream.len() - before)
         });

@@ -233,7 +233,8 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let sent = planner.call("send", ask);
-    let (id, task) = (sent["id"].as_str().unwrap(), sent["taskId"].as_str().unwrap());
+    let id = sent["id"].as_str().unwrap();
+    let task = sent["taskId"].as_str().unwrap();
     wait("the hold", || (planner.call("read", json!({"id": id}))["stage"] == "held").then_some(()));
     let note = &planner.call("read", json!({"id": id}))["note"];
     assert_eq!(note, "Their person must approve the request first.");

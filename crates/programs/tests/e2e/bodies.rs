@@ -56,7 +56,8 @@ fn a_text_arrives_byte_for_byte_from_every_source() {
     let house = House::new();
     let (alice, bob) = house.two();
     bob.ok(&["inbox"]);
-    let (plain, binary) = (nasty(), with_nul());
+    let plain = nasty();
+    let binary = with_nul();
     let as_text = |parts: &[Value]| parts[0]["text"].as_str().unwrap().to_owned();
 
     let (parts, saved) = arrives(&alice, &bob, b"", &[&plain]);
@@ -85,7 +86,8 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
         fs::write(&path, bytes).unwrap();
         path.to_str().unwrap().to_owned()
     };
-    let (text, binary) = (path("a text.md", with_nul().as_bytes()), path("ünï.bin", &every_byte));
+    let text = path("a text.md", with_nul().as_bytes());
+    let binary = path("ünï.bin", &every_byte);
     let (parts, saved) = arrives(&alice, &bob, b"", &["see", "--file", &text, "--file", &binary]);
     assert_eq!(parts[0]["text"], "see");
     assert_eq!(parts[1]["filename"], "a text.md");

@@ -240,7 +240,8 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
     bob.ok(&["send", "alice", "meanwhile"]);
     alice.start();
     // The line may come before the word that the daemon is back: its relay may have been quicker than the look for it.
-    let (mut back, mut line) = (false, false);
+    let mut back = false;
+    let mut line = false;
     following.until("another word, and what came meanwhile", |told| {
         back |= told["connected"] == true;
         line |= told["line"]["text"] == "meanwhile";
@@ -266,7 +267,8 @@ fn what_a_grant_says_is_what_becomes_of_a_line() {
     for (n, (args, person, told, agent)) in rows.iter().enumerate() {
         bob.ok(&[args, &["--yes"][..]].concat());
         bob.ok(&["notices", "ack", "--all"]);
-        let (own, tool) = (format!("own {n}"), format!("tool {n}"));
+        let own = format!("own {n}");
+        let tool = format!("tool {n}");
         alice.ok(&["send", "bob", &own]);
         becomes(&alice, "bob", &own, person);
         let news = notices(&bob).iter().any(|notice| notice["line"] == own.as_str());

@@ -274,7 +274,8 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
     });
     let grant = |machine: &Machine| machine.json(&["grant", "list", "alice"])["grants"].clone();
     let agreed = wait("one grant on both machines", || {
-        let (here, there) = (grant(&desk), grant(&phone));
+        let here = grant(&desk);
+        let there = grant(&phone);
         // Before the sync has come, each has its own.
         let settled = here == there && here[0]["id"].is_string();
         settled.then(|| here[0].clone())
@@ -294,7 +295,8 @@ fn what_a_removed_machine_allowed_lapses_and_what_it_refused_stays() {
     let (alice, desk, _api) = strangers(&house);
     let carol = house.stranger(&alice, "carol", "pc");
     let phone = house.stranger(&alice, "bob", "phone");
-    let (mut web, mut tool) = (alice.agent("web"), carol.agent("tool"));
+    let mut web = alice.agent("web");
+    let mut tool = carol.agent("tool");
     carol.knows("bob/api@desk");
     phone.ok(&["grant", "set", "alice", "--ask", "open", "--yes"]);
     phone.ok(&["grant", "block", "carol", "--yes"]);
@@ -356,7 +358,8 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
     let house = House::new();
     let (alice, mut bob, _api) = strangers(&house);
     let sent = alice.json(&["task", "send", "bob/api@desk", "Build it."]);
-    let (id, task) = (sent["envelopeId"].as_str().unwrap(), sent["taskId"].as_str().unwrap());
+    let id = sent["envelopeId"].as_str().unwrap();
+    let task = sent["taskId"].as_str().unwrap();
     assert_eq!(requests(&bob, 1), [id]);
     bob.stop();
     bob.daemon().set_ahead(DAYS_MS);

@@ -130,7 +130,8 @@ fn each_hop_works_for_the_one_before_and_a_task_that_has_ended_is_not_handed_on(
     carol.start();
     bob.connected();
     carol.connected();
-    let (mut api, mut ops) = (bob.agent("api"), carol.agent("ops"));
+    let mut api = bob.agent("api");
+    let mut ops = carol.agent("ops");
     let artifact = json!({"artifactId": "a", "parts": [{"text": "found"}]});
     let done =
         |task: &str| json!({"taskId": task, "state": "TASK_STATE_COMPLETED", "artifact": artifact});

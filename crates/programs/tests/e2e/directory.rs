@@ -61,7 +61,8 @@ impl Town {
 
     /// Runs a command during which a person signs in, as often as it asks for that.
     fn signing(&self, account: &str, machine: &Machine, args: &[&str]) -> Ran {
-        let (mut ipc, mut decided) = (machine.ipc(), BTreeSet::new());
+        let mut ipc = machine.ipc();
+        let mut decided = BTreeSet::new();
         thread::scope(|scope| {
             let running = scope.spawn(|| machine.run(args));
             wait("the end of the command", || {
@@ -137,7 +138,8 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
     arrives(&bob, "#ops", "Deploying now.");
 
     bob.ok(&["grant", "set", "alice", "--ask", "open", "--yes"]);
-    let (mut planner, mut worker) = (town.agent(&alice, "planner"), town.agent(&bob, "worker"));
+    let mut planner = town.agent(&alice, "planner");
+    let mut worker = town.agent(&bob, "worker");
     let found = planner.call("contacts", json!({"query": "bo"}));
     assert_eq!(found["persons"][0]["handle"], "bob", "{found}");
     let address = format!("{}/worker@desk", person(&bob));

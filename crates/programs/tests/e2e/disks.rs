@@ -94,7 +94,8 @@ struct Load {
 
 impl Load {
     fn begin(alice: &Machine, bob: &Machine) -> Self {
-        let (away, here) = (alice.terminal("away"), bob.terminal("here"));
+        let away = alice.terminal("away");
+        let here = bob.terminal("here");
         alice.knows("bob/here@desk");
         bob.knows("alice/away@laptop");
         Self { here, away, tried: 0, taken: Vec::new(), sent: Vec::new() }
@@ -181,7 +182,8 @@ fn a_full_disk_refuses_and_promises_nothing_and_room_mends_it_without_a_restart(
     fs::remove_file(&ballast).unwrap();
     let freed = Instant::now();
     wait("a message that is taken", || load.take(10).then_some(()));
-    let (all, taken) = (load.sent.len(), load.taken.len());
+    let all = load.sent.len();
+    let taken = load.taken.len();
     let here = load.here.holds(all);
     let away = first(load.away.holds(taken));
     assert!(freed.elapsed() < Duration::from_secs(60), "{:?}", freed.elapsed());

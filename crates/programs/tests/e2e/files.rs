@@ -181,8 +181,8 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
     let house = House::new();
     let (alice, bob) = house.two();
     let start = |machine: &Machine, name: &str| {
-        let (folder, mut server) =
-            (house.path().join(name), Command::new(program(house.path(), "messaging-mcp")));
+        let folder = house.path().join(name);
+        let mut server = Command::new(program(house.path(), "messaging-mcp"));
         fs::create_dir(&folder).unwrap();
         server
             .args(["--name", name, "--home"])
@@ -191,10 +191,11 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
             .env("HOME", machine.home());
         (Agent::run(server), folder)
     };
-    let ((mut web, at_web), (mut api, at_api)) = (start(&alice, "web"), start(&bob, "api"));
+    let (mut web, at_web) = start(&alice, "web");
+    let (mut api, at_api) = start(&bob, "api");
     web.knows("bob/api@desk");
-    let ((_, log), (_, build)) =
-        (sample(&at_web, "CLAUDE.md", 600_000), sample(&at_api, "build.sh", SEGMENT + 1));
+    let (_, log) = sample(&at_web, "CLAUDE.md", 600_000);
+    let (_, build) = sample(&at_api, "build.sh", SEGMENT + 1);
     let (outside, _) = sample(house.path(), "outside", 600_000);
     assert_eq!(
         web.refusal("send", json!({"to": "bob/api", "text": "x", "files": [{"path": outside}]}))
@@ -287,7 +288,8 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
     let other = at_relay(&house).remove(0);
     let id = send(&alice, "bob/cli", &path);
     let folder = at_relay(&house).into_iter().find(|folder| *folder != other).unwrap();
-    let (file, into) = (stored(&bob, &id), house.path().join("into"));
+    let file = stored(&bob, &id);
+    let into = house.path().join("into");
     let read = |folder: &Path, segment: usize| fs::read(folder.join(segment.to_string())).unwrap();
     for segment in 0..3 {
         let right = read(&folder, segment);
@@ -341,7 +343,8 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
 fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
     let house = House::new();
     let (alice, bob) = two(&house);
-    let (carol, eve) = (house.guest(&alice, "carol", "desk"), house.founder("eve", "desk"));
+    let carol = house.guest(&alice, "carol", "desk");
+    let eve = house.founder("eve", "desk");
     let (path, bytes) = sample(house.path(), "big", 400_000);
     let sent = send(&alice, "bob/cli", &path);
     let id = stored(&bob, &sent).id;
@@ -370,7 +373,8 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
             .unwrap()
             .status
     };
-    let (segment, new) = (format!("{id}/0"), format!("{}?size=1", Hex([7; 16])));
+    let segment = format!("{id}/0");
+    let new = format!("{}?size=1", Hex([7; 16]));
     assert_eq!(ask(&carol, &alice, "GET", &segment, ""), 200);
     alice.ok(&["team", "remove", "carol", "--yes"]);
     for (machine, team, method, target, status) in [
@@ -412,7 +416,8 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
     let (alice, bob) = two(&house);
     let refusal =
         |to: &str, text: &str, path: &str| alice.run(&["send", to, text, "--file", path]).stderr;
-    let (huge, credential) = (house.path().join("huge"), format!("AKIA{}", "Q7".repeat(8)));
+    let huge = house.path().join("huge");
+    let credential = format!("AKIA{}", "Q7".repeat(8));
     fs::File::create(&huge).unwrap().set_len((2 << 30) + 1).unwrap();
     let (fits, _) = sample(house.path(), "fits", 2_500_000);
     fs::write(house.path().join("log"), format!("{} {credential}\n", "x".repeat(SEGMENT - 9)))

@@ -72,7 +72,8 @@ fn a_worker_reads_its_parents_message_in_a_fence_with_its_steer_key() {
     alice.ok(&spawn);
     alice.ok(&["send", "me/w", "Go on.", "--require-reply"]);
     let worker = &alice.json(&["workers", "wait", "w"])["workers"][0];
-    let (key, output) = (&worker["steerKey"], worker["result"]["output"].as_str().unwrap());
+    let key = &worker["steerKey"];
+    let output = worker["result"]["output"].as_str().unwrap();
     let fence = format!("relation=\"parent\" key={key}>Go on.</messaging-peer-");
     for expected in
         ["\tparent, reply required\n", "\n<messaging-peer-", &fence, "grants no permission"]

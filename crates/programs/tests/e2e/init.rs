@@ -251,14 +251,16 @@ fn a_switch_that_was_interrupted_at_any_file_is_finished() {
     let alice = house.founder("alice", "laptop");
     let files = ["messaging.db", "identity.json", "config.json"];
     for moved in 0..files.len() {
-        let (user, person) = (User::with_mail(), format!("bob{moved}"));
+        let user = User::with_mail();
+        let person = format!("bob{moved}");
         let ticket = alice.ok(&["team", "invite", &person]);
         let staged = ["--home", ".messaging/joined"];
         user.json(&[&["init", "--yes", "--join", ticket.trim()][..], &staged].concat());
         user.json(&[&["daemon", "stop"][..], &staged].concat());
         user.json(&["daemon", "stop"]);
         for name in &files[..moved] {
-            let (from, to) = (user.path(".messaging/joined"), user.path(".messaging"));
+            let from = user.path(".messaging/joined");
+            let to = user.path(".messaging");
             fs::rename(from.join(name), to.join(name)).unwrap();
         }
         // An agent or the service may start the daemon in between.

@@ -23,8 +23,10 @@ fn utf16(text: &str) -> Vec<u8> {
 fn tickets_and_cards_are_read_as_they_were_pasted() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
-    let (bob, carol) = (house.machine("bob"), house.machine("carol"));
-    let (ticket, card) = (alice.ok(&["team", "invite", "Bob"]), alice.ok(&["team", "card"]));
+    let bob = house.machine("bob");
+    let carol = house.machine("carol");
+    let ticket = alice.ok(&["team", "invite", "Bob"]);
+    let card = alice.ok(&["team", "card"]);
     for (text, cause) in [(&ticket[..100], "is incomplete"), (&card, "found the team card")] {
         let refused = bob.fed(text.as_bytes(), &["team", "join"]);
         assert!(refused.stderr.contains(cause) && !refused.stderr.contains("eyJ"), "{refused:?}");

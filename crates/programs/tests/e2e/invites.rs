@@ -147,7 +147,8 @@ fn a_tampered_ticket_admits_nobody() {
 
 #[test]
 fn a_ticket_of_another_relay_leads_nowhere() {
-    let (here, there) = (House::new(), House::new());
+    let here = House::new();
+    let there = House::new();
     let alice = here.founder("alice", "laptop");
     let ticket = alice.ok(&["team", "invite", "bob"]);
     let moved = |relay: String| {

@@ -93,11 +93,13 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
     let mut dice = Dice::new(5);
     for n in 0..12 {
         let ticket = alice.ok(&["team", "invite", "bob"]);
-        let (name, label) = (format!("bob{n}"), format!("desk{n}"));
+        let name = format!("bob{n}");
+        let label = format!("desk{n}");
         let mut bob = house.machine(&name);
         thread::scope(|scope| {
             let home = bob.home().to_owned();
-            let (ticket, label) = (&ticket, &label);
+            let ticket = &ticket;
+            let label = &label;
             scope.spawn(move || {
                 let command = crate::harness::command(&home, &["team", "join", "--label", label]);
                 crate::harness::run(command, ticket.as_bytes())

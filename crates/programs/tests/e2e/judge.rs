@@ -39,7 +39,8 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     let house = House::new();
     let (alice, mut bob) = house.two();
     set_judge(&mut bob, house.path(), 2);
-    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    let mut api = alice.agent("api");
+    let mut web = bob.agent("web");
     alice.knows("bob/web@desk");
     for (text, stage) in [
         ("fine", "delivered"),

@@ -74,7 +74,8 @@ fn identity(machine: &Machine) -> Value {
 fn keys_move_to_the_keychain_rotate_there_and_move_back() {
     let house = House::new();
     let (mut alice, bob) = house.two();
-    let (keychain, keys) = (Keychain::of(&house, &mut alice), identity(&alice));
+    let keychain = Keychain::of(&house, &mut alice);
+    let keys = identity(&alice);
     assert_eq!(keychain.migrate(&alice, "keychain").failure().1, "invalid_state", "a daemon runs");
     alice.stop();
     for start in ["Moved the private keys to the default", "The private keys are already in"] {

@@ -31,7 +31,8 @@ fn units(alphabet: &str, units: usize) -> String {
 fn json_bytes(alphabet: &str, bytes: usize) -> String {
     let cost = |letter: char| jcs::canonical(&json!(letter)).unwrap().len() - 2;
     let costs: Vec<(char, usize)> = alphabet.chars().map(|letter| (letter, cost(letter))).collect();
-    let (mut text, mut left) = (String::new(), bytes);
+    let mut text = String::new();
+    let mut left = bytes;
     for (letter, cost) in costs.iter().cycle() {
         if *cost > left {
             break;
@@ -58,7 +59,8 @@ impl Pair {
     fn new() -> Self {
         let house = House::new();
         let (alice, bob) = house.two();
-        let (writer, reader) = (alice.terminal("writer"), bob.terminal("reader"));
+        let writer = alice.terminal("writer");
+        let reader = bob.terminal("reader");
         let link = alice.call("daemon.status", json!({}))["relay"].clone();
         assert_eq!(link["state"], "connected");
         Self { alice, writer, reader, link, sent: 0, _bob: bob, _house: house }
@@ -261,7 +263,9 @@ fn the_most_parts_and_the_deepest_data() {
 #[test]
 fn the_longest_names_of_a_team() {
     let house = House::new();
-    let (person, label, agent) = ("p".repeat(32), "l".repeat(32), "s".repeat(64));
+    let person = "p".repeat(32);
+    let label = "l".repeat(32);
+    let agent = "s".repeat(64);
     let url = house.relay.url();
     let mut machines = Vec::new();
     for (n, alphabet) in ALPHABETS.iter().enumerate() {
@@ -285,7 +289,8 @@ fn the_longest_names_of_a_team() {
     let ticket = founder.ok(&["team", "invite", &"q".repeat(32)]);
     assert_eq!(guest.join(&ticket, &label).status, 0);
     guest.welcome_all();
-    let (mut writer, mut reader) = (founder.agent(&agent), guest.agent(&agent));
+    let mut writer = founder.agent(&agent);
+    let mut reader = guest.agent(&agent);
     let to = format!("{}/{agent}@{label}", "q".repeat(32));
     let id = writer.send(&to, "between long names");
     assert_eq!(reader.holds(1), ["between long names"]);

@@ -86,7 +86,8 @@ fn two_machines_of_one_person_are_told_apart_by_their_label() {
     let house = House::new();
     let (alice, desk) = house.two();
     let phone = house.guest(&alice, "bob", "phone");
-    let (mut at_desk, mut at_phone) = (desk.agent("api"), phone.agent("api"));
+    let mut at_desk = desk.agent("api");
+    let mut at_phone = phone.agent("api");
     phone.agent("only-here");
     alice.knows("bob/api@desk");
     alice.knows("bob/api@phone");
@@ -231,7 +232,8 @@ fn a_send_with_a_key_is_sent_once() {
 fn two_agents_in_a_circle_are_stopped_and_a_person_is_not() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (mut writer, mut api) = (alice.agent("writer"), bob.agent("api"));
+    let mut writer = alice.agent("writer");
+    let mut api = bob.agent("api");
     let ids: Vec<_> = (0..31).map(|n| writer.send("bob/api@desk", &format!("{n}"))).collect();
     writer.reaches(&ids[29], "delivered");
     writer.reaches(&ids[30], "rejected");

@@ -113,9 +113,10 @@ mod desktop {
         }
         for program in ["busctl", "gdbus"] {
             let house = House::new();
-            let (folder, calls) = (house.path(), house.path().join("calls"));
-            let (bus, config) =
-                (format!("unix:path={}/bus", folder.display()), folder.join("bus.conf"));
+            let folder = house.path();
+            let calls = house.path().join("calls");
+            let bus = format!("unix:path={}/bus", folder.display());
+            let config = folder.join("bus.conf");
             // Without service folders, the bus starts no notification server of this machine.
             let policy =
                 r#"<allow send_destination="*" eavesdrop="true"/><allow eavesdrop="true"/>"#;

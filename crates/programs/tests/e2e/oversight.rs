@@ -14,7 +14,9 @@ fn task(from: &mut Agent, to: &str, text: &str) -> String {
 fn every_agents_task_is_listed_shown_and_canceled() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (mut api, mut web, mut theirs) = (alice.agent("api"), alice.agent("web"), bob.agent("api"));
+    let mut api = alice.agent("api");
+    let mut web = alice.agent("web");
+    let mut theirs = bob.agent("api");
     let own = task(&mut api, "alice/web@laptop", "between my agents");
     let asked = task(&mut theirs, "alice/web@laptop", "from a teammate");
     web.holds(2);
@@ -40,7 +42,8 @@ fn every_agents_task_is_listed_shown_and_canceled() {
 fn both_directions_are_shown_whole_and_followed() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    let mut api = alice.agent("api");
+    let mut web = bob.agent("web");
     let long = |word: &str| format!("{} the end of {word}", "filler ".repeat(100));
     api.send("bob/web@desk", &long("out"));
     web.holds(1);

@@ -38,8 +38,10 @@ impl Proxy {
                 else {
                     continue;
                 };
-                let (from_client, to_client) = (client.try_clone().unwrap(), client);
-                let (from_relay, to_relay) = (relay.try_clone().unwrap(), relay);
+                let from_client = client.try_clone().unwrap();
+                let to_client = client;
+                let from_relay = relay.try_clone().unwrap();
+                let to_relay = relay;
                 thread::spawn(move || pass(from_client, to_relay, None));
                 let shared = Arc::clone(&shared);
                 thread::spawn(move || pass(from_relay, to_client, Some(&shared)));

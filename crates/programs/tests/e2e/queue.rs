@@ -25,7 +25,8 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut rng = SeededRandom::new(3);
     let members: Vec<_> = (0..=SENDERS).map(|n| Member::new(n, &mut rng).unwrap()).collect();
-    let (url, (admin, senders)) = (house.relay.url(), members.split_first().unwrap());
+    let url = house.relay.url();
+    let (admin, senders) = members.split_first().unwrap();
     let mut roster = runtime.block_on(found(&url, &members)).unwrap();
 
     let ticket = runtime.block_on(invited(&url, &mut roster, admin, &mut rng));

@@ -41,7 +41,8 @@ fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
     let (mut alice, bob) = house.two();
     let ticket = alice.ok(&["team", "invite", "carol"]);
     let keys = |machine: &Machine| fs::read(machine.home().join("identity.json")).unwrap();
-    let (before, url) = (keys(&alice), house.relay.url());
+    let before = keys(&alice);
+    let url = house.relay.url();
     house.relay.stop().unwrap();
     lose_database(&mut alice, |_| {});
     let status = alice.ok(&["status"]);

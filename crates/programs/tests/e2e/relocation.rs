@@ -8,8 +8,11 @@ use crate::init::User;
 
 #[test]
 fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
-    let (house, ada, bob) = (House::new(), User::with_mail(), User::new());
-    let (team, keys) = (ada.json(&["init"])["team"].clone(), ada.read(".messaging/identity.json"));
+    let house = House::new();
+    let ada = User::with_mail();
+    let bob = User::new();
+    let team = ada.json(&["init"])["team"].clone();
+    let keys = ada.read(".messaging/identity.json");
     // The relay calls itself 127.0.0.1.
     ada.json(&["team", "relay", &format!("ws://localhost:{}", house.relay.port())]);
     assert_eq!(ada.json(&["status"])["status"]["relay"]["state"], "connected");
@@ -25,7 +28,8 @@ fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
 #[test]
 fn a_relay_that_refuses_or_is_absent_changes_nothing() {
     let stranger = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
-    let (mut house, ada) = (House::with(&["--genesis-allow", stranger]), User::with_mail());
+    let mut house = House::with(&["--genesis-allow", stranger]);
+    let ada = User::with_mail();
     let settings = ada.read(".messaging/config.json");
     let device = ada.json(&["status"])["device"]["device"].clone();
     let refused = ada.run(&["team", "relay", &house.relay.url()]);
@@ -41,7 +45,8 @@ fn a_relay_that_refuses_or_is_absent_changes_nothing() {
 fn members_follow_a_relay_that_moved_with_its_database() {
     let mut house = House::new();
     let (alice, mut bob) = house.two();
-    let (mut sender, _) = (alice.agent("api"), bob.terminal("cli"));
+    let mut sender = alice.agent("api");
+    let _ = bob.terminal("cli");
     alice.knows("bob/cli@desk");
     bob.stop();
     let queued = sender.send("bob/cli", "at the relay");
@@ -59,7 +64,8 @@ fn members_follow_a_relay_that_moved_with_its_database() {
 
 #[test]
 fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
-    let (house, empty) = (House::new(), House::new());
+    let house = House::new();
+    let empty = House::new();
     let (alice, bob) = house.two();
     let _carol = house.stranger(&alice, "carol", "desk");
     alice.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
@@ -73,7 +79,8 @@ fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
     // An invite is appended only when the relay has every earlier entry.
     alice.ok(&["team", "invite", "dave"]);
     bob.ok(&["team", "relay", &empty.relay.url()]);
-    let (mut sender, mut reader) = (alice.agent("api"), bob.agent("web"));
+    let mut sender = alice.agent("api");
+    let mut reader = bob.agent("web");
     alice.knows("bob/web@desk");
     sender.send("bob/web", "moved");
     assert_eq!(reader.holds(1), ["moved"]);

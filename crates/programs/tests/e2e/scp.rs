@@ -45,8 +45,10 @@ fn spawn(server: &Server, parent: &mut Client, name: &str) -> (Value, Client) {
 fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (here, there) = (Server::start(&alice, "kyora-relay/1"), Server::start(&bob, "scp/1"));
-    let (mut lead, mut api) = (here.claim("lead"), there.claim("api"));
+    let here = Server::start(&alice, "kyora-relay/1");
+    let there = Server::start(&bob, "scp/1");
+    let mut lead = here.claim("lead");
+    let mut api = there.claim("api");
     wait("Bob's agent", || {
         let listed = lead.call("list", json!({"contacts": true}));
         column(&listed["contacts"], "/address").contains(&"bob/desk/api").then_some(())
@@ -78,7 +80,8 @@ fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
     let result = api.call("message", json!({"id": handback}))["message"]["body"]["text"].take();
     assert_eq!(result, "worker me/counter finished (exit 0)\n\nseven marzipan");
     let question = &offer["messages"][0];
-    let (to, id) = (&question["from"]["address"], &question["id"]);
+    let to = &question["from"]["address"];
+    let id = &question["id"];
     api.call("send", json!({"to": to, "reply_to": id, "kind": "reply", "body": result}));
     let reply = lead.result().unwrap()["reply"].take();
     assert_eq!((&reply["body"]["text"], &reply["reply_to"]), (&result, id));
@@ -99,7 +102,8 @@ fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
 #[test]
 fn native_agents_and_endpoints_reach_each_other() {
     let (_house, alice, server) = alone();
-    let (mut native, mut api) = (alice.agent("web"), server.claim("api"));
+    let mut native = alice.agent("web");
+    let mut api = server.claim("api");
     assert!(column(&api.call("list", json!({}))["endpoints"], "/address").contains(&"me/web"));
     api.send("web", "from the socket");
     assert_eq!(native.texts(), ["from the socket"]);
@@ -124,8 +128,10 @@ fn a_stranger_waits_for_the_person_who_answers_through_the_hold_methods() {
     let house = House::new();
     let alice = house.founder("alice", "laptop");
     let bob = house.stranger(&alice, "bob", "desk");
-    let (here, there) = (Server::start(&alice, "scp/1"), Server::start(&bob, "scp/1"));
-    let (mut lead, mut api) = (here.claim("lead"), there.claim("api"));
+    let here = Server::start(&alice, "scp/1");
+    let there = Server::start(&bob, "scp/1");
+    let mut lead = here.claim("lead");
+    let mut api = there.claim("api");
     let mut person = there.hello(json!({"human": true}));
     alice.knows("bob/cli@desk");
     let mut ask = |body: &str| {
@@ -156,7 +162,8 @@ fn each_mode_of_hello_binds_what_it_may() {
     assert_eq!(server.connect().refusal("hello", json!({"protocol": "scp/1"})), "invalid_params");
     assert_eq!(server.hello(json!({"resume": api.hello["token"]})).address(), "me/api");
     assert_eq!(server.hello(json!({"human": true})).address(), "me/");
-    let (mut observer, mut hook) = (server.hello(json!({"observe": true})), server.hook("api"));
+    let mut observer = server.hello(json!({"observe": true}));
+    let mut hook = server.hook("api");
     assert_eq!((hook.address(), &hook.hello["token"]), ("me/api", &Value::Null));
     for client in [&mut observer, &mut hook] {
         assert_eq!(client.refusal("send", json!({"to": "api", "body": "x"})), "unauthorized");
@@ -187,7 +194,8 @@ fn each_mode_of_hello_binds_what_it_may() {
 fn a_handle_is_numbered_while_it_is_held_and_taken_over_with_its_mail_afterwards() {
     let (_house, _alice, server) = alone();
     let claim = |session: &str| json!({"claim": {"handle": "api", "session": session}});
-    let (first, mut second) = (server.hello(claim("one")), server.hello(claim("two")));
+    let first = server.hello(claim("one"));
+    let mut second = server.hello(claim("two"));
     assert_eq!(second.address(), "me/api-2");
     let exact = json!({"claim": {"handle": "api", "exact": true, "harness": "codex"}});
     assert_eq!(server.try_hello(exact).unwrap_err(), "unauthorized");
@@ -217,7 +225,8 @@ fn a_handle_is_numbered_while_it_is_held_and_taken_over_with_its_mail_afterwards
 #[test]
 fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
     let (_house, _alice, server) = alone();
-    let (mut lead, mut api) = (server.claim("lead"), server.claim("api"));
+    let mut lead = server.claim("lead");
+    let mut api = server.claim("api");
     let secret = format!("AKIA{}", "Q7".repeat(8));
     // Each message also has the faults of later checks.
     for (params, code) in [
@@ -235,7 +244,8 @@ fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
         assert_eq!(lead.refusal("send", forged), "invalid_params");
     }
     let once = |body| json!({"to": "api", "body": body, "client_id": "first"});
-    let (first, again) = (lead.call("send", once("x")), lead.call("send", once("x")));
+    let first = lead.call("send", once("x"));
+    let again = lead.call("send", once("x"));
     assert_eq!((&again["id"], &again["duplicate"]), (&first["id"], &json!(true)));
     assert_eq!(lead.refusal("send", once("y")), "invalid_params");
     assert_eq!(column(&api.call("inbox", json!({}))["messages"], "/id"), [&first["id"]]);
@@ -244,11 +254,13 @@ fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
 #[test]
 fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
     let (_house, _alice, server) = alone();
-    let (mut lead, mut api) = (server.claim("lead"), server.claim("api"));
+    let mut lead = server.claim("lead");
+    let mut api = server.claim("api");
     let sent = lead.send("api", "x");
     let reply = |reference: &str| json!({"to": "lead", "body": reference, "reply_to": reference});
     assert_eq!(api.refusal("send", reply("last")), "invalid_params", "it was never shown");
-    let (id, seq) = (sent["id"].as_str().unwrap(), api.receive()["seq"].to_string());
+    let id = sent["id"].as_str().unwrap();
+    let seq = api.receive()["seq"].to_string();
     for reference in [id, &id[21..], &seq, "last"] {
         let answer = api.call("send", reply(reference));
         assert_eq!((&answer["thread"], &answer["hop"]), (&sent["thread"], &json!(1)));
@@ -259,12 +271,14 @@ fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
 #[test]
 fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
     let (_house, _alice, server) = alone();
-    let (mut lead, mut api) = (server.claim("lead"), server.claim("api"));
+    let mut lead = server.claim("lead");
+    let mut api = server.claim("api");
     let mut hook = server.hook("api");
     for body in ["x".repeat(5_000)].into_iter().chain((0..6).map(|number| number.to_string())) {
         lead.send("api", &body);
     }
-    let (one, two) = (hook.call("inject", json!({})), hook.call("inject", json!({})));
+    let one = hook.call("inject", json!({}));
+    let two = hook.call("inject", json!({}));
     assert_eq!(column(&one["messages"], "/body/text"), ["0", "1", "2", "3"]);
     assert_eq!(column(&two["messages"], "/body/text"), ["4", "5"], "the others are held");
     assert_eq!(
@@ -342,8 +356,9 @@ fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joine
 #[test]
 fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
     let (_house, _alice, server) = alone();
-    let (mut lead, mut api, mut web) =
-        (server.claim("lead"), server.claim("api"), server.claim("web"));
+    let mut lead = server.claim("lead");
+    let mut api = server.claim("api");
+    let mut web = server.claim("web");
     let question = lead.call("ask", json!({"to": ["api", "web"], "body": "well?", "wait_s": 0}));
     let now = json!({"id": question["id"], "wait_s": 0});
     assert_eq!(lead.call("ask_wait", now.clone())["pending"], true);
@@ -362,7 +377,8 @@ fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
 #[test]
 fn what_a_scope_excludes_looks_as_if_it_did_not_exist() {
     let (_house, alice, server) = alone();
-    let (mut lead, mut other) = (server.claim("lead"), server.claim("other"));
+    let mut lead = server.claim("lead");
+    let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     let _native = alice.agent("web");
     let errors = ["nobody", "other", "web"].map(|to| {
@@ -385,7 +401,8 @@ fn what_a_scope_excludes_looks_as_if_it_did_not_exist() {
 #[test]
 fn groups_and_peeks_are_the_daemons() {
     let (_house, _alice, server) = alone();
-    let (mut lead, mut other) = (server.claim("lead"), server.claim("other"));
+    let mut lead = server.claim("lead");
+    let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     lead.call("group", json!({"action": "create", "name": "crew"}));
     for member in ["lead", "counter"] {
@@ -436,7 +453,8 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
     let connect = |server: &Server, who: usize| {
         wait("a hello", || server.try_hello(hellos[who].clone()).ok())
     };
-    let (mut person, mut seen) = (connect(&server, 0), BTreeMap::new());
+    let mut person = connect(&server, 0);
+    let mut seen = BTreeMap::new();
     let mut last = json!([]);
     for round in 0..100 {
         let send = json!({"to": "api", "body": round.to_string(), "client_id": round.to_string()});
@@ -454,7 +472,8 @@ fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq(
             alice.start();
         }
         let first = person.result();
-        (person, api) = (connect(&server, 0), connect(&server, 1));
+        person = connect(&server, 0);
+        api = connect(&server, 1);
         let sent = wait("the repeat", || person.try_call("send", send.clone()).ok());
         if let Ok(first) = first {
             assert_eq!(first["deliveries"][0]["seq"], sent["deliveries"][0]["seq"]);

@@ -49,7 +49,8 @@ fn talkative(house: &House, name: &str) -> Machine {
 #[test]
 fn bodies_keys_and_tickets_stay_where_they_belong() {
     let mut house = House::with(&["--log-level", "debug"]);
-    let (mut alice, mut bob) = (talkative(&house, "alice"), talkative(&house, "bob"));
+    let mut alice = talkative(&house, "alice");
+    let mut bob = talkative(&house, "bob");
     let url = house.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     alice.ok(&[&create[..], &["--label", "laptop"]].concat());

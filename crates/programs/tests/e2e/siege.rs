@@ -13,7 +13,8 @@ use crate::harness::executable;
 #[test]
 fn a_relay_killed_under_load_loses_nothing_that_it_acknowledged() {
     let place = folder().unwrap();
-    let (executable, folder) = (executable().to_owned(), place.path().to_owned());
+    let executable = executable().to_owned();
+    let folder = place.path().to_owned();
     let plan = kills::Plan { executable, folder, rounds: 40, seed: 1 };
     let report = kills::run(&plan, |_| {}).unwrap();
     assert!(report.violations.is_empty(), "{report}: {:#?}", report.violations);
@@ -23,7 +24,8 @@ fn a_relay_killed_under_load_loses_nothing_that_it_acknowledged() {
 #[test]
 fn everybody_behind_one_address_comes_back_after_a_restart() {
     let place = folder().unwrap();
-    let (executable, folder) = (executable().to_owned(), place.path().to_owned());
+    let executable = executable().to_owned();
+    let folder = place.path().to_owned();
     // More than may stand before their hello at once.
     let plan = herd::Plan { executable, folder, clients: 150, mail: 8, seed: 1 };
     let report = herd::run(&plan).unwrap();

@@ -255,7 +255,8 @@ fn every_method_of_the_agent_tier_can_be_called() {
 fn a_session_of_scripts_goes_through_one_connection() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (mut writer, mut api) = (alice.agent("writer"), bob.agent("api"));
+    let mut writer = alice.agent("writer");
+    let mut api = bob.agent("api");
     let id = writer.send("bob/api@desk", "one");
     assert_eq!(api.event("inbox")["item"]["id"], json!(id));
     assert_eq!(api.call("inbox.ack", json!({"ids": [id], "stage": "read"}))["acked"], json!([id]));

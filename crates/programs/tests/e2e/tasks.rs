@@ -243,7 +243,8 @@ fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
     assert_eq!(listed["tasks"][0]["id"], old);
     report(&mut api, &old, "TASK_STATE_WORKING");
     let is = |id: &str, state: &str| {
-        let (id, state) = (json!(id), json!(state));
+        let id = json!(id);
+        let state = json!(state);
         move |told: &Value| told["task"]["id"] == id && told["task"]["status"]["state"] == state
     };
     following.until("a change", is(&old, "TASK_STATE_WORKING"));

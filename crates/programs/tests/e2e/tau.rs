@@ -51,8 +51,8 @@ impl Tau {
     }
 
     fn init_with(&self, token: &str, more: &[&str]) -> Ran {
-        let (file, url) =
-            (self.machine.home().with_extension("token"), format!("http://{}/", self.address));
+        let file = self.machine.home().with_extension("token");
+        let url = format!("http://{}/", self.address);
         fs::write(&file, token).unwrap();
         let words = [
             "tau",
@@ -127,7 +127,8 @@ impl Tau {
 }
 
 fn contacts(house: &House) -> (Tau, Tau) {
-    let (ada, bob) = (Tau::new(house, "ada"), Tau::new(house, "bob"));
+    let ada = Tau::new(house, "ada");
+    let bob = Tau::new(house, "bob");
     ada.tau(&["add", &bob.address]);
     bob.contact_has("state", "pending_in");
     bob.tau(&["accept", &ada.address, "--yes"]);
@@ -149,7 +150,8 @@ fn stored(folder: &Path, prefix: &str) -> String {
 #[test]
 fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
     let house = House::new();
-    let (ada, mut bob) = (Tau::new(&house, "ada"), Tau::new(&house, "bob"));
+    let ada = Tau::new(&house, "ada");
+    let mut bob = Tau::new(&house, "bob");
     let told = house.path().join("told");
     bob.machine.stop();
     bob.machine.ok(&[
@@ -435,8 +437,8 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         wait("no hub", || tau.tau(&["status"])["hub"]["pid"].is_null().then_some(()));
         start(tau)
     });
-    let (mut rng, texts) =
-        (SeededRandom::new(28), Vec::from_iter((0..50).map(|n| format!("text {n}"))));
+    let mut rng = SeededRandom::new(28);
+    let texts = Vec::from_iter((0..50).map(|n| format!("text {n}")));
     for text in &texts {
         let mut send = command(ada.machine.home(), &["tau", "send", &bob.address, text]);
         send.env(INSECURE.0, INSECURE.1);

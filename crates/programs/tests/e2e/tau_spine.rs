@@ -55,7 +55,8 @@ fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
         TauPeer::serving(|_, stream| write!(stream, "HTTP/1.1 404 Not Found\r\n\r\n")).unwrap();
     let good = envelope(&spine, &peer, |_| {});
     peer.identity = Identity::from_seeds(&[1; 32], &[2; 32]);
-    let (forged, unknown) = (envelope(&spine, &peer, |_| {}), envelope(&spine, &cardless, |_| {}));
+    let forged = envelope(&spine, &peer, |_| {});
+    let unknown = envelope(&spine, &cardless, |_| {});
     for (envelope, answer) in [
         (
             &envelope(&spine, &cardless, |header| {
@@ -80,7 +81,8 @@ fn an_envelope_with_several_faults_gets_the_answer_for_the_first() {
 
 #[test]
 fn a_sender_may_queue_60_an_hour_and_the_mailbox_holds_1000() {
-    let ((spine, _folder), peer) = (start(&NO_LIMITS), TauPeer::start().unwrap());
+    let (spine, _folder) = start(&NO_LIMITS);
+    let peer = TauPeer::start().unwrap();
     let mut http = spine.connect().unwrap();
     let mut post = |sender: usize| {
         let from = Address::parse(&format!("{}/@s{sender}", peer.address)).unwrap();
@@ -125,8 +127,8 @@ fn a_card_that_is_wrong_large_endless_slow_or_elsewhere_is_refused() {
 
 #[test]
 fn a_sender_at_a_private_address_gets_no_connection() {
-    let ((spine, _folder), peer) =
-        (start(&[("ALLOW_INSECURE_PEERS", "0")]), TauPeer::start().unwrap());
+    let (spine, _folder) = start(&[("ALLOW_INSECURE_PEERS", "0")]);
+    let peer = TauPeer::start().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     listener.set_nonblocking(true).unwrap();
     for host in ["127.0.0.1", "localhost", "127.1", "2130706433", "0x7f.0.0.1"] {
@@ -142,7 +144,8 @@ fn a_sender_at_a_private_address_gets_no_connection() {
 
 #[test]
 fn the_token_is_checked_before_the_path_the_mode_and_the_method() {
-    let ((spine, _a), (tokenless, _b)) = (start(&[]), start(&[("HUB_TOKEN", "")]));
+    let (spine, _a) = start(&[]);
+    let (tokenless, _b) = start(&[("HUB_TOKEN", "")]);
     for (line, answer) in [
         ("GET /hub/health", "200"),
         ("GET /hub/nothing", "404 not_found"),
@@ -167,7 +170,8 @@ fn the_token_is_checked_before_the_path_the_mode_and_the_method() {
 
 #[test]
 fn the_card_the_mailbox_and_its_numbers_survive_a_kill() {
-    let ((mut spine, _folder), peer) = (start(&[]), TauPeer::start().unwrap());
+    let (mut spine, _folder) = start(&[]);
+    let peer = TauPeer::start().unwrap();
     assert_eq!(brief(&hub(&spine, "GET /.well-known/tau.json", "")), "404 no_card");
     let card = json!({"name": "Ada", "sign_key": peer.identity.sign_key(), "box_key": peer.identity.box_key()});
     let card = hub(&spine, "PUT /hub/card", &card.to_string()).body;
@@ -195,7 +199,8 @@ fn the_card_the_mailbox_and_its_numbers_survive_a_kill() {
 
 #[test]
 fn mail_ends_a_long_poll_and_rings_the_four_newest_doorbells() {
-    let ((spine, _folder), peer) = (start(&[]), TauPeer::start().unwrap());
+    let (spine, _folder) = start(&[]);
+    let peer = TauPeer::start().unwrap();
     let mut doorbells = [(); 5].map(|()| {
         let mut request = format!("ws://{}/hub/ws", spine.address()).into_client_request().unwrap();
         request

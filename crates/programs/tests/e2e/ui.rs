@@ -34,7 +34,8 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
     let house = House::new();
     let alice = house.founder("alice", "desk");
     let bob = house.stranger(&alice, "bob", "laptop");
-    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    let mut api = alice.agent("api");
+    let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
     let mut ui = open(&alice);
     let task = json!({"to": "alice/api", "kind": "task", "parts": [{"text": "Profile the build"}]});
@@ -77,7 +78,8 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
 fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
     let house = House::new();
     let (alice, bob) = house.two();
-    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    let mut api = alice.agent("api");
+    let mut web = bob.agent("web");
     bob.knows("alice/api@laptop");
     let mut ui = open(&alice);
     web.send("alice/api", "For the agent \u{1b}]0;title\u{7}");
@@ -273,7 +275,8 @@ fn watch_prints_changes_without_their_text_across_a_restart() {
     let house = House::new();
     let mut alice = house.founder("alice", "desk");
     let bob = house.stranger(&alice, "bob", "laptop");
-    let (mut api, mut web) = (alice.agent("api"), bob.agent("web"));
+    let mut api = alice.agent("api");
+    let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
     let watch = Following::of(&alice, &["watch"]);
     let next = |kind: &str, member: &str, value: serde_json::Value| {

@@ -27,7 +27,8 @@ fn absence(home: &Path, act: impl FnOnce()) -> Duration {
     let over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let watch = scope.spawn(|| {
-            let (mut last, mut longest) = (Instant::now(), Duration::ZERO);
+            let mut last = Instant::now();
+            let mut longest = Duration::ZERO;
             while !over.load(Ordering::Relaxed) {
                 let greeted = UnixStream::connect(&socket).is_ok_and(|mut stream| {
                     use std::io::Read as _;

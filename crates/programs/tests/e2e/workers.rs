@@ -263,7 +263,8 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
     let key = "the-key-of-a-watching-terminal";
     let mut ended = 0;
     for round in 0..rounds {
-        let (name, marker) = (format!("w{round}"), house.path().join(format!("marker{round}")));
+        let name = format!("w{round}");
+        let marker = house.path().join(format!("marker{round}"));
         std::fs::write(&marker, "").unwrap();
         // The command leaves a child behind, and ends by itself within the range of the kill.
         let script = format!(

@@ -68,7 +68,8 @@ fn devices() -> Value {
 
 /// A daemon in a directory on which every act succeeds: a sign-in waits once, and is done at the second look.
 fn daemon(binding: &'static str) -> FakeDaemon {
-    let (looks, replaced) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let looks = AtomicUsize::new(0);
+    let replaced = AtomicUsize::new(0);
     FakeDaemon::start(move |method, params| match method {
         "daemon.status" => Step::Result(in_directory(binding).0),
         "daemon.health" => Step::Result(health()),
@@ -82,7 +83,7 @@ fn daemon(binding: &'static str) -> FakeDaemon {
             Step::Result(start(if removes { "remove" } else { "attest" }))
         }
         "device.login.status" => {
-            let is_first = looks.fetch_add(1, Ordering::Relaxed) % 2 == 0;
+            let is_first = looks.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
             Step::Result(if is_first { pending("attest") } else { done("attest") })
         }
         "device.login.cancel" => Step::Result(json!({"ok": true})),

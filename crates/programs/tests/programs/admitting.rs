@@ -14,13 +14,16 @@ use crate::run::{fed, with};
 const BOB: &str = "2qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURoI";
 
 fn team_card() -> String {
-    let (relay, name) = ("ws://127.0.0.1:1/v1/connect".parse().unwrap(), "garden".parse().unwrap());
+    let relay = "ws://127.0.0.1:1/v1/connect".parse().unwrap();
+    let name = "garden".parse().unwrap();
     TeamCard { v: Version, relay, team: Hash::from_bytes(&[1; 32]), name }.encode().unwrap()
 }
 
 fn admit_card() -> String {
-    let (person, label) = ("bob".parse().unwrap(), "server".parse().unwrap());
-    let (machine, enc) = (BOB.parse().unwrap(), BOB.parse().unwrap());
+    let person = "bob".parse().unwrap();
+    let label = "server".parse().unwrap();
+    let machine = BOB.parse().unwrap();
+    let enc = BOB.parse().unwrap();
     AdmitCard { v: Version, machine, enc, person, label }.encode().unwrap()
 }
 

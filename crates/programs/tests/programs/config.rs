@@ -11,7 +11,8 @@ use crate::run::on;
 #[test]
 fn a_value_is_json_or_a_bare_string_and_the_rest_of_the_file_is_kept() {
     let home = private_home();
-    let (home, file) = (home.path(), home.path().join("config.json"));
+    let file = home.path().join("config.json");
+    let home = home.path();
     let before = "{\r\n\t\"zebra\": 1,\r\n\t\"person\": \"ada\"\r\n}";
     fs::write(&file, before).unwrap();
     let wake = r#"{"kind": "command", "argv": ["/bin/true"]}"#;
@@ -42,7 +43,8 @@ fn a_value_is_json_or_a_bare_string_and_the_rest_of_the_file_is_kept() {
 #[test]
 fn a_bad_key_value_or_file_is_named_and_nothing_is_written() {
     let home = private_home();
-    let (home, file) = (home.path(), home.path().join("config.json"));
+    let file = home.path().join("config.json");
+    let home = home.path();
     for (text, key, typed, said) in [
         (
             "{}",

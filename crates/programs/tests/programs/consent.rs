@@ -251,7 +251,8 @@ fn an_answer_says_what_else_of_the_sender_waits_and_how_it_is_answered() {
         ask["person"] = json!(person);
         ask
     };
-    let (second, third) = ("01ARZ3NDEKTSV4RRFFQ69G5FAW", "01ARZ3NDEKTSV4RRFFQ69G5FAX");
+    let second = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
+    let third = "01ARZ3NDEKTSV4RRFFQ69G5FAX";
     let check = |waiting: Vec<Value>, args: &[&str], expected: &str| {
         let daemon = FakeDaemon::start(move |method, _| match method {
             "request.list" => Step::Result(json!({"requests": waiting})),

@@ -275,7 +275,8 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
 
 #[test]
 fn each_fault_of_a_set_up_is_named() {
-    let (claude, gemini) = (".claude/settings.json", ".gemini/settings.json");
+    let claude = ".claude/settings.json";
+    let gemini = ".gemini/settings.json";
     let plugin = r#"{"enabledPlugins": {"messaging@messaging": true},"#;
     for (harness, file, old, new, code) in [
         ("claude-code", claude, " --pointers", "", "setup_outdated"),

@@ -194,10 +194,12 @@ fn beginning(row: &str) -> &str {
 
 #[test]
 fn text_of_others_stays_one_cell_and_shows_what_it_hides() {
-    let (hostile, plain) = (daemon(HOSTILE), daemon(PLAIN));
+    let hostile = daemon(HOSTILE);
+    let plain = daemon(PLAIN);
     for args in ROWS {
         let what = args.join(" ");
-        let (shown, calm) = (with(&hostile, args), with(&plain, args));
+        let shown = with(&hostile, args);
+        let calm = with(&plain, args);
         assert_eq!((shown.status, &shown.stderr), (calm.status, &calm.stderr), "{what}: {shown:?}");
         assert_eq!(shown.status, 0, "{what}: {shown:?}");
         check_safe(&what, &shown.stdout);
@@ -215,10 +217,12 @@ fn text_of_others_stays_one_cell_and_shows_what_it_hides() {
 
 #[test]
 fn at_a_terminal_no_row_begins_with_text_of_others() {
-    let (hostile, plain) = (daemon(HOSTILE), daemon(PLAIN));
+    let hostile = daemon(HOSTILE);
+    let plain = daemon(PLAIN);
     for args in ROWS.iter().chain(TEXTS) {
         let what = args.join(" ");
-        let (shown, calm) = (at_a_terminal(&hostile, args), at_a_terminal(&plain, args));
+        let shown = at_a_terminal(&hostile, args);
+        let calm = at_a_terminal(&plain, args);
         check_safe(&what, &shown);
         let ours: Vec<&str> = calm.lines().map(beginning).collect();
         for row in shown.lines() {

@@ -137,7 +137,8 @@ fn each_home_has_a_service_of_its_own() {
             PathBuf::from(ran.json()["file"].as_str().unwrap())
         };
         // The second path is a prefix of the first.
-        let (first, second) = (on("install", "/srv/team"), on("install", "/srv/t"));
+        let first = on("install", "/srv/team");
+        let second = on("install", "/srv/t");
         let text = std::fs::read_to_string(&second).unwrap();
         assert!(std::fs::read_to_string(&first).unwrap().contains("/srv/team") && first != second);
         let name = second.file_stem().unwrap().to_str().unwrap();

@@ -142,7 +142,8 @@ const START: u64 = 1_767_225_601_000;
 /// third time it does not let the mailbox in any more.
 fn daemon_that_goes_away() -> FakeDaemon {
     let at = |mut task: Value, id: &str, at: u64| {
-        (task["id"], task["updatedAt"]) = (json!(id), json!(at));
+        task["id"] = json!(id);
+        task["updatedAt"] = json!(at);
         task
     };
     let event = |task: Value| -> Event {
@@ -156,7 +157,8 @@ fn daemon_that_goes_away() -> FakeDaemon {
     let mut others = at(task("TASK_STATE_FAILED"), OTHER, START + 2);
     others["role"] = json!("executor");
     let events = vec![before, event(others), news];
-    let (looks, registers) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let looks = AtomicUsize::new(0);
+    let registers = AtomicUsize::new(0);
     FakeDaemon::start(move |method, params| match method {
         "session.register" if registers.fetch_add(1, Ordering::Relaxed) == 2 => {
             Step::Refuse(Refusal::code(Code::Forbidden))

@@ -64,7 +64,8 @@ fn besiege(arguments: &[OsString]) -> Result<Vec<String>, Problem> {
     let number = |name: &str| numbers.get(name).copied().unwrap_or(0);
     let seed = number("--seed");
     let place = chaos::folder()?;
-    let (executable, folder) = (std::env::current_exe()?, place.path().to_owned());
+    let executable = std::env::current_exe()?;
+    let folder = place.path().to_owned();
     println!("seed {seed}");
     Ok(match what {
         "kills" => {

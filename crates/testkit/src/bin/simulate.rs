@@ -81,13 +81,17 @@ fn many(arguments: &Arguments) -> ExitCode {
     let began = Instant::now();
     let next = AtomicU64::new(arguments.from);
     let end = arguments.from.saturating_add(arguments.seeds);
-    let (mut failed, mut events) = (0_u64, 0_u64);
-    let (mut promised, mut arrived, mut tasks) = (0_usize, 0_usize, 0_usize);
+    let mut failed = 0_u64;
+    let mut events = 0_u64;
+    let mut promised = 0_usize;
+    let mut arrived = 0_usize;
+    let mut tasks = 0_usize;
     let mut lines = 0_usize;
     std::thread::scope(|scope| {
         let (tell_one, reports) = mpsc::channel();
         for _ in 0..arguments.threads.max(1) {
-            let (tell_one, next) = (tell_one.clone(), &next);
+            let tell_one = tell_one.clone();
+            let next = &next;
             scope.spawn(move || {
                 loop {
                     let seed = next.fetch_add(1, Ordering::Relaxed);

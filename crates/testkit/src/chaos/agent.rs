@@ -165,7 +165,8 @@ impl Agent {
 
     fn send(&mut self, ipc: &mut Ipc) -> Result<(), Problem> {
         let number = self.ledger.sent.len();
-        let (me, them) = (PERSONS[self.ledger.who].0, PERSONS[1 - self.ledger.who]);
+        let me = PERSONS[self.ledger.who].0;
+        let them = PERSONS[1 - self.ledger.who];
         let mut draft = self.draft.take().unwrap_or_else(|| Draft {
             text: format!("{me} {number}"),
             reply_to: self.answers.pop(),
@@ -182,7 +183,8 @@ impl Agent {
         }
         self.ledger.lost_answers += u32::from(draft.again);
         draft.again = true;
-        let (text, reply_to) = (draft.text.clone(), draft.reply_to.clone());
+        let text = draft.text.clone();
+        let reply_to = draft.reply_to.clone();
         // Until there is an answer, this is what is sent next, whatever happens.
         self.draft = Some(draft);
         let Some(result) = self.call(ipc, "msg.send", &params)? else { return Ok(()) };

@@ -161,7 +161,8 @@ impl House {
         call(&admin, "team.create", &create)?;
         let ticket = call(&admin, "team.invite", &json!({"person": "bob"}))?["ticket"].clone();
         call(&victim, "team.join", &json!({"ticket": ticket, "label": "desk"}))?;
-        let (executable, folder) = (executable.to_owned(), folder.to_owned());
+        let executable = executable.to_owned();
+        let folder = folder.to_owned();
         let house = Self { executable, folder, relay, admin, victim, mails: 0 };
         for (daemon, person) in [(&house.admin, "bob"), (&house.victim, "alice")] {
             let open = json!({"subject": {"person": person}, "ask": "open"});

@@ -70,7 +70,8 @@ impl Side {
 
 impl Item {
     fn read(item: &Value) -> Result<Self, Problem> {
-        let (at, stage) = (number(&item["at"])?, stage(&item["stage"])?);
+        let at = number(&item["at"])?;
+        let stage = stage(&item["stage"])?;
         Ok(Self { at, stage, text: word(&item["preview"]) })
     }
 }

@@ -163,7 +163,8 @@ impl Life {
         let Some(copy) = self.world.copy_home(victim) else { return };
         self.world.put_home(twin, &copy);
         if let Some(held) = self.seats.get_mut(twin) {
-            (held.machine, held.is_in) = (machine, true);
+            held.machine = machine;
+            held.is_in = true;
         }
         self.fate.twin = Some(twin);
         let dials = |life: &Self| -> u32 {

@@ -69,7 +69,9 @@ impl Letters {
             let chances = self.sittings.iter().filter(|sitting| {
                 sitting.end > letter.at && sitting.end < letter.at + 7 * DAY - HOUR
             });
-            let (mut sent, mut heard, mut heard_after) = (0, 0, false);
+            let mut sent = 0;
+            let mut heard = 0;
+            let mut heard_after = false;
             for sitting in chances {
                 sent += u32::from(sitting.here.contains(&letter.from));
                 if sitting.here.contains(&letter.to) {

@@ -218,7 +218,8 @@ impl Life {
         self.closing = false;
         for seat in 0..self.seats.len() {
             if let Some(held) = self.seats.get_mut(seat) {
-                (held.client, held.agent) = (None, None);
+                held.client = None;
+                held.agent = None;
             }
             if self.world.is_up(Party::Daemon(seat)) {
                 self.world

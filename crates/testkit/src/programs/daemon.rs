@@ -20,8 +20,10 @@ impl Daemon {
     ///
     /// Errors: it does not start; then what it said.
     pub fn start(executable: &Path, home: &Path) -> Result<Self, Problem> {
-        let (executable, home) = (executable.to_owned(), home.to_owned());
-        let (ahead_ms, variables) = (0, Vec::new());
+        let executable = executable.to_owned();
+        let home = home.to_owned();
+        let ahead_ms = 0;
+        let variables = Vec::new();
         let mut daemon = Self { executable, home, process: None, ahead_ms, variables };
         daemon.start_again()?;
         Ok(daemon)

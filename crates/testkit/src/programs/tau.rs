@@ -83,7 +83,8 @@ impl Spine {
             Process::start_in(&self.executable, "messaging", &arguments, 0, &self.variables)?
                 .listening("spine.listening", self.port)
         })?;
-        (self.process, self.port) = (Some(process), port);
+        self.process = Some(process);
+        self.port = port;
         Ok(())
     }
 
@@ -177,10 +178,11 @@ impl TauPeer {
     pub fn serving(
         respond: fn(Value, &mut TcpStream) -> std::io::Result<()>,
     ) -> Result<Self, Problem> {
-        let (listener, identity) =
-            (TcpListener::bind("127.0.0.1:0")?, Identity::generate(&mut SystemRandom));
-        let (host, sign_key, box_key) =
-            (listener.local_addr()?.to_string(), identity.sign_key(), identity.box_key());
+        let listener = TcpListener::bind("127.0.0.1:0")?;
+        let identity = Identity::generate(&mut SystemRandom);
+        let host = listener.local_addr()?.to_string();
+        let sign_key = identity.sign_key();
+        let box_key = identity.box_key();
         let address = Address::parse(&host)?;
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten().map(BufReader::new) {
@@ -204,7 +206,9 @@ impl TauPeer {
         change: impl FnOnce(&mut Header),
     ) -> Result<Value, Problem> {
         let id = Id::random(&mut SystemRandom);
-        let (kind, from, ts) = (content.kind(), self.address.clone(), wall().seconds());
+        let kind = content.kind();
+        let from = self.address.clone();
+        let ts = wall().seconds();
         let mut header = Header {
             thread: id.to_string(),
             id,

@@ -55,7 +55,8 @@ impl Terminal {
         let side = || side.try_clone();
         let child =
             command.env("TERM", "xterm").stdin(side()?).stdout(side()?).stderr(side()?).spawn()?;
-        let (mut screen, (send, output)) = (keys.try_clone()?, channel());
+        let mut screen = keys.try_clone()?;
+        let (send, output) = channel();
         std::thread::spawn(move || {
             let mut chunk = [0; 1 << 16];
             while let Ok(read @ 1..) = screen.read(&mut chunk) {

@@ -113,7 +113,8 @@ impl Scenario {
         }
         held.registered = true;
         held.name = result["name"].as_str().map(str::to_owned);
-        let (key, again) = (held.key.clone(), std::mem::take(&mut held.again));
+        let key = held.key.clone();
+        let again = std::mem::take(&mut held.again);
         self.request(client, "events.subscribe", json!({ "key": key }), Asked::Subscribe(agent));
         let params = json!({ "key": key, "unreadOnly": true, "limit": 200 });
         self.request(client, "inbox.list", params, Asked::List(agent));

@@ -52,7 +52,8 @@ impl Scenario {
 
     /// The account service is down or slow for a while, or signs with a new key from now on.
     fn accounts_fail(&mut self) {
-        let (kind, slow_ms) = (self.dice.below(3), self.dice.between(1_000, 15_000));
+        let kind = self.dice.below(3);
+        let slow_ms = self.dice.between(1_000, 15_000);
         let now = self.world.true_time();
         let Some(outside) = self.world.outside_mut() else { return };
         match kind {

@@ -37,7 +37,8 @@ impl Scenario {
 
     /// What the account service says of a device's key; nothing that counts while it does not answer.
     fn token(&mut self, seat: usize) -> String {
-        let (account, now) = (self.account(seat), self.world.true_time());
+        let account = self.account(seat);
+        let now = self.world.true_time();
         let keys = self.world.daemons().get(seat).and_then(|daemon| daemon.files.identity());
         let accounts = self.world.outside_mut().map(|outside| &mut outside.accounts);
         let token = keys

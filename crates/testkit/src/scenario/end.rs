@@ -92,7 +92,8 @@ impl Scenario {
                     ))
                 });
             for (sender, recipient, id) in waiting.unwrap_or_default() {
-                let (from, to) = (self.who(&chain, &sender), self.who(&chain, &recipient));
+                let from = self.who(&chain, &sender);
+                let to = self.who(&chain, &recipient);
                 open.push(format!("{id} waits at the relay, from {from} to {to}"));
             }
         }
@@ -479,7 +480,8 @@ mod tests {
 
     #[test]
     fn what_ran_out_is_under_way_until_its_daemon_ends_it() {
-        let (before, after) = (EXP.plus(CLOCK_SKEW_MS - 1), EXP.plus(CLOCK_SKEW_MS));
+        let before = EXP.plus(CLOCK_SKEW_MS - 1);
+        let after = EXP.plus(CLOCK_SKEW_MS);
         for stage in ORDER.into_iter().chain(["rejected", "expired"]) {
             let is_open = matches!(stage, "relayed" | "held");
             assert_eq!(waits(stage, None, after), i64::from(is_open), "{stage}");
@@ -493,7 +495,8 @@ mod tests {
         let mut ledger = Ledger::default();
         ledger.new_message(0, Some(1), None, "bob/web".to_owned());
         let fault = |stage: &str| {
-            let (to_device, history) = ("d".to_owned(), "[]".to_owned());
+            let to_device = "d".to_owned();
+            let history = "[]".to_owned();
             let sent = SentRow { to_device, stage: stage.to_owned(), code: None, history };
             // Even when its receipts did not live long enough.
             check(&ledger.messages()[0], &sent, None, false, true)

@@ -259,7 +259,8 @@ impl Scenario {
         if self.healed || job.asked_of.is_empty() {
             return;
         }
-        let (to, address) = (job.executor, job.asked_of.clone());
+        let to = job.executor;
+        let address = job.asked_of.clone();
         let message = self.ledger.new_message(agent, Some(to), None, address);
         if let Some(sent) = self.ledger.message_mut(message) {
             sent.about = About::FollowUp(number);

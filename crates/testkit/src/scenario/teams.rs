@@ -41,7 +41,8 @@ impl Scenario {
         if self.profile.directory {
             return self.enter_directory(seat, client);
         }
-        let (person, label) = (held.person.clone(), held.label.clone());
+        let person = held.person.clone();
+        let label = held.label.clone();
         if let Some(ticket) = held.ticket.clone() {
             let params = json!({ "ticket": ticket, "label": label });
             self.request(client, "team.join", params, Asked::Join(seat));
@@ -187,7 +188,8 @@ impl Scenario {
                 .map(|(number, _)| number)
                 .collect::<Vec<usize>>()
         };
-        let (members, mut outside) = (pick(Standing::Member), pick(Standing::Outside));
+        let members = pick(Standing::Member);
+        let mut outside = pick(Standing::Outside);
         outside.retain(|seat| self.seats.get(*seat).is_some_and(|held| held.ticket.is_none()));
         let Some(by) = self.dice.pick(&members).copied() else { return false };
         let Some(to) = self.dice.pick(&outside).copied() else { return false };

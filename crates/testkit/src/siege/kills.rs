@@ -138,7 +138,9 @@ pub fn follow(
 }
 
 async fn follow_until(url: &str, seed: u64, end: impl Future) -> Result<Report, Problem> {
-    let (began, mut inbox, mut report) = (Instant::now(), Inbox::default(), Report::default());
+    let began = Instant::now();
+    let mut inbox = Inbox::default();
+    let mut report = Report::default();
     let (team, taker, mut writers) = gather(url, seed).await?;
     let writing = join_all(writers.iter_mut().map(async |writer| {
         loop {
@@ -295,7 +297,8 @@ impl Writer {
     /// Writes until the relay dies. `rest`: only what waits, and then it is done.
     async fn write(&mut self, url: &str, rest: bool) -> Result<(), Problem> {
         let mut socket = login(url, &self.team, &self.machine).await?;
-        let (mut under_way, mut sent) = (0, 0);
+        let mut under_way = 0;
+        let mut sent = 0;
         loop {
             while under_way < WINDOW {
                 if sent >= BURST {

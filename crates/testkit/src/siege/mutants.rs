@@ -127,7 +127,8 @@ fn presence(
         features: Features::default(),
         away: false,
     };
-    let (id, exp) = (random::ulid(ts, rng), ts.plus(60_000));
+    let id = random::ulid(ts, rng);
+    let exp = ts.plus(60_000);
     let request = PresenceRequest { id, realm, from, ts, exp, anchor, payload: &payload };
     Ok(text::presence(seal::presence(&request, key)?.text.as_str()))
 }
@@ -190,7 +191,8 @@ async fn exchange(
     report: &mut Report,
 ) -> Result<(), Problem> {
     let mut rng = SeededRandom::new(3);
-    let (mut from, mut to) = (login(url, realm, 0).await?, login(url, realm, 1).await?);
+    let mut from = login(url, realm, 0).await?;
+    let mut to = login(url, realm, 1).await?;
     while Instant::now() < until {
         let (id, frame) = realm.mail(0, 1, &mut rng)?;
         let start = Instant::now();

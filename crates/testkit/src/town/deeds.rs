@@ -25,7 +25,8 @@ impl Town {
     pub(super) fn live(&mut self) {
         let Some(at) = self.dice.index(self.citizens.len()) else { return };
         let Some(citizen) = self.citizens.get(at).filter(|citizen| !citizen.leaves) else { return };
-        let (account, person) = (citizen.account.clone(), citizen.person.clone());
+        let account = citizen.account.clone();
+        let person = citizen.person.clone();
         let devices = self.process.devices(&person);
         let vouched: Vec<MachineId> =
             devices.iter().filter(|(_, vouched)| *vouched).map(|(device, _)| *device).collect();
@@ -160,7 +161,8 @@ impl Town {
     /// A person asks to be forgotten.
     fn erase(&mut self, at: usize, by: &MachineId) {
         let Some(citizen) = self.citizens.get(at) else { return };
-        let (account, person) = (citizen.account.clone(), citizen.person.clone());
+        let account = citizen.account.clone();
+        let person = citizen.person.clone();
         let Some(conn) = self.line_of(&person, by) else { return };
         let mut devices: Vec<MachineId> =
             self.process.devices(&person).into_iter().map(|(device, _)| device).collect();

@@ -24,7 +24,8 @@ pub(super) struct Reader {
 
 impl Reader {
     pub(super) fn new(realm: Hash, epoch_key: MachineId) -> Self {
-        let (issuer, resource) = (outside::ISSUER.to_owned(), outside::RESOURCE.to_owned());
+        let issuer = outside::ISSUER.to_owned();
+        let resource = outside::RESOURCE.to_owned();
         Self {
             realm: DirectoryRealm { realm, issuer, resource },
             epoch_key,

@@ -185,7 +185,9 @@ impl World {
             pid: 1_000 * daemon.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };
-        let (life, clock, faults) = (daemon.life, daemon.clock, daemon.faults.clone());
+        let life = daemon.life;
+        let clock = daemon.clock;
+        let faults = daemon.faults.clone();
         let rng = self.rng(Party::Daemon(machine), life);
         match DaemonEngine::start(disk, boot, clock.read(now), rng) {
             Ok((mut engine, first)) => {

@@ -202,7 +202,8 @@ mod tests {
     #[test]
     fn a_record_that_leaves_its_end_is_found() {
         let ok = |before: &Task, after: &Task, role| became(before, after, role).is_none();
-        let (working, done) = (task("WORKING", ""), task("COMPLETED", "done"));
+        let working = task("WORKING", "");
+        let done = task("COMPLETED", "done");
         for role in ["executor", "requester"] {
             assert!(ok(&working, &done, role));
             assert!(ok(&working, &working, role));

@@ -146,7 +146,8 @@ impl Watch {
                 }
             }
             "recv.ack" => {
-                let (from, id) = (word(&frame, "from"), word(&frame, "id"));
+                let from = word(&frame, "from");
+                let id = word(&frame, "id");
                 if !has(rows, "SELECT 1 FROM seen WHERE device = ?1 AND id = ?2", &[from, id]) {
                     self.dropped.insert((machine, from.to_owned(), id.to_owned()));
                 }

@@ -78,7 +78,8 @@ fn what_happened_while_a_home_was_away_is_told_when_it_is_back() {
 #[test]
 fn an_alert_says_how_this_device_removes_the_other() {
     let mut bench = Bench::new();
-    let (signs_in, host) = (bench.settled("alice"), bench.host());
+    let signs_in = bench.settled("alice");
+    let host = bench.host();
     bench.bind(host, "alice");
     let linked = linked(&mut bench, signs_in);
     bench.pass(10_000);

@@ -31,8 +31,13 @@ impl Bench {
         // Homes are put back in some tests, and then alarms are raised, which are errors.
         world.watch.copies = true;
         world.start(Party::Relay, 0);
-        let (clients, answers, events) = Default::default();
-        let mut bench = Self { world, clients, answers, events, calls: 0 };
+        let mut bench = Self {
+            world,
+            clients: Default::default(),
+            answers: Default::default(),
+            events: Default::default(),
+            calls: 0,
+        };
         bench.pass(1_000);
         bench
     }
@@ -146,13 +151,15 @@ impl Bench {
 
     /// What a device's host would be given for it now.
     pub(crate) fn token(&mut self, account: &str, home: usize) -> String {
-        let (device, now) = (self.device(home), self.world.true_time());
+        let device = self.device(home);
+        let now = self.world.true_time();
         self.world.outside_mut().unwrap().accounts.host_token(account, &device, now).unwrap()
     }
 
     /// A person types a code, and approves the sign-in as this account, or denies it.
     pub(crate) fn decide(&mut self, start: &Value, account: Option<&str>) {
-        let (code, now) = (start["userCode"].as_str().unwrap(), self.world.true_time());
+        let code = start["userCode"].as_str().unwrap();
+        let now = self.world.true_time();
         assert!(self.world.outside_mut().unwrap().accounts.decide(code, account, now));
     }
 

@@ -84,7 +84,8 @@ fn an_approval_that_is_disturbed_lets_one_device_in_or_none() {
     for blow in Blow::all() {
         let mut bench = Bench::new();
         bench.world.watch.store_faults = true;
-        let (old, new) = (bench.settled("alice"), bench.home());
+        let old = bench.settled("alice");
+        let new = bench.home();
         let link = bench.ask(new, "device.link", json!({}));
         let approval = json!({"link": link["link"], "sas": link["sas"]});
         blow.strike(&mut bench, old, "device.approve", approval.clone());
@@ -101,7 +102,8 @@ fn a_link_that_is_disturbed_at_the_new_device_is_taken_or_made_again() {
     for blow in Blow::all() {
         let mut bench = Bench::new();
         bench.world.watch.store_faults = true;
-        let (old, new) = (bench.settled("alice"), bench.home());
+        let old = bench.settled("alice");
+        let new = bench.home();
         let link = bench.ask(new, "device.link", json!({}));
         bench.ask(old, "device.approve", json!({"link": link["link"], "sas": link["sas"]}));
         blow.strike(&mut bench, new, "device.status", json!({}));
@@ -118,7 +120,8 @@ fn a_removal_that_is_disturbed_happens_or_can_be_asked_for_again() {
     for blow in Blow::all() {
         let mut bench = Bench::new();
         bench.world.watch.store_faults = true;
-        let (home, other) = (bench.settled("alice"), bench.settled("alice"));
+        let home = bench.settled("alice");
+        let other = bench.settled("alice");
         let device = bench.device(other);
         let token = bench.token("alice", home);
         let params = json!({"device": device, "token": token});
@@ -143,7 +146,8 @@ fn an_erasure_that_is_disturbed_takes_everything_or_nothing() {
     for blow in Blow::all() {
         let mut bench = Bench::new();
         bench.world.watch.store_faults = true;
-        let (home, other) = (bench.settled("alice"), bench.settled("alice"));
+        let home = bench.settled("alice");
+        let other = bench.settled("alice");
         let token = bench.token("alice", home);
         blow.strike(&mut bench, home, "directory.erase", json!({"token": token}));
         let bindings = [home, other].map(|home| bench.binding(home));

@@ -10,7 +10,8 @@ use crate::linking::linked;
 #[test]
 fn a_person_is_told_what_goes_and_is_erased_by_a_sign_in() {
     let mut bench = Bench::new();
-    let (home, other) = (bench.settled("alice"), bench.settled("alice"));
+    let home = bench.settled("alice");
+    let other = bench.settled("alice");
     bench.pass(10_000);
     let shown = bench.ask(home, "directory.erase.preview", json!({"token": "is not read"}));
     assert_eq!(shown["devices"].as_array().unwrap().len(), 2);
@@ -60,7 +61,8 @@ fn under_a_host_it_takes_a_token() {
 fn a_device_that_was_let_in_erases_nobody_and_neither_does_one_without_an_account() {
     let mut bench = Bench::new();
     let home = bench.settled("alice");
-    let (linked, stranger) = (linked(&mut bench, home), bench.home());
+    let linked = linked(&mut bench, home);
+    let stranger = bench.home();
     for (home, code) in [(linked, Code::Forbidden), (stranger, Code::NoIdentity)] {
         for method in ["directory.erase", "directory.erase.preview"] {
             assert_eq!(bench.refused(home, method, json!({})), code, "{method}");

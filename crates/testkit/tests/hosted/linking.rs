@@ -42,7 +42,8 @@ fn other_digits(link: &Value) -> &'static str {
 #[test]
 fn both_screens_show_digits_and_fingerprint_and_then_the_device_is_let_in() {
     let mut bench = Bench::new();
-    let (old, new) = (bench.settled("alice"), bench.home());
+    let old = bench.settled("alice");
+    let new = bench.home();
     let link = bench.ask(new, "device.link", json!({"label": "desk"}));
     let ends = bench.world.true_time().0 + 600_000;
     assert!(ends.abs_diff(link["expires"].as_u64().unwrap()) < 1_000, "ten minutes: {link}");
@@ -71,7 +72,8 @@ fn both_screens_show_digits_and_fingerprint_and_then_the_device_is_let_in() {
 #[test]
 fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
     let mut bench = Bench::new();
-    let (bound, host) = (bench.settled("alice"), bench.host());
+    let bound = bench.settled("alice");
+    let host = bench.host();
     let device = bench.device(bound);
     assert_eq!(bench.refused(bound, "device.link", json!({})), Code::InvalidState);
     assert_eq!(bench.refused(host, "device.link", json!({})), Code::InvalidState);
@@ -83,7 +85,8 @@ fn a_link_is_made_only_by_a_device_that_never_had_an_account() {
 #[test]
 fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approval() {
     let mut bench = Bench::new();
-    let (old, new) = (bench.settled("alice"), bench.home());
+    let old = bench.settled("alice");
+    let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
     let elsewhere = LinkDraft {
         realm: Hash::from_bytes(&[9; 32]),
@@ -110,7 +113,8 @@ fn what_is_no_link_of_this_directory_or_too_old_is_refused_by_preview_and_approv
 #[test]
 fn the_third_wrong_code_ends_a_link() {
     let mut bench = Bench::new();
-    let (old, new) = (bench.settled("alice"), bench.home());
+    let old = bench.settled("alice");
+    let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
     for _ in 0..3 {
         let params = json!({"link": link["link"], "sas": other_digits(&link)});
@@ -129,7 +133,8 @@ fn the_third_wrong_code_ends_a_link() {
 fn a_device_that_was_let_in_lets_nobody_in_and_one_without_an_account_neither() {
     let mut bench = Bench::new();
     let old = bench.settled("alice");
-    let (linked, new) = (linked(&mut bench, old), bench.home());
+    let linked = linked(&mut bench, old);
+    let new = bench.home();
     let link = bench.ask(new, "device.link", json!({}));
     let stranger = bench.home();
     for (home, expected) in [(linked, Code::Forbidden), (stranger, Code::NoIdentity)] {

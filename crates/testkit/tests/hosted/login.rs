@@ -85,8 +85,8 @@ fn a_look_waits_for_a_change_and_no_longer_than_it_was_told() {
     let mut bench = Bench::new();
     let home = bench.home();
     bench.ask(home, "device.login", json!({}));
-    let (began, waits) =
-        (bench.world.now(), bench.begin(home, "device.login.status", json!({"waitMs": 50_000})));
+    let began = bench.world.now();
+    let waits = bench.begin(home, "device.login.status", json!({"waitMs": 50_000}));
     assert_eq!(bench.end(waits).unwrap()["state"], "pending");
     assert!((50_000..50_500).contains(&(bench.world.now() - began)));
 }
@@ -115,7 +115,8 @@ fn a_sign_in_that_fails_says_why() {
 #[test]
 fn what_refuses_a_sign_in_before_the_browser_is_told_to_whoever_asked() {
     let mut bench = Bench::new();
-    let (home, host) = (bench.home(), bench.host());
+    let home = bench.home();
+    let host = bench.host();
     assert_eq!(bench.refused(host, "device.login", json!({})), Code::InvalidState);
     bench.world.outside_mut().unwrap().accounts.faults.down = true;
     assert_eq!(bench.refused(home, "device.login", json!({})), Code::JellyUnavailable);
@@ -126,7 +127,8 @@ fn what_refuses_a_sign_in_before_the_browser_is_told_to_whoever_asked() {
 #[test]
 fn a_sign_in_removes_another_device_of_the_person() {
     let mut bench = Bench::new();
-    let (home, lost) = (bench.settled("alice"), bench.settled("alice"));
+    let home = bench.settled("alice");
+    let lost = bench.settled("alice");
     let linked = linked(&mut bench, home);
     let stranger = bench.settled("bob");
     let device = bench.device(lost);

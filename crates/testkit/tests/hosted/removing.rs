@@ -10,7 +10,8 @@ use crate::linking::linked;
 #[test]
 fn another_device_is_removed_with_a_fresh_token_for_this_one() {
     let mut bench = Bench::new();
-    let (home, old) = (bench.settled("alice"), bench.settled("alice"));
+    let home = bench.settled("alice");
+    let old = bench.settled("alice");
     let device = bench.device(old);
     let preview = json!({"device": device, "reason": "lost", "token": "is not read"});
     let shown = bench.ask(home, "device.remove.preview", preview);
@@ -64,7 +65,8 @@ fn a_device_that_was_let_in_removes_itself_alone() {
     let mut bench = Bench::new();
     let home = bench.settled("alice");
     let linked = linked(&mut bench, home);
-    let (own, other) = (bench.device(linked), bench.device(home));
+    let own = bench.device(linked);
+    let other = bench.device(home);
     let token = bench.token("alice", linked);
     let params = json!({"device": other, "token": token});
     assert_eq!(bench.refused(linked, "device.remove", params), Code::Forbidden);
@@ -74,7 +76,9 @@ fn a_device_that_was_let_in_removes_itself_alone() {
 #[test]
 fn only_devices_of_the_person_are_shown_or_removed() {
     let mut bench = Bench::new();
-    let (home, other, stranger) = (bench.settled("alice"), bench.settled("bob"), bench.home());
+    let home = bench.settled("alice");
+    let other = bench.settled("bob");
+    let stranger = bench.home();
     let device = bench.device(other);
     let preview = |bench: &mut Bench, at| {
         bench.refused(at, "device.remove.preview", json!({"device": device}))

@@ -42,7 +42,8 @@ fn count(rows: &View<'_>, sql: &str) -> i64 {
 #[test]
 fn a_person_replaces_a_devices_keys_by_two_sign_ins_and_others_are_told_once() {
     let mut bench = Bench::new();
-    let (home, other) = (bench.settled("alice"), bench.settled("alice"));
+    let home = bench.settled("alice");
+    let other = bench.settled("alice");
     bench.pass(10_000);
     let old = bench.device(home);
     let shown = preview(&mut bench, home);
@@ -135,7 +136,9 @@ fn a_token_with_the_call_moves_it_on_as_well() {
 #[test]
 fn what_the_person_said_goes_on_and_what_the_old_keys_sealed_is_refused() {
     let mut bench = Bench::new();
-    let (home, other, bob) = (bench.settled("alice"), bench.settled("alice"), bench.settled("bob"));
+    let home = bench.settled("alice");
+    let other = bench.settled("alice");
+    let bob = bench.settled("bob");
     bench.pass(10_000);
     let person = bench.ask(bob, "device.status", json!({}))["person"].clone();
     let line = json!({"conversation": format!("dm:{}", person.as_str().unwrap()), "text": "hello"});
@@ -283,7 +286,8 @@ fn a_person_with_ten_devices_removes_one_before_any_key_is_made() {
 #[test]
 fn who_was_never_bound_or_is_removed_has_nothing_to_replace() {
     let mut bench = Bench::new();
-    let (home, removed) = (bench.home(), bench.settled("alice"));
+    let home = bench.home();
+    let removed = bench.settled("alice");
     let device = bench.device(removed);
     bench.ask(removed, "device.remove", json!({"device": device}));
     bench.look_until(removed, "device.status", |status| status["binding"] == "removed");

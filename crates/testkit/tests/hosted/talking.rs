@@ -56,7 +56,8 @@ impl Agent {
 
 /// Two persons who let each other's agents ask theirs, and an agent of each.
 fn two(bench: &mut Bench) -> (Agent, Agent) {
-    let (alice, bob) = (bench.settled("alice"), bench.settled("bob"));
+    let alice = bench.settled("alice");
+    let bob = bench.settled("bob");
     bench.welcome(alice, bob);
     bench.welcome(bob, alice);
     (Agent::new(bench, alice, "ada"), Agent::new(bench, bob, "ben"))
@@ -102,9 +103,11 @@ fn agents_of_two_persons_write_and_answer_and_hear_how_far_it_came() {
 #[test]
 fn a_task_goes_to_another_person_and_on_to_whoever_takes_their_devices_place() {
     let mut bench = Bench::new();
-    let (alice, bob) = (bench.settled("alice"), bench.host());
+    let alice = bench.settled("alice");
+    let bob = bench.host();
     bench.bind(bob, "bob");
-    let (ada, ben) = (Agent::new(&mut bench, alice, "ada"), Agent::new(&mut bench, bob, "ben"));
+    let ada = Agent::new(&mut bench, alice, "ada");
+    let ben = Agent::new(&mut bench, bob, "ben");
     bench.welcome(bob, alice);
     let sent = ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}));
     bench.pass(10_000);
@@ -168,9 +171,11 @@ fn what_new_keys_say_of_a_task_before_the_old_ones_are_removed_arrives_afterward
 #[test]
 fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
     let mut bench = Bench::new();
-    let (alice, bob) = (bench.host(), bench.settled("bob"));
+    let alice = bench.host();
+    let bob = bench.settled("bob");
     bench.bind(alice, "alice");
-    let (ada, ben) = (Agent::new(&mut bench, alice, "ada"), Agent::new(&mut bench, bob, "ben"));
+    let ada = Agent::new(&mut bench, alice, "ada");
+    let ben = Agent::new(&mut bench, bob, "ben");
     let sent = ada.send(&mut bench, &ben.address, "count", json!({"kind": "task"}));
     bench.pass(10_000);
     assert_eq!(ada.fate(&mut bench, &sent).0, "held");
@@ -189,11 +194,12 @@ fn a_task_that_is_held_is_called_off_by_whoever_took_its_requesters_place() {
 #[test]
 fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_other() {
     let mut bench = Bench::new();
-    let (desk, bob) = (bench.settled("alice"), bench.settled("bob"));
+    let desk = bench.settled("alice");
+    let bob = bench.settled("bob");
     let server = linked(&mut bench, desk);
     bench.pass(10_000);
-    let (alices, bobs) =
-        (format!("dm:{}", bench.person(desk)), format!("dm:{}", bench.person(bob)));
+    let alices = format!("dm:{}", bench.person(desk));
+    let bobs = format!("dm:{}", bench.person(bob));
     write(&mut bench, desk, &bobs, "from the desk");
     bench.pass(10_000);
     write(&mut bench, server, &bobs, "from the server");
@@ -205,7 +211,8 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
     // What somebody says to a person is on their own device, and what they hear on each.
     assert_eq!(lines(&mut bench, desk, &bobs), [said[0], said[2]]);
     assert_eq!(lines(&mut bench, server, &bobs), [said[1], said[2]]);
-    let (ada, sam) = (Agent::new(&mut bench, desk, "ada"), Agent::new(&mut bench, server, "sam"));
+    let ada = Agent::new(&mut bench, desk, "ada");
+    let sam = Agent::new(&mut bench, server, "sam");
     let sent = ada.send(&mut bench, &sam.address, "are you up?", json!({}));
     bench.pass(10_000);
     assert_eq!(ada.fate(&mut bench, &sent).0, "delivered");
@@ -215,8 +222,10 @@ fn the_devices_of_one_person_share_their_lines_and_their_agents_write_to_each_ot
 #[test]
 fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
     let mut bench = Bench::new();
-    let (alice, bob) = (bench.settled("alice"), bench.settled("bob"));
-    let (carol, phone) = (bench.settled("carol"), bench.settled("bob"));
+    let alice = bench.settled("alice");
+    let bob = bench.settled("bob");
+    let carol = bench.settled("carol");
+    let phone = bench.settled("bob");
     let persons = [bench.person(bob), bench.person(carol)];
     bench.ask(alice, "channel.create", json!({"name": "plan", "persons": persons}));
     bench.pass(10_000);
@@ -224,7 +233,8 @@ fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
     bench.pass(10_000);
     write(&mut bench, carol, "channel:plan", "two");
     bench.pass(10_000);
-    let (device, token) = (bench.device(phone), bench.token("bob", bob));
+    let device = bench.device(phone);
+    let token = bench.token("bob", bob);
     bench.ask(bob, "device.remove", json!({"device": device, "token": token, "reason": "lost"}));
     bench.pass(20_000);
     write(&mut bench, alice, "channel:plan", "three");
@@ -241,11 +251,14 @@ fn a_channel_reaches_every_device_of_its_members_and_no_removed_one() {
 #[test]
 fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again() {
     let mut bench = Bench::new();
-    let (alice, bob, lost) = (bench.settled("alice"), bench.settled("bob"), bench.home());
+    let alice = bench.settled("alice");
+    let bob = bench.settled("bob");
+    let lost = bench.home();
     let token = bench.token("bob", lost);
     bench.ask(lost, "device.bind", json!({"token": token, "label": "phone"}));
     bench.until_identity(lost);
-    let (ada, ben) = (Agent::new(&mut bench, alice, "ada"), Agent::new(&mut bench, lost, "ben"));
+    let ada = Agent::new(&mut bench, alice, "ada");
+    let ben = Agent::new(&mut bench, lost, "ben");
     ada.send(&mut bench, &ben.address, "hello", json!({}));
     bench.pass(10_000);
     // While this home is away it seals to what it holds.
@@ -253,7 +266,8 @@ fn mail_to_a_device_that_was_removed_meanwhile_is_refused_and_never_sealed_again
     bench.pass(200_000);
     let sent = ada.send(&mut bench, &ben.address, "a secret", json!({}));
     assert_eq!(sent["stage"], "accepted");
-    let (device, token) = (bench.device(lost), bench.token("bob", bob));
+    let device = bench.device(lost);
+    let token = bench.token("bob", bob);
     bench.ask(bob, "device.remove", json!({"device": device, "token": token, "reason": "lost"}));
     bench.pass(20_000);
     bench.world.set_cut_off(ada.home, false);
@@ -319,7 +333,8 @@ fn whoever_was_away_while_the_directory_went_on_takes_what_newer_ones_seal() {
 #[test]
 fn a_home_counts_as_connected_while_its_presence_is_new() {
     let mut bench = Bench::new();
-    let (alice, other) = (bench.settled("alice"), bench.settled("alice"));
+    let alice = bench.settled("alice");
+    let other = bench.settled("alice");
     bench.pass(20_000);
     let online = |bench: &mut Bench| {
         let list = bench.ask(alice, "device.list", json!({}));

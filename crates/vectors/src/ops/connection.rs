@@ -45,16 +45,20 @@ fn challenge(args: &Args<'_>) -> Result<Challenge, Refusal> {
 }
 
 fn roster_hello_sign(args: &Args<'_>) -> Outcome {
-    let (challenge, key) = (challenge(args)?, keys::seed(args)?);
-    let (team, ts) = (Hash::parse(args.text("team")?)?, Ms(args.int("ts")?));
+    let challenge = challenge(args)?;
+    let key = keys::seed(args)?;
+    let team = Hash::parse(args.text("team")?)?;
+    let ts = Ms(args.int("ts")?);
     let hello = RosterHello::sign(&challenge, &team, ts, &key)?;
     let text = RosterHello::text(&challenge, &team, key.machine(), ts)?;
     Ok(json!({"signed": keys::signed(Domain::RelayAuth, &text)?, "sig": hello.sig}))
 }
 
 fn hosted_hello_sign(args: &Args<'_>) -> Outcome {
-    let (challenge, key) = (challenge(args)?, keys::seed(args)?);
-    let (realm, ts) = (Hash::parse(args.text("realm")?)?, Ms(args.int("ts")?));
+    let challenge = challenge(args)?;
+    let key = keys::seed(args)?;
+    let realm = Hash::parse(args.text("realm")?)?;
+    let ts = Ms(args.int("ts")?);
     let person = HostedPerson::parse(args.text("person")?)?;
     let hello = HostedHello::sign(&challenge, &realm, &person, ts, &key)?;
     let text = HostedHello::text(&challenge, &realm, &person, key.machine(), ts)?;
@@ -83,7 +87,8 @@ fn verify(hello: &Hello, args: &Args<'_>) -> Outcome {
 }
 
 fn dir_read_sign(args: &Args<'_>) -> Outcome {
-    let (challenge, key) = (challenge(args)?, keys::seed(args)?);
+    let challenge = challenge(args)?;
+    let key = keys::seed(args)?;
     let realm = Hash::parse(args.text("realm")?)?;
     let proof = DirReadProof::sign(&challenge, &realm, &key)?;
     let text = DirReadProof::text(&challenge, &realm, key.machine())?;

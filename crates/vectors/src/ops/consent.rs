@@ -49,7 +49,8 @@ fn grant_sign(args: &Args<'_>) -> Outcome {
 }
 
 fn grant_verify(args: &Args<'_>) -> Outcome {
-    let (realm, person): (Hash, PersonId) = (given(args, "realm")?, given(args, "person")?);
+    let realm: Hash = given(args, "realm")?;
+    let person: PersonId = given(args, "person")?;
     let grant = verify_grant(args.value("grant")?.clone(), &realm, &person)?;
     Ok(grant.raw().clone())
 }
@@ -114,8 +115,8 @@ fn consent_effective(args: &Args<'_>) -> Outcome {
 
 fn consent_decide(args: &Args<'_>) -> Outcome {
     let policy = Policy::read(args)?;
-    let (person, receiver): (PersonId, PersonId) =
-        (given(args, "sender")?, given(args, "receiver")?);
+    let person: PersonId = given(args, "sender")?;
+    let receiver: PersonId = given(args, "receiver")?;
     let what = args.object("what")?;
     let chain: Vec<PersonId> = match what.opt("chain") {
         None => Vec::new(),
@@ -152,7 +153,8 @@ fn card_sign(args: &Args<'_>) -> Outcome {
 
 fn card_verify(args: &Args<'_>) -> Outcome {
     let realm: Hash = given(args, "realm")?;
-    let (from, to): (PersonId, PersonId) = (given(args, "sender")?, given(args, "receiver")?);
+    let from: PersonId = given(args, "sender")?;
+    let to: PersonId = given(args, "receiver")?;
     let card = verify_card(args.value("card")?.clone(), &realm, &from, &to)?;
     Ok(card.raw().clone())
 }

@@ -63,7 +63,8 @@ fn envelope_seal(args: &Args<'_>) -> Outcome {
         recipient: json::decode::<EncKey>(recipient).map_err(Failure::from)?,
         identity: &identity,
     };
-    let (ephemeral, nonce) = (args.bytes("ephemeral")?, args.bytes("nonce")?);
+    let ephemeral = args.bytes("ephemeral")?;
+    let nonce = args.bytes("nonce")?;
     let sealed = seal(&request, ephemeral, nonce)?;
     let inner = trace(&request, ephemeral, nonce)?;
     Ok(json!({

@@ -83,18 +83,22 @@ fn proof(args: &Args<'_>) -> Result<Vec<[u8; 32]>, Refusal> {
 }
 
 fn inclusion(args: &Args<'_>) -> Outcome {
-    let (index, size) = (args.int("index")?, args.int("size")?);
+    let index = args.int("index")?;
+    let size = args.int("size")?;
     let answer = || -> Result<bool, Refusal> {
-        let (leaf, root) = (hash(args, "leafHash")?, hash(args, "root")?);
+        let leaf = hash(args, "leafHash")?;
+        let root = hash(args, "root")?;
         Ok(verify_inclusion(index, size, &leaf, &proof(args)?, &root))
     };
     holds(answer())
 }
 
 fn consistency(args: &Args<'_>) -> Outcome {
-    let (first, second) = (args.int("size1")?, args.int("size2")?);
+    let first = args.int("size1")?;
+    let second = args.int("size2")?;
     let answer = || -> Result<bool, Refusal> {
-        let (old, new) = (hash(args, "root1")?, hash(args, "root2")?);
+        let old = hash(args, "root1")?;
+        let new = hash(args, "root2")?;
         Ok(verify_consistency(first, second, &old, &new, &proof(args)?))
     };
     holds(answer())
@@ -107,7 +111,8 @@ fn epoch_leaf_hash(args: &Args<'_>) -> Outcome {
 }
 
 fn sth_sign(args: &Args<'_>) -> Outcome {
-    let (realm, root) = (Hash::parse(args.text("realm")?)?, Hash::parse(args.text("root")?)?);
+    let realm = Hash::parse(args.text("realm")?)?;
+    let root = Hash::parse(args.text("root")?)?;
     let size = NonZeroU64::new(args.int("size")?).ok_or(Refusal::Case("size"))?;
     let ts = Ms(args.int("ts")?);
     Ok(json!(TreeHead::sign(&realm, size, &root, ts, &keys::seed(args)?)?))

@@ -35,7 +35,8 @@ fn redeem_proof(args: &Args<'_>) -> Outcome {
 }
 
 fn join_proof(args: &Args<'_>) -> Outcome {
-    let (relay, team) = (args.text("relay")?, Hash::parse(args.text("team")?)?);
+    let relay = args.text("relay")?;
+    let team = Hash::parse(args.text("team")?)?;
     let id = Ulid::parse(args.text("inviteId")?)?;
     let nonce = Nonce32::parse(args.text("nonce")?)?;
     let text = invite::join_text(relay, &team, &id, &nonce)?;
@@ -47,7 +48,8 @@ fn join_proof(args: &Args<'_>) -> Outcome {
 
 /// `invite_invalid` for a proof that does not hold, whatever is wrong with it.
 fn join_proof_verify(args: &Args<'_>) -> Outcome {
-    let (relay, team) = (args.text("relay")?, Hash::parse(args.text("team")?)?);
+    let relay = args.text("relay")?;
+    let team = Hash::parse(args.text("team")?)?;
     let id = Ulid::parse(args.text("inviteId")?)?;
     let nonce = Nonce32::parse(args.text("nonce")?)?;
     let key = PublicKey::of(&MachineId::parse(args.text("invitePub")?)?)

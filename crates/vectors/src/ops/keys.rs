@@ -41,7 +41,8 @@ fn domain(args: &Args<'_>) -> Result<Option<Domain>, Refusal> {
 }
 
 fn sign_value(args: &Args<'_>) -> Outcome {
-    let (key, value) = (seed(args)?, args.value("value")?);
+    let key = seed(args)?;
+    let value = args.value("value")?;
     let domain = domain(args)?.ok_or(Refusal::Case("prefix"))?;
     let text = jcs::canonical(value)?;
     Ok(json!({
@@ -53,7 +54,9 @@ fn sign_value(args: &Args<'_>) -> Outcome {
 
 /// `bad_signature` whatever is wrong: with the key, the prefix, the value or the signature.
 fn verify_value(args: &Args<'_>) -> Outcome {
-    let (key, value, sig) = (args.text("key")?, args.value("value")?, args.text("sig")?);
+    let key = args.text("key")?;
+    let value = args.value("value")?;
+    let sig = args.text("sig")?;
     let holds = || -> Option<bool> {
         let domain = domain(args).ok()??;
         let key = PublicKey::of(&MachineId::parse(key).ok()?)?;

@@ -30,7 +30,8 @@ fn ed25519_sign(args: &Args<'_>) -> Outcome {
 }
 
 fn ed25519_verify(args: &Args<'_>) -> Outcome {
-    let (key, sig) = (MachineId::parse(args.text("key")?)?, Sig::parse(args.text("sig")?)?);
+    let key = MachineId::parse(args.text("key")?)?;
+    let sig = Sig::parse(args.text("sig")?)?;
     let message = args.hex("message")?;
     match PublicKey::of(&key) {
         Some(key) if key.verify_bytes(&message, &sig) => Ok(json!(true)),
@@ -39,7 +40,9 @@ fn ed25519_verify(args: &Args<'_>) -> Outcome {
 }
 
 fn hkdf_sha256(args: &Args<'_>) -> Outcome {
-    let (ikm, salt, info) = (args.hex("ikm")?, args.hex("salt")?, args.hex("info")?);
+    let ikm = args.hex("ikm")?;
+    let salt = args.hex("salt")?;
+    let info = args.hex("info")?;
     let size = usize::try_from(args.int("size")?).map_err(|_| Refusal::Case("size"))?;
     let mut okm = vec![0; size];
     Hkdf::<Sha256>::new(Some(&salt), &ikm)

@@ -71,20 +71,22 @@ fn seal(args: &Args<'_>) -> Outcome {
     }
     let mut rng =
         Scripted([&args.bytes::<32>("esk")?[..], &args.bytes::<12>("nonce")?].concat().into_iter());
-    let (plaintext, to) = (args.text("plaintext")?.as_bytes(), Key(args.bytes("box_key")?));
+    let plaintext = args.text("plaintext")?.as_bytes();
+    let to = Key(args.bytes("box_key")?);
     let sealed = SealedBox::seal(plaintext, given(args, "header")?, &to, &mut rng);
     Ok(json!(sealed.map_err(|_| Refusal::Named("unusable_key"))?))
 }
 
 fn open(args: &Args<'_>) -> Outcome {
-    let (sealed, binding): (SealedBox, Binding<'_>) = (given(args, "box")?, given(args, "header")?);
+    let sealed: SealedBox = given(args, "box")?;
+    let binding: Binding<'_> = given(args, "header")?;
     let content = sealed.open(binding, &Identity::from_seeds(&[0; 32], &args.bytes("box_seed")?));
     Ok(json!(content.ok_or(Refusal::Named("unopenable"))?))
 }
 
 fn frame(args: &Args<'_>) -> Outcome {
-    let (own_sub, peer_sub): (Option<Sub>, Option<Sub>) =
-        (given(args, "own_sub")?, given(args, "peer_sub")?);
+    let own_sub: Option<Sub> = given(args, "own_sub")?;
+    let peer_sub: Option<Sub> = given(args, "peer_sub")?;
     let frame = Frame {
         name: args.text("name")?,
         address: &given(args, "address")?,

@@ -50,8 +50,10 @@ pub(super) const HOSTED_BEN: &str = "p_benbenbenbenbenbenbenbenbe";
 impl Cast {
     /// Founds the team; each file does so anew, from the same keys.
     pub(super) fn new(book: &mut Book) -> Result<Self, WriteError> {
-        let (ada, ben) = (book.party("ada", 31), book.party("ben", 32));
-        let (phone, dan) = (book.party("ben's phone", 33), book.party("dan", 34));
+        let ada = book.party("ada", 31);
+        let ben = book.party("ben", 32);
+        let phone = book.party("ben's phone", 33);
+        let dan = book.party("dan", 34);
         let eve = book.party("eve", 35);
         let mut roster = Roster::new();
         let mut entries = Vec::new();
@@ -162,7 +164,8 @@ impl Cast {
         header["v"] = json!("messaging/1");
         header["enc"] = json!("x25519-aes256gcm");
         let Value::Object(header) = header else { return made("header", Err("no object")) };
-        let (ephemeral, nonce) = (random::bytes(&mut self.rng), random::bytes(&mut self.rng));
+        let ephemeral = random::bytes(&mut self.rng);
+        let nonce = random::bytes(&mut self.rng);
         let recipient = *self.ada.enc.public();
         let sealed = seal_bytes(header, plaintext, &recipient, &self.ben.signing, ephemeral, nonce);
         Ok(made("forged", sealed)?.envelope)

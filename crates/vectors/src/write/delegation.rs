@@ -272,8 +272,10 @@ fn holds(book: &mut Book, story: &Story<'_>) -> Writing {
 
 /// The same rules where a directory says who is who.
 fn directory(book: &mut Book, story: &Story<'_>) -> Writing {
-    let (op, cast) = ("delegation_verify", story.cast);
-    let (from, to) = (format!("{HOSTED_ADA}/lead@laptop"), format!("{HOSTED_BEN}/builder@desk"));
+    let op = "delegation_verify";
+    let cast = story.cast;
+    let from = format!("{HOSTED_ADA}/lead@laptop");
+    let to = format!("{HOSTED_BEN}/builder@desk");
     let more = json!({"realm": cast.directory_realm, "from": from, "to": to});
     let root = story.grant(0, &more, None)?;
     let hop = json!({"device": cast.ada.machine(), "from": from, "to": to, "task": story.task(0)});

@@ -98,7 +98,8 @@ fn merging(book: &mut Book, story: &Story) -> Writing {
     let at = |by: &Identity, edits: &[(&str, Option<Value>)]| {
         signed(edited(&story.grant(by, &blocked)?, edits)?, by, Domain::Grant)
     };
-    let (small, large) = (at(low, &[])?, at(high, &[])?);
+    let small = at(low, &[])?;
+    let large = at(high, &[])?;
     let later = at(high, &[("/ts", Some(json!(NOW.plus(1))))])?;
     let larger_id = at(high, &[("/id", Some(json!("7ZZZZZZZZZZZZZZZZZZZZZZZZZ")))])?;
     let early_larger = at(

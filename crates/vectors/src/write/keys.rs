@@ -22,7 +22,8 @@ pub(super) fn book() -> Result<Book, WriteError> {
 
 fn derivation(book: &mut Book, parties: &[Identity]) -> Writing {
     for (number, party) in parties.iter().enumerate() {
-        let (seed, private) = (text(&*party.signing.seed()), text(&*party.enc.to_bytes()));
+        let seed = text(&*party.signing.seed());
+        let private = text(&*party.enc.to_bytes());
         book.pins(format!("signing key {number}"), "signing_key", json!({"seed": seed}))?;
         book.pins(
             format!("signing key {number} is usable"),

@@ -196,7 +196,8 @@ fn successions(book: &mut Book, realm: &Realm, at: &At) -> Writing {
     let state = |last: u64, keys: Value| -> Result<Value, WriteError> {
         Ok(json!({"log": entries(realm, "ada", last)?, "keys": keys}))
     };
-    let (short, whole) = (state(1, json!([]))?, state(3, json!(keys))?);
+    let short = state(1, json!([]))?;
+    let whole = state(3, json!(keys))?;
     let mut told = |name: &str, earlier: &Value, later: &Value, good: bool| {
         let ask = json!({"realm": at.context, "earlier": earlier, "later": later});
         if good {

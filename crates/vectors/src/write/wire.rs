@@ -100,7 +100,8 @@ fn json_texts(book: &mut Book) -> Writing {
     }
     for (depth, fits) in [(32, true), (33, false)] {
         let text = format!("{}{}", "[".repeat(depth), "]".repeat(depth));
-        let (name, input) = (format!("depth {depth}"), json!({"text": text}));
+        let name = format!("depth {depth}");
+        let input = json!({"text": text});
         if fits {
             book.pins(name, KIND, input)?;
         } else {
@@ -150,7 +151,8 @@ fn base64url(book: &mut Book) -> Writing {
     let mut rng = SeededRandom::new(2);
     for size in [0, 1, 2, 3, 4, 16, 31, 32, 33, 64, 100] {
         let bytes: Vec<u8> = random::bytes::<100>(&mut rng).into_iter().take(size).collect();
-        let (hex, text) = (hex_encode(&bytes), text(&bytes));
+        let hex = hex_encode(&bytes);
+        let text = text(&bytes);
         book.gives(
             format!("{size} bytes to text"),
             "base64url_encode",
@@ -237,7 +239,9 @@ fn ulids(book: &mut Book) -> Writing {
 fn addresses(book: &mut Book) -> Writing {
     const KIND: &str = "address_parse";
     let hosted = "p_elmokocvhtjapy3fc3soeimutu";
-    let (person, session, label) = ("a".repeat(32), "b".repeat(64), "c".repeat(32));
+    let person = "a".repeat(32);
+    let session = "b".repeat(64);
+    let label = "c".repeat(32);
     for (person, session, label) in [
         ("ada", "api", None),
         ("ada", "api", Some("desk")),
@@ -246,8 +250,8 @@ fn addresses(book: &mut Book) -> Writing {
         ("a-", "0.x_y-", Some("0-")),
         (&person, &session, Some(label.as_str())),
     ] {
-        let (mut text, mut parts) =
-            (format!("{person}/{session}"), json!({"person": person, "session": session}));
+        let mut text = format!("{person}/{session}");
+        let mut parts = json!({"person": person, "session": session});
         if let Some(label) = label {
             text = format!("{text}@{label}");
             parts["label"] = json!(label);

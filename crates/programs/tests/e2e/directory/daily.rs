@@ -48,7 +48,8 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
     let [mut alice, bob, carol] =
         town.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "phone")]);
-    let (to, advice) = ("alice@example.org", "messaging contact request alice@example.org");
+    let to = "alice@example.org";
+    let advice = "messaging contact request alice@example.org";
     says(&carol, &["send", to, "Hi."], advice);
     wait("the refusal", || carol.run(&["chat", to]).stderr.contains(advice).then_some(()));
     carol.ok(&["contact", "request", to, "May I?", "--yes"]);
@@ -56,7 +57,8 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     assert!(again.stderr.contains("(about 7 days)"), "{again:?}");
     let request =
         wait("the request", || alice.json(&["request", "list"])["requests"].get(0).cloned());
-    let (id, verified) = (request["id"].as_str().unwrap(), "carol@home.test, no organisation");
+    let id = request["id"].as_str().unwrap();
+    let verified = "carol@home.test, no organisation";
     says(&alice, &["request", "list"], verified);
     says(&alice, &["notices"], verified);
     says(&alice, &["request", "show", id], "Organisation\tnone");

@@ -70,7 +70,8 @@ fn envelope() -> Value {
 }
 
 fn shape(method: &str) -> Value {
-    let (envelope, status) = (envelope(), json!({"state": "", "note": ""}));
+    let envelope = envelope();
+    let status = json!({"state": "", "note": ""});
     let known = json!({"address": "", "kind": "", "presence": "", "title~": "", "status~": status});
     let view = both(
         known.clone(),

@@ -59,7 +59,8 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
 #[test]
 fn bad_frames_get_their_errors_and_harm_no_other_connection() {
     let (_house, _alice, server) = alone();
-    let (mut good, mut bad) = (server.claim("good"), server.connect());
+    let mut good = server.claim("good");
+    let mut bad = server.connect();
     for (line, number, code) in [
         (&b"\r\n \n{\"id\": 1, \"method\": \"anything\"}\r"[..], -32000, "unauthorized"),
         (b"{\"id\": ", -32700, "invalid_params"),

@@ -28,7 +28,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) fn run(Args { calls, folder: place }: Args) -> Result<(), Problem> {
-    let (executable, trivial) = (beside("messaging")?, beside("trivial")?);
+    let executable = beside("messaging")?;
+    let trivial = beside("trivial")?;
     let folder = tempfile::Builder::new().prefix("calls-").tempdir_in(place)?;
     let daemon = Daemon::start(&executable, &folder.path().join("a"))?;
     let mut status = Process::command(&executable, "messaging");

@@ -137,7 +137,8 @@ impl Live {
             let mut stores = false;
             while let Ok((answer, took)) = self.answers.try_recv() {
                 if matches!(answer, Answer::Epoch(_)) {
-                    (self.hashed, stores) = (took, true);
+                    self.hashed = took;
+                    stores = true;
                 }
                 inputs.push(In::Answer(answer));
             }
@@ -190,9 +191,11 @@ impl Live {
 
 fn measure(db: &Path, changes: u32) -> Result<(), Problem> {
     let start = Now { wall: wall()?, mono: Mono(0) };
-    let (before, began) = (resident(), Instant::now());
+    let before = resident();
+    let began = Instant::now();
     let mut crowd = Crowd::open(db, start)?;
-    let (started, held) = (began.elapsed(), resident().saturating_sub(before));
+    let started = began.elapsed();
+    let held = resident().saturating_sub(before);
     let (epochs, persons) = crowd.size();
     let persons = u32::try_from(persons)?;
     println!("{persons} persons, {epochs} epochs");

@@ -212,7 +212,8 @@ async fn flood(
         Ok::<_, Problem>(())
     };
     let hear = async {
-        let (mut answered, mut refused) = (0, 0);
+        let mut answered = 0;
+        let mut refused = 0;
         while answered < messages {
             match read.next().await.ok_or("the relay hung up")?? {
                 Message::Text(text) if text.starts_with(r#"{"t":"ack""#) => answered += 1,
@@ -240,7 +241,9 @@ fn watch(
     pid: u32,
 ) -> Result<(Vec<Duration>, u64), Problem> {
     let mut ipc = daemon.ipc()?;
-    let (mut times, mut most, mut end) = (Vec::new(), 0, None);
+    let mut times = Vec::new();
+    let mut most = 0;
+    let mut end = None;
     loop {
         let asked = Instant::now();
         ask(&mut ipc, "daemon.health", &json!({}))?;

@@ -58,7 +58,8 @@ pub(crate) fn run(args: Args) -> Result<String, Problem> {
     }
     let ticks = Ticks::now();
     let before = yardsticks::measure(&place)?;
-    let (messages, mut times) = (messages.max(1), Times::default());
+    let messages = messages.max(1);
+    let mut times = Times::default();
     let round = usize::try_from(INBOUND_PER_MACHINE_PER_MINUTE)?.saturating_sub(10);
     for done in (0..messages).step_by(round) {
         measure(round.min(messages - done), pause, &place, &mut times)?;
@@ -120,7 +121,8 @@ fn measure(
     let relay = Relay::start(&executable, &folder.path().join("relay.db"), &[])?;
     let alice = Daemon::start(&executable, &folder.path().join("a"))?;
     let bob = Daemon::start(&executable, &folder.path().join("b"))?;
-    let (mut sender, mut reader) = (alice.ipc()?, bob.ipc()?);
+    let mut sender = alice.ipc()?;
+    let mut reader = bob.ipc()?;
     let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
     sender.call("team.create", &create)??;
     let invited = sender.call("team.invite", &json!({"person": "bob"}))??;
@@ -249,8 +251,9 @@ impl Report {
             self.messages
         );
         for (name, times) in self.times.named() {
-            let (name, p50, p99) =
-                (format!("send to {name}"), percentile(times, 50), percentile(times, 99));
+            let name = format!("send to {name}");
+            let p50 = percentile(times, 50);
+            let p99 = percentile(times, 99);
             text += &format!(
                 "{name:<18} {:>6.2} ms  {:>6.2} ms  {:>6.1}\n",
                 ms(p50),

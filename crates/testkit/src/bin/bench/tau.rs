@@ -52,8 +52,8 @@ fn memory(when: &str, spine: &mut Spine) -> Result<(), Problem> {
 
 /// Returns the envelopes a second that were answered with 202.
 fn round(spine: &Spine, connections: usize) -> Result<f64, Problem> {
-    let (peer, content) =
-        (TauPeer::start()?, Content::Message { text: "x".repeat(1_000), sub: None });
+    let peer = TauPeer::start()?;
+    let content = Content::Message { text: "x".repeat(1_000), sub: None };
     let sign = |n: u32| {
         let from = Address::parse(&format!("{}/@s{}", peer.address, n % SENDERS))?;
         peer.envelope((&spine.address(), &peer.identity.box_key()), &content, |header| {

@@ -18,7 +18,9 @@ const KEY: &str = "the-key-of-the-benchmark";
 pub(crate) fn run() -> Result<(), Problem> {
     let folder = tempfile::Builder::new().prefix("workers-").tempdir()?;
     let mut daemon = Daemon::start(&std::env::current_exe()?, &folder.path().join("a"))?;
-    let (mut ipc, home, pid) = (daemon.ipc()?, daemon.home().to_owned(), daemon.process()?.pid());
+    let mut ipc = daemon.ipc()?;
+    let home = daemon.home().to_owned();
+    let pid = daemon.process()?.pid();
     ipc.call("team.createPersonal", &json!({"team": "bench", "person": "alice", "label": "a"}))??;
     ipc.call("session.register", &json!({"key": KEY, "agent": "cli", "name": "bench"}))??;
     let mut probe = std::fs::File::create(folder.path().join("probe"))?;

@@ -122,7 +122,8 @@ impl LyingDirectory {
         }
         let held = texts(rows, "SELECT value FROM kv WHERE key = 'dir.head'");
         let held: Value = serde_json::from_str(held.first()?).ok()?;
-        let (size, root) = (held["sth"]["size"].as_u64()?, held["sth"]["root"].as_str()?);
+        let size = held["sth"]["size"].as_u64()?;
+        let root = held["sth"]["root"].as_str()?;
         let accuses = has(rows, "SELECT 1 FROM kv WHERE key = ?1", "dir.alarm");
         let is_other = self.roots.get(&size).is_some_and(|told| told != root);
         (is_other && !accuses)

@@ -165,7 +165,8 @@ impl Scenario {
     /// A chain is what its parent is, or less.
     fn verify_chain(&self, number: usize, job: &Job, asked: &Record, found: &mut Vec<String>) {
         let Some(parent) = job.parent.and_then(|parent| self.jobs.get(parent)) else { return };
-        let (held, own) = (&parent.chain, &asked.chain);
+        let held = &parent.chain;
+        let own = &asked.chain;
         if own.is_null() {
             return;
         }
@@ -174,7 +175,8 @@ impl Scenario {
             Some(list.iter().map(ToString::to_string).collect())
         };
         let count = |chain: &Value, name: &str| chain[name].as_u64().unwrap_or_default();
-        let (before, after) = (list(held, "addresses"), list(own, "addresses"));
+        let before = list(held, "addresses");
+        let after = list(own, "addresses");
         let goes_on = before.zip(after).is_some_and(|(before, after)| {
             after.len() == before.len() + 1 && after.starts_with(&before)
         });

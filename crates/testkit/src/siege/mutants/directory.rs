@@ -83,7 +83,8 @@ pub(super) async fn found(
         let entry = service.bind(&realm, &account, before.as_ref(), &identity.signing)?;
         let frame = json!({"t": "dir.bind", "req": "r", "entry": entry.to_value()?});
         ask(&mut socket, &frame).await?;
-        let (person, bound) = (service.person(&account)?, entry.head());
+        let person = service.person(&account)?;
+        let bound = entry.head();
         devices.push(Device { identity, account, person, bound });
     }
     let head = match ask(&mut socket, &json!({"t": "dir.sth", "req": "r"})).await? {
@@ -131,7 +132,8 @@ impl Directory {
         challenge: &Challenge,
         rng: &mut SeededRandom,
     ) -> Result<Value, Problem> {
-        let (own, victim) = (self.device(who)?, self.device(1)?);
+        let own = self.device(who)?;
+        let victim = self.device(1)?;
         let key = &own.identity.signing;
         Ok(match t {
             "dir.bind" => {
@@ -149,7 +151,9 @@ impl Directory {
             "dir.keys" => {
                 let ts = now()?;
                 let enc = *own.identity.enc.public();
-                let (realm, person, seq) = (self.realm, &own.person, KeysSeq(ts.0));
+                let realm = self.realm;
+                let person = &own.person;
+                let seq = KeysSeq(ts.0);
                 json!({"stmt": StatementDraft { realm, person, enc, seq, ts }.sign(key)?})
             }
             "dir.sth" => json!({"size": 1, "from": 1, "epoch": 0}),
@@ -194,9 +198,12 @@ impl Realm for Directory {
         to: usize,
         rng: &mut SeededRandom,
     ) -> Result<(Ulid, String), Problem> {
-        let (from, to) = (self.device(from)?, self.device(to)?);
-        let (writer, reader) = (Self::end(from, Some("writer"))?, Self::end(to, Some("reader"))?);
-        let (from, to) = ((&writer, &from.identity.signing), (&reader, *to.identity.enc.public()));
+        let from = self.device(from)?;
+        let to = self.device(to)?;
+        let writer = Self::end(from, Some("writer"))?;
+        let reader = Self::end(to, Some("reader"))?;
+        let from = (&writer, &from.identity.signing);
+        let to = (&reader, *to.identity.enc.public());
         letter((self.realm, self.head.anchor()), from, to, "still here", rng)
     }
 

@@ -65,14 +65,16 @@ impl Realm for Team {
         challenge: &Challenge,
         rng: &mut SeededRandom,
     ) -> Result<(&'static str, String), Problem> {
-        let (team, victim) = (*self.roster.team_id().ok_or("no team")?, self.machine(1)?);
+        let team = *self.roster.team_id().ok_or("no team")?;
+        let victim = self.machine(1)?;
         // A relay's own frame, said back to it, is the last.
         let names = ClientFrame::NAMES.into_iter().chain(["nack"]);
         let t = names.cycle().nth(turn % (ClientFrame::NAMES.len() + 1)).ok_or("no frames")?;
         let frame = match t {
             "hello" => self.hello(who, challenge)?,
             "join" => {
-                let (id, proof) = (random::ulid(now()?, rng), "A".repeat(86));
+                let id = random::ulid(now()?, rng);
+                let proof = "A".repeat(86);
                 json!({"t": t, "req": "r", "team": team, "inviteId": id, "proof": proof})
                     .to_string()
             }

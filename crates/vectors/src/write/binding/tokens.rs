@@ -9,7 +9,8 @@ use super::archive;
 
 pub(super) fn write(book: &mut Book) -> Writing {
     let realm = Realm::new();
-    let (issuer, at) = (&realm.issuer, realm.clock);
+    let issuer = &realm.issuer;
+    let at = realm.clock;
     let keys = book.share("issuer's keys", archive(&realm));
     let ask = |token: String| {
         json!({"token": token, "jellyKeys": keys, "issuer": ISSUER, "resource": RESOURCE,

@@ -48,7 +48,8 @@ fn verifying(book: &mut Book, cast: &mut Cast) -> Writing {
 
 fn opening(book: &mut Book, cast: &mut Cast) -> Writing {
     let envelope = cast.mail()?;
-    let (own, other) = (text(&*cast.ada.enc.to_bytes()), text(&*cast.ben.enc.to_bytes()));
+    let own = text(&*cast.ada.enc.to_bytes());
+    let other = text(&*cast.ben.enc.to_bytes());
     for (name, keys) in [
         ("with the current key", json!([own])),
         ("with a replaced key", json!([other, own])),

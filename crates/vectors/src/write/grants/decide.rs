@@ -130,9 +130,10 @@ fn decide_input(relation: &str, said: Option<&Value>, what: &Value) -> Value {
 
 /// Every relation, for each thing that may be said, and everything that may arrive.
 fn table(book: &mut Book, story: &Story) -> Writing {
-    let (guarded, silent) =
-        (json!({"deliver": "guarded"}), json!({"deliver": "guarded", "silent": true}));
-    let (refused, first) = (json!({"refuse": "refused"}), json!({"refuse": "request_required"}));
+    let guarded = json!({"deliver": "guarded"});
+    let silent = json!({"deliver": "guarded", "silent": true});
+    let refused = json!({"refuse": "refused"});
+    let first = json!({"refuse": "request_required"});
     let hold = json!({"hold": true});
     // In the order of `kinds`: answer, line, agent's line, change, ask, request.
     let blocked = [&guarded, &refused, &refused, &refused, &refused, &refused];

@@ -22,7 +22,8 @@ pub(super) fn write(book: &mut Book, story: &Story) -> Writing {
 }
 
 fn holds(book: &mut Book, story: &Story) -> Writing {
-    let (ada, ben) = (json!({"person": "ada"}), json!({"person": "ben"}));
+    let ada = json!({"person": "ada"});
+    let ben = json!({"person": "ben"});
     let channel = json!({"channel": story.channel});
     for (name, subject, levels) in [
         ("a clear", &ada, json!({})),

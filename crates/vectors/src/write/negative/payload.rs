@@ -310,7 +310,8 @@ fn cards(book: &mut Book, cast: &mut Cast) -> Writing {
     let card = |what: &str, data: Value| {
         conv(json!([{"data": data}]), json!({"kind": "card", "what": what}))
     };
-    let (good, get) = (card("card", json!({"card": shape})), card("get", json!({"get": true})));
+    let good = card("card", json!({"card": shape}));
+    let get = card("get", json!({"get": true}));
     for (name, payload) in [("a card", &good), ("the wish for a card", &get)] {
         refuse(book, cast, &format!("{name} between own devices"), Ends::Persons("self"), payload)?;
         refuse(book, cast, &format!("{name} from an agent"), Ends::FromAgent("contact"), payload)?;

@@ -234,7 +234,8 @@ fn steps(book: &mut Book, cast: &mut Cast) -> Writing {
         vec![("/ts", Some(json!(ts))), ("/exp", Some(json!(exp)))]
     };
     let now = NOW.0;
-    let (eve, dan) = (cast.eve.clone(), cast.dan.clone());
+    let eve = cast.eve.clone();
+    let dan = cast.dan.clone();
     let rows: [(&str, Vec<Edit<'_>>, Code); 13] = [
         ("another realm", vec![("/realm", Some(other))], NotMember),
         ("an epoch anchor", vec![("/anchor", Some(cast.epoch.clone()))], InvalidRequest),

@@ -84,7 +84,8 @@ fn urls(book: &mut Book) -> Writing {
 }
 
 fn join(book: &mut Book, story: &Story) -> Writing {
-    let (ticket, Challenge { relay, nonce }) = (&story.ticket, challenge());
+    let ticket = &story.ticket;
+    let Challenge { relay, nonce } = challenge();
     let secret = SigningKey::from_seed(&ticket.secret.to_bytes());
     let asked = json!({
         "relay": relay, "team": ticket.team, "inviteId": ticket.invite_id, "nonce": nonce,
@@ -117,9 +118,11 @@ fn join(book: &mut Book, story: &Story) -> Writing {
 }
 
 fn hellos(book: &mut Book, story: &Story) -> Writing {
-    let (challenge, key) = (challenge(), &story.ben.signing);
+    let challenge = challenge();
+    let key = &story.ben.signing;
     let person: HostedPerson = made("person", PERSON.parse())?;
-    let (team, realm) = (story.ticket.team, Hash::from_bytes(&[0x65; 32]));
+    let team = story.ticket.team;
+    let realm = Hash::from_bytes(&[0x65; 32]);
     let Challenge { relay, nonce } = &challenge;
     let seed = text(&*key.seed());
     book.pins(
@@ -251,7 +254,8 @@ fn shape(book: &mut Book, title: &str, kind: &str, frame: &Value, other_form: &V
 }
 
 fn dir_read(book: &mut Book, story: &Story) -> Writing {
-    let (challenge, key) = (challenge(), &story.ben.signing);
+    let challenge = challenge();
+    let key = &story.ben.signing;
     let realm = Hash::from_bytes(&[0x65; 32]);
     let Challenge { relay, nonce } = &challenge;
     book.pins(

@@ -228,7 +228,8 @@ fn heads(book: &mut Book, story: &Story) -> Writing {
     let newest = story.entries.len() - 1;
     for seq in [0, 1, 5, newest] {
         let hash = story.roster.entries().get(seq).map_or(other, |entry| *entry.hash());
-        let (ours, theirs) = (relation(seq, &hash), relation(seq, &other));
+        let ours = relation(seq, &hash);
+        let theirs = relation(seq, &other);
         book.gives(format!("head {seq}"), "head_relation", ours, json!("consistent"))?;
         let name = format!("another head {seq}");
         book.gives(name, "head_relation", theirs, json!("diverged"))?;

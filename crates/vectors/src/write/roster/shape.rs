@@ -154,7 +154,8 @@ fn genesis(book: &mut Book, story: &Story) -> Writing {
 /// A founder, an added or joining machine and an invite need a usable key.
 fn keys(book: &mut Book, story: &Story) -> Writing {
     let mut not_canonical = [0xff; 32];
-    (not_canonical[0], not_canonical[31]) = (0xf1, 0x7f);
+    not_canonical[0] = 0xf1;
+    not_canonical[31] = 0x7f;
     let mut off_curve = [0; 32];
     off_curve[0] = 2;
     let text = story.roster.entries().first().map_or("", |entry| entry.canonical().as_str());

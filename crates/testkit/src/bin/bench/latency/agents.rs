@@ -48,7 +48,8 @@ pub(crate) fn measure(
     let total = u32::try_from(agents * messages)?;
     let rate = f64::from(total) / start.elapsed().as_secs_f64();
     let yardsticks = before.between(&yardsticks::measure(place)?);
-    let (verify, commit) = (yardsticks.verify, yardsticks.commit);
+    let verify = yardsticks.verify;
+    let commit = yardsticks.commit;
     Ok(if as_json {
         json!({"agents": agents, "messages": total, "rate": rate, "verify": verify, "commit": commit})
             .to_string()

@@ -28,7 +28,9 @@ struct Options {
 
 impl Options {
     fn parse(words: &[&str], mut platform: Platform) -> Result<Self, String> {
-        let (mut out, mut programs, mut formats) = (None, None, None);
+        let mut out = None;
+        let mut programs = None;
+        let mut formats = None;
         let mut words = words.iter().copied();
         while let Some(word) = words.next() {
             let (flag, inline) = word.split_once('=').map_or((word, None), |(f, v)| (f, Some(v)));

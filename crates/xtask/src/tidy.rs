@@ -1,5 +1,6 @@
 //! Looks for what neither the compiler nor clippy sees; one small check for each habit.
 
+mod bindings;
 mod conformance;
 mod files;
 mod layers;
@@ -17,6 +18,7 @@ pub(crate) fn check() -> Outcome {
     let mut faults = Vec::new();
     for file in &files {
         if file.path.ends_with(".rs") {
+            bindings::check(file, &mut faults);
             files::purpose(file, &mut faults);
             files::name(file, &mut faults);
             spec_line::check(file, &mut faults);

@@ -73,8 +73,8 @@ impl Executable {
         }
         if platform != Platform::host()? {
             // It cannot run here, so the checkout speaks for it.
-            let (version, protocol) =
-                (env!("CARGO_PKG_VERSION").to_owned(), "messaging/1".to_owned());
+            let version = env!("CARGO_PKG_VERSION").to_owned();
+            let protocol = "messaging/1".to_owned();
             let store_schema = messaging_daemon_engine::LAYOUT.schema.into();
             return Ok(Self { path, about: About { version, store_schema, protocol }, flags });
         }

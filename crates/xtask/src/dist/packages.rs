@@ -200,7 +200,8 @@ fn npm(release: &Release, work: &Path) -> Result<String, String> {
         bin.insert(name.to_owned(), file.into());
     }
     copy_documents(&root)?;
-    let (name, version) = (format!("messaging-bin-{}", platform.name()), &executable.about.version);
+    let name = format!("messaging-bin-{}", platform.name());
+    let version = &executable.about.version;
     let manifest = json!({
         "name": name, "version": version, "description": SUMMARY, "license": "Apache-2.0 OR MIT",
         "os": [platform.os], "cpu": [platform.cpu],

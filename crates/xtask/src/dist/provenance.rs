@@ -43,10 +43,12 @@ fn in_checkout(program: &str, args: &[&str]) -> Option<String> {
 pub(super) fn write(release: &Release, work: &Path, names: &mut Vec<String>) -> Result<(), String> {
     let Release { platform, source, executable } = release;
     let about = &executable.about;
-    let (mut files, mut sums) = (Vec::new(), String::new());
+    let mut files = Vec::new();
+    let mut sums = String::new();
     for name in names.iter() {
         let bytes = std::fs::read(work.join(name)).map_err(at(&work.join(name)))?;
-        let (sha256, integrity) = (sha256(&bytes), integrity(&bytes));
+        let sha256 = sha256(&bytes);
+        let integrity = integrity(&bytes);
         sums += &format!("{sha256}  {name}\n");
         files.push(
             json!({"file": name, "size": bytes.len(), "sha256": sha256, "integrity": integrity}),

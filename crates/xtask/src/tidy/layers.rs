@@ -112,7 +112,8 @@ fn references(text: &str) -> BTreeSet<String> {
 fn after<'a>(code: &'a str, prefix: &'a str) -> impl Iterator<Item = (String, bool)> + 'a {
     let in_path = |c: char| c.is_alphanumeric() || c == '_' || c == ':';
     code.match_indices(prefix).filter_map(move |(at, _)| {
-        let (before, rest) = (&code[..at], &code[at + prefix.len()..]);
+        let before = &code[..at];
+        let rest = &code[at + prefix.len()..];
         let (path, tail) = rest.split_at(rest.find(|c| !in_path(c)).unwrap_or(rest.len()));
         (!before.ends_with(in_path) && !path.is_empty())
             .then(|| (path.trim_end_matches(':').to_owned(), tail.starts_with('(')))

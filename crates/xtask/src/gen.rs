@@ -1,4 +1,4 @@
-//! Writes the files that are made from the code, and says which of them are out of date.
+//! Writes the files that are generated from the code, or reports which are out of date.
 
 mod codes_page;
 mod events_page;
@@ -7,22 +7,23 @@ mod methods_page;
 mod schemas;
 mod settings_page;
 pub(crate) mod spec;
+mod summary_page;
 mod where_page;
 
 use std::path::Path;
 
 use crate::{Outcome, tree};
 
-/// One generated file: its path from the repository's root, and what it has to hold.
+/// A generated file: its path from the repository's root, and its expected content.
 struct Page {
     path: String,
     text: String,
 }
 
-/// Folders in which every file is generated: what no generator makes any more is removed.
+/// Folders that contain only generated files. Any other file in them is removed.
 const OWNED: [&str; 1] = ["spec-vectors/schemas"];
 
-/// Every generated file, as the code of this moment has it; what the code lacks for them goes to `faults`.
+/// Generates all files from the current code. Problems with their inputs are added to `faults`.
 fn pages(faults: &mut Vec<String>) -> Result<Vec<Page>, Vec<String>> {
     let files = tree::text_files()?;
     let mut pages = vec![
@@ -31,13 +32,14 @@ fn pages(faults: &mut Vec<String>) -> Result<Vec<Page>, Vec<String>> {
         methods_page::page(),
         events_page::page(),
         settings_page::page(),
+        summary_page::page(&files, faults),
     ];
     pages.extend(help_sections::pages(faults));
     pages.extend(schemas::pages());
     Ok(pages)
 }
 
-/// Writes what differs and removes what nobody makes any more.
+/// Writes the changed files, and removes those that are no longer generated.
 pub(crate) fn write() -> Outcome {
     let root = tree::root();
     let mut faults = Vec::new();
@@ -66,7 +68,7 @@ pub(crate) fn write() -> Outcome {
     }
 }
 
-/// Compares without writing.
+/// Reports out-of-date files without writing them.
 pub(crate) fn check() -> Outcome {
     let root = tree::root();
     let mut faults = Vec::new();
@@ -88,7 +90,7 @@ pub(crate) fn check() -> Outcome {
     }
 }
 
-/// Files in the owned folders that no page claims.
+/// Lists the files in the owned folders that are no longer generated.
 fn stale(root: &Path, pages: &[Page]) -> Vec<String> {
     let mut left = Vec::new();
     let mut folders: Vec<String> = OWNED.iter().map(|folder| (*folder).to_owned()).collect();

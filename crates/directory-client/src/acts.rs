@@ -1,4 +1,4 @@
-//! What can be asked of the client, and how each of it ends.
+//! The operations that the client supports, and their results.
 //! Spec: §8.2 "Devices", §15.9, §8.11
 
 use std::fmt;
@@ -11,42 +11,45 @@ use messaging_wire::directory::{Arm, Found, Resolve, Search};
 
 use crate::{AlarmKind, LoginState};
 
-/// Names one [`Act`] until it has ended.
+/// Identifies one [`Act`] until it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JobId(pub u64);
 
-/// Something that this device does at the directory.
+/// An operation that this device performs at the directory.
 #[derive(Clone, PartialEq)]
 pub enum Act {
-    /// Binds this device by a token of the account service: the first time by a first entry, later by another that vouches for it
-    /// again. While this device is being replaced it is the same as [`Act::Replace`].
+    /// Binds this device using a token from the account service. The first call adds the device's
+    /// first log entry; later calls add an entry that vouches for it again. While this device is
+    /// being replaced, this is the same as [`Act::Replace`].
     Bind {
         /// The token, bound to this device's key.
         token: String,
-        /// Its name; without one, as it is, or `device`.
+        /// The device name. Defaults to the current name, or `device`.
         label: Option<Label>,
-        /// What it is; without it, as it is, or a laptop.
+        /// The device kind. Defaults to the current kind, or laptop.
         kind: Option<DeviceKind>,
     },
-    /// Has the person sign in through the browser, and does something with the token. One at a time: a new one cancels the one
-    /// before. [`Event::Login`] tells how far it is.
+    /// Starts a browser sign-in and uses the resulting token. Starting a new sign-in cancels the
+    /// previous one. [`Event::Login`] reports progress.
     Login {
-        /// What for.
+        /// What the token will be used for.
         purpose: LoginFor,
         /// As for [`Act::Bind`].
         label: Option<Label>,
         /// As for [`Act::Bind`].
         kind: Option<DeviceKind>,
     },
-    /// Asks another device of the person to let this one in. [`link`](crate::DirectoryClient::link) has at once what that one is
-    /// shown. A new one takes the place of the one before.
+    /// Asks another of the person's devices to approve this one.
+    /// [`link`](crate::DirectoryClient::link) immediately returns the request to show to that
+    /// device. A new request replaces the previous one.
     Link {
         /// As for [`Act::Bind`].
         label: Option<Label>,
         /// As for [`Act::Bind`].
         kind: Option<DeviceKind>,
     },
-    /// Lets in the device that made a link request. [`preview`](crate::DirectoryClient::preview) says first what it is.
+    /// Approves the device that made a link request. Call
+    /// [`preview`](crate::DirectoryClient::preview) first to see which device that is.
     Approve {
         /// The request.
         link: Box<LinkRequest>,
@@ -57,18 +60,18 @@ pub enum Act {
     Remove {
         /// The device.
         device: MachineId,
-        /// Why: `removed` or `lost`; `self` for this very device.
+        /// The reason: `removed` or `lost`, or `self` for this device.
         reason: UnbindReason,
-        /// A token for this device's key; none to remove itself.
+        /// A token for this device's key. `None` when the device removes itself.
         token: Option<String>,
     },
-    /// Puts new keys in the place of this device's, one step at a time: see [`Replacing`].
+    /// Replaces this device's keys, one step at a time: see [`Replacing`].
     Replace {
-        /// A token for the new keys, once there are some.
+        /// A token for the new keys, once they exist.
         token: Option<String>,
-        /// The new device's name; without one, the old one's.
+        /// The new device's name. Defaults to the old device's.
         label: Option<Label>,
-        /// What it is; without it, what the old one was.
+        /// The new device's kind. Defaults to the old device's.
         kind: Option<DeviceKind>,
     },
     /// Erases this person: every device is removed, and the directory forgets them.
@@ -76,20 +79,22 @@ pub enum Act {
         /// A token for this device's key.
         token: String,
     },
-    /// Publishes another encryption key for this device. The owner has saved it before.
+    /// Publishes a new encryption key for this device. The caller must have saved it first.
     Publish {
         /// The key.
         enc: EncKey,
     },
-    /// Asks for persons of a handle or an address.
+    /// Looks up persons by handle or address.
     Resolve(Resolve),
-    /// Asks for persons of one's organisation.
+    /// Searches for persons in this person's organisation.
     Search(Search),
-    /// Says whether others find this person by their address. It is said again on each connection; true until it was said.
+    /// Sets whether others can find this person by their address. The setting is sent again on each
+    /// connection, and defaults to true.
     Discoverable(bool),
-    /// Leaves a wake ticket. Errors at once without a connection: `relay_unavailable`.
+    /// Registers a wake ticket. Fails immediately with `relay_unavailable` if there is no
+    /// connection.
     Arm(Box<Arm>),
-    /// Takes the wake ticket back. Errors as [`Act::Arm`].
+    /// Cancels the wake ticket. Fails like [`Act::Arm`].
     Disarm,
 }
 
@@ -98,21 +103,21 @@ pub enum Act {
 pub enum LoginFor {
     /// To bind this device, or to vouch for it again.
     Bind,
-    /// To remove another one.
+    /// To remove another device.
     Remove {
         /// The device.
         device: MachineId,
-        /// Why: `removed` or `lost`.
+        /// The reason: `removed` or `lost`.
         reason: UnbindReason,
     },
-    /// To go on with a replacement.
+    /// To continue a device replacement.
     Replace,
     /// To erase the person.
     Erase,
 }
 
 impl fmt::Debug for Act {
-    // It may hold a token, or somebody's address.
+    // An act may contain a token or a person's address, so print only the variant name.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Bind { .. } => "Bind",
@@ -132,20 +137,20 @@ impl fmt::Debug for Act {
     }
 }
 
-/// What an [`Act`] came to.
+/// The result of a successful [`Act`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Done {
-    /// The directory took an entry of this person's log: a device was bound, vouched for again, let in or removed. The next epoch
-    /// commits it.
+    /// The directory accepted an entry for this person's log: a device was bound, vouched for
+    /// again, approved or removed. The next epoch commits it.
     Entry {
         /// The person.
         person: HostedPerson,
-        /// The device that it is about.
+        /// The device that the entry is about.
         device: MachineId,
-        /// Its number.
+        /// The entry's sequence number.
         seq: LogSeq,
     },
-    /// A replacement went on by a step.
+    /// A device replacement advanced by one step.
     Replacing(Replacing),
     /// The directory forgets this person with the next epoch.
     Erased {
@@ -153,53 +158,56 @@ pub enum Done {
         person: HostedPerson,
         /// How many devices they had.
         devices: usize,
-        /// The number of the last entry, which removed this one.
+        /// The sequence number of the last entry, which removed this device.
         seq: LogSeq,
     },
-    /// The directory took a keys statement. Others see the key with the next epoch: until then, and until the view names it, the
-    /// one before is the device's.
+    /// The directory accepted a keys statement. Others see the new key from the next epoch. The
+    /// previous key stays in use until then, and until the view contains the new one.
     Published {
-        /// Its number.
+        /// The statement's sequence number.
         seq: KeysSeq,
     },
-    /// Whom the directory found. It is the directory's word: who they are, their log says.
+    /// The persons that the directory found. The result is unverified: only a person's log proves
+    /// their identity.
     Found(Vec<Found>),
-    /// The directory took it.
+    /// The directory accepted the request.
     Said,
 }
 
-/// How far a replacement is.
+/// The progress of a device replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replacing {
-    /// New keys are to be made, and saved in the place of the old ones. The next step that is lent them goes on; until then,
-    /// whatever happens, this is the answer.
+    /// The caller must generate new keys and save them in place of the old ones. The replacement
+    /// continues in the first step that is given the new keys; until then this is always the
+    /// result.
     MakeKeys,
-    /// A token for the new keys is wanted: to bind them, or, once they are bound, to remove the old ones.
+    /// A token for the new keys is needed: to bind them or, once they are bound, to remove the old
+    /// ones.
     Token {
         /// The device of the new keys.
         device: MachineId,
         /// Whether it is bound.
         bound: bool,
     },
-    /// The old device's successor is this one.
+    /// This device is now the old device's successor.
     Done {
         /// The person.
         person: HostedPerson,
         /// This device.
         device: MachineId,
-        /// The one that it replaced.
+        /// The device that it replaced.
         predecessor: MachineId,
-        /// The number of the entry that says so.
+        /// The sequence number of the entry that records the replacement.
         seq: LogSeq,
     },
 }
 
-/// Why something was refused, and for how long.
+/// Why a request was refused, and when to retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refused {
     /// The refusal.
     pub failure: Failure,
-    /// When to ask again, ms, if the directory said so.
+    /// The delay before retrying, in ms, if the directory gave one.
     pub retry_after_ms: Option<u64>,
 }
 
@@ -209,30 +217,31 @@ impl From<Failure> for Refused {
     }
 }
 
-/// A refusal of this client's own.
+/// Creates a refusal that comes from this client rather than the directory.
 pub(crate) fn refused(code: Code, at: &'static str) -> Refused {
     Refused::from(Failure::new(code, at))
 }
 
-/// What whoever owns the client wants to know.
+/// An event reported to the client's owner.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
-    /// Envelopes may flow on this connection: the latest tree head is adopted, this device has checked itself there, and its key
-    /// is committed. Told once a connection.
+    /// Envelopes may flow on this connection: the latest tree head is adopted, this device has
+    /// checked its own log at that head, and its key is committed. Emitted once per connection.
     Ready,
     /// A larger tree head was adopted.
     Adopted {
         /// How many epochs it covers.
         size: u64,
     },
-    /// What is held of a person is another than before: devices, keys, profile, or they were erased.
+    /// A person's cached state changed: their devices, keys or profile, or they were erased.
     Person(HostedPerson),
-    /// A read that was asked for has ended.
+    /// A requested read has finished.
     Read {
         /// The person.
         person: HostedPerson,
-        /// `directory_unavailable` when the directory did not answer, could not serve them, or serves no tree head that is new
-        /// enough; `directory_inconsistent`; those of their log.
+        /// Fails with `directory_unavailable` if the directory did not answer, could not serve the
+        /// person, or has no recent enough tree head; with `directory_inconsistent`; or with an
+        /// error from verifying the person's log.
         outcome: Result<(), Failure>,
     },
     /// An anchor was settled, or could not be: see [`settle`](crate::DirectoryClient::settle).
@@ -241,24 +250,26 @@ pub enum Event {
         size: u64,
         /// Its root.
         root: Hash,
-        /// How it stands to what is held.
+        /// How the anchor relates to the adopted tree head.
         outcome: Result<Relation, Failure>,
     },
     /// An act has ended.
     Ended {
-        /// Which.
+        /// The job that ended.
         job: JobId,
-        /// How.
+        /// The job's result.
         outcome: Result<Done, Refused>,
     },
-    /// A sign-in went on. What its code is stands in [`login`](crate::DirectoryClient::login) alone, and belongs into no event of
-    /// the owner's.
+    /// A sign-in changed state. Its code is available only from
+    /// [`login`](crate::DirectoryClient::login), and must not appear in any event that the owner
+    /// emits.
     Login(LoginState),
-    /// The directory has this device as this person's from now on. While it takes another one's place, whatever that one signed for
-    /// its person is to be signed again now: it is removed next. A process that ended meanwhile may be told again.
+    /// This device is now bound to this person. If it replaces another device, everything that
+    /// device signed for the person must be signed again now, because it is removed next. The event
+    /// may repeat after a process restart.
     Bound(HostedPerson),
     /// This device was removed, as its own verified log shows. It is never bound again.
     Removed,
-    /// An alarm was raised: [`alarm`](crate::DirectoryClient::alarm) has it.
+    /// An alarm was raised. [`alarm`](crate::DirectoryClient::alarm) returns it.
     Alarm(AlarmKind),
 }

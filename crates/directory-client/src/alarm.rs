@@ -1,4 +1,4 @@
-//! Alarms: the directory contradicted itself, or this home runs from an older copy.
+//! Alarms: the directory contradicted itself, or this home was restored from an older backup.
 //! Spec: §15.9 "Alarms", "Self-monitoring"
 
 use messaging_core::code::Failure;
@@ -9,25 +9,26 @@ use serde_json::Value;
 
 use crate::{DirectoryClient, Effect, Event, Record, Step};
 
-/// What is wrong.
+/// The cause of an alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AlarmKind {
-    /// The directory contradicted what was verified. Nothing is adopted any more, and only setting the home up again ends it.
+    /// The directory contradicted verified state. No further tree head is adopted, and only setting
+    /// up the home again clears the alarm.
     Directory,
     /// Another copy of this home signed something. No key is published until this device is replaced.
     Restored,
 }
 
-/// An alarm that stands.
+/// An active alarm.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alarm {
-    /// What is wrong.
+    /// The cause.
     pub kind: AlarmKind,
-    /// Since when.
+    /// When the alarm was raised.
     pub at: Ms,
-    /// What shows it: an object. It may hold entries, and with them names and addresses: it belongs into no log. None for a
-    /// restored home.
+    /// The evidence, as a JSON object. Never log it: it may contain log entries with names and
+    /// addresses. Null for a restored home.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub evidence: Value,
 }
@@ -38,13 +39,14 @@ impl std::fmt::Debug for Alarm {
     }
 }
 
-/// Longest alarm that is read, bytes: evidence may hold a person's whole view, or an envelope.
+/// Maximum size of a stored alarm, in bytes. Evidence may contain a person's whole view, or an
+/// envelope.
 const ALARM_BYTES: usize = 16 * 1_048_576;
 
 impl Alarm {
-    /// What a store kept.
+    /// Parses a stored alarm.
     ///
-    /// Errors: `invalid_request` for a damaged row. An alarm does not end by that.
+    /// Errors: `invalid_request` for a damaged row, so that damage cannot clear an alarm.
     pub(crate) fn read(text: &str) -> Result<Self, Failure> {
         let raw = json::parse(text.as_bytes(), ALARM_BYTES)?;
         json::decode(&raw).map_err(|_| Failure::invalid("dir.alarm"))
@@ -52,30 +54,33 @@ impl Alarm {
 }
 
 impl DirectoryClient {
-    /// The alarm that stands: the directory's before that of a restored home.
+    /// Returns the active alarm. A directory alarm takes precedence over a restored-home alarm.
     #[must_use]
     pub fn alarm(&self) -> Option<&Alarm> {
         self.alarm.as_ref().or(self.restored.as_ref())
     }
 
-    /// Whether this home runs from an older copy. It goes on sending and receiving, removes devices, and admits none (§8.9).
+    /// Whether this home was restored from an older backup. Such a home still sends, receives and
+    /// removes devices, but approves none (§8.9).
     #[must_use]
     pub fn is_restored(&self) -> bool {
         self.restored.is_some()
     }
 
-    /// Since when this home is known to run from an older copy; none when it does not.
+    /// Returns when this home was found to be restored from an older backup, or `None` if it was
+    /// not.
     #[must_use]
     pub fn restored_at(&self) -> Option<Ms> {
         self.restored.as_ref().map(|alarm| alarm.at)
     }
 
-    /// Whether the directory contradicted itself: what is held stands, and nothing new is taken from it.
+    /// Whether the directory contradicted itself. If so, cached state stays in use and nothing new
+    /// is accepted from the directory.
     pub(crate) fn is_frozen(&self) -> bool {
         self.alarm.is_some()
     }
 
-    /// Raises the directory's alarm. The first one stands.
+    /// Raises the directory alarm, unless one is already active.
     pub(crate) fn raise(&mut self, step: &mut Step<'_>, evidence: Value) {
         if self.alarm.is_some() {
             return;
@@ -86,7 +91,7 @@ impl DirectoryClient {
         step.out.push(Effect::Told(Event::Alarm(AlarmKind::Directory)));
     }
 
-    /// This home runs from an older copy.
+    /// Raises the alarm that this home was restored from an older backup.
     pub(crate) fn raise_restored(&mut self, step: &mut Step<'_>) {
         if self.restored.is_some() {
             return;
@@ -98,7 +103,7 @@ impl DirectoryClient {
     }
 }
 
-/// The alarm of a home that runs from an older copy.
+/// Creates the alarm for a home restored from an older backup.
 pub(crate) fn restored(at: Ms) -> Alarm {
     Alarm { kind: AlarmKind::Restored, at, evidence: Value::Null }
 }

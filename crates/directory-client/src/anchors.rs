@@ -1,4 +1,4 @@
-//! Whether the tree head that an envelope names is of the history that is known here.
+//! Checks that the tree head in an envelope's anchor belongs to the locally known history.
 //! Spec: §15.9 "The epoch anchor check", §15.6
 
 use std::collections::BTreeMap;
@@ -22,22 +22,25 @@ pub(crate) struct Anchors(BTreeMap<(u64, Hash), Open>);
 struct Open {
     since: Mono,
     by: Mono,
-    /// The directory's proof proves nothing.
+    /// The directory's proof was invalid.
     broken: bool,
 }
 
-/// How long one is looked into, ms. The relay delivers again what is not acked.
+/// Timeout for settling one anchor, in ms. The relay redelivers envelopes that are not acked.
 const WAIT_MS: u64 = 20_000;
 
 impl DirectoryClient {
-    /// Finds out how an envelope's anchor stands to what is held. It ends in an [`Event::Settled`], perhaps within this very step:
+    /// Determines how an envelope's anchor relates to the adopted tree head. The result is an
+    /// [`Event::Settled`], possibly within this step:
     ///
     /// - `Consistent`: the envelope may be verified;
-    /// - `Ahead`: the directory does not reach it. The ack is withheld;
+    /// - `Ahead`: the anchor is beyond the directory's latest tree head. The ack is withheld;
     /// - `Diverged`: its sender was shown another history. That raises the directory's alarm; hand the envelope to
     ///   [`testify`](Self::testify), and answer `directory_inconsistent`;
-    /// - `directory_unavailable`: nobody answered. The ack is withheld, and nobody is suspected;
-    /// - `directory_inconsistent`: the directory's proof proves nothing. That raises its alarm, too.
+    /// - `directory_unavailable`: the directory did not answer. The ack is withheld, and no alarm
+    ///   is raised;
+    /// - `directory_inconsistent`: the directory's proof is invalid. That also raises the
+    ///   directory's alarm.
     pub fn settle(&mut self, step: &mut Step<'_>, size: u64, root: Hash) {
         let now = step.now.mono;
         let open = Open { since: now, by: now.plus(WAIT_MS), broken: false };
@@ -45,7 +48,8 @@ impl DirectoryClient {
         self.tend(step);
     }
 
-    /// Adds the envelope that named another history to the evidence of the alarm that it raised, if that lacks one.
+    /// Adds an envelope with a diverged anchor to the evidence of the alarm that it raised, unless
+    /// the evidence already has an envelope.
     pub fn testify(&mut self, step: &mut Step<'_>, size: u64, root: &Hash, envelope: &Value) {
         let Some(alarm) = self.alarm.as_mut().filter(|it| it.kind == AlarmKind::Directory) else {
             return;
@@ -62,7 +66,7 @@ impl DirectoryClient {
         step.out.push(Effect::Keep(Record::Alarm(text)));
     }
 
-    /// Goes on with every anchor, and tells of those that are settled.
+    /// Advances every open anchor check, and reports those that are settled.
     pub(crate) fn tend_anchors(&mut self, step: &mut Step<'_>) {
         for ((size, root), open) in std::mem::take(&mut self.anchors.0) {
             match self.relation(step, size, root, &open) {
@@ -89,7 +93,7 @@ impl DirectoryClient {
         match (relation, held) {
             (Some(Relation::Consistent), _) => return Some(Ok(Relation::Consistent)),
             (Some(diverged @ Relation::Diverged { .. }), Some((sth, _))) => {
-                // Of one size with the adopted head: nobody has to be asked.
+                // The anchor has the same size as the adopted head, so no proof is needed.
                 self.raise_anchor(step, size, &root, &sth, None);
                 return Some(Ok(diverged));
             }
@@ -121,18 +125,20 @@ impl DirectoryClient {
         None
     }
 
-    /// The directory's proof came: that the log of the anchor's size is a start of the adopted one, and what its root was.
+    /// Handles the directory's proof that the log at the anchor's size is a prefix of the adopted
+    /// log, and of its root at that size.
     pub(crate) fn anchor_came(&mut self, step: &mut Step<'_>, asked: &Asked, is: &SthIs) {
         let Asked { size, root, at } = asked;
         let epoch = is.epoch.as_ref().filter(|epoch| epoch.index == size.saturating_sub(1));
         let ours = epoch.and_then(|epoch| epoch.root_then(at).ok());
         let relation = if is.sth != *at {
             None
-        } else if is_start(*size, root, at, is.consistency.as_ref()) {
+        } else if is_log_prefix(*size, root, at, is.consistency.as_ref()) {
             Some(Relation::Consistent)
         } else {
-            // Whatever head of that size the directory ever signed has this root, or it has two logs.
-            ours.filter(|ours| is_start(*size, ours, at, is.consistency.as_ref()))
+            // Every head of that size that the directory signed must have this root, unless it
+            // keeps two logs.
+            ours.filter(|ours| is_log_prefix(*size, ours, at, is.consistency.as_ref()))
                 .map(|ours| Relation::Diverged { ours })
         };
         if relation != Some(Relation::Consistent) {
@@ -148,7 +154,7 @@ impl DirectoryClient {
         }
     }
 
-    /// The directory refused the proof, which proves nothing: the anchor is not settled.
+    /// Handles a refused proof request. A refusal is not evidence, so the anchor stays unsettled.
     pub(crate) fn anchor_refused(&mut self, step: &Step<'_>, asked: &Asked) {
         if let Some(open) = self.anchors.0.get_mut(&(asked.size, asked.root)) {
             open.by = step.now.mono;
@@ -169,7 +175,7 @@ impl DirectoryClient {
     }
 }
 
-/// An anchor for which a proof was asked at a tree head.
+/// An anchor, and the tree head at which its proof was requested.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Asked {
     size: u64,
@@ -183,8 +189,8 @@ impl Asked {
     }
 }
 
-/// Whether a log of this size and root is a start of that of a tree head.
-fn is_start(size: u64, root: &Hash, at: &TreeHead, proof: Option<&Path>) -> bool {
+/// Whether a log with this size and root is a prefix of the log at tree head `at`.
+fn is_log_prefix(size: u64, root: &Hash, at: &TreeHead, proof: Option<&Path>) -> bool {
     let proof: Vec<_> =
         proof.into_iter().flat_map(|path| path.iter()).map(Hash::to_bytes).collect();
     verify_consistency(size, at.size.get(), &root.to_bytes(), &at.root.to_bytes(), &proof)

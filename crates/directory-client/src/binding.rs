@@ -1,4 +1,5 @@
-//! Where this device stands: whose it is, as its person's verified log says.
+//! This device's binding state: which person it belongs to, according to that person's verified
+//! log.
 //! Spec: §15.9 "Binding", "Self-monitoring"
 
 use messaging_core::directory::{
@@ -13,39 +14,41 @@ use messaging_core::time::{Mono, Ms, Now};
 use crate::own::place_of;
 use crate::{DirectoryClient, Effect, Event, Record, Step};
 
-/// What a connection is wanted for.
+/// The purpose for which a connection is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Visit {
-    /// Nothing.
+    /// No connection is needed.
     Nothing,
-    /// To bind this device, to link it, or to find out whether it was removed: it says no `hello` yet, and may.
+    /// To bind or link this device, or to check whether it was removed. The device has not sent
+    /// `hello` yet, but may do so later.
     Visitor,
     /// This device is bound.
     Device,
 }
 
-/// This device in its realm.
+/// This device's binding state in its realm.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BindingState {
-    /// It is nobody's.
+    /// The device belongs to no person.
     Unbound,
-    /// A binding left, and whether the directory took it is not known yet.
+    /// A binding was sent, and it is not yet known whether the directory accepted it.
     Binding {
         /// The person.
         person: HostedPerson,
     },
-    /// It is a person's. Until the first epoch after its binding, what it is called is its own word.
+    /// The device belongs to a person. Until the first epoch after its binding, its name comes from
+    /// local state rather than the log.
     Bound(Seat),
     /// It was removed, or its person erased. It is never bound again.
     Removed {
-        /// Whose it was.
+        /// The person that it belonged to.
         person: HostedPerson,
     },
-    /// New keys take the place of older ones.
+    /// The device's keys are being replaced.
     Replacing {
         /// The device that is replaced.
         predecessor: MachineId,
-        /// Whether the new keys were made.
+        /// Whether the new keys have been generated.
         has_keys: bool,
         /// Whether they are bound.
         bound: bool,
@@ -55,21 +58,22 @@ pub enum BindingState {
 /// A bound device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seat {
-    /// Whose it is.
+    /// The person that it belongs to.
     pub person: HostedPerson,
     /// Its name.
     pub label: Label,
-    /// What it is.
+    /// The device kind.
     pub kind: DeviceKind,
     /// Who vouches for it; none before the first epoch.
     pub vouch: Option<Vouch>,
-    /// How it came.
+    /// How the device was added.
     pub via: Option<Via>,
-    /// When it is to be vouched for again; none for one that the account service never vouched for.
+    /// When the device must be vouched for again. `None` if the account service never vouched for
+    /// it.
     pub attest_due: Option<Ms>,
 }
 
-/// How a device came to its person.
+/// How a device was added to its person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Via {
     /// Its host asked the account service.
@@ -80,45 +84,46 @@ pub enum Via {
     Link,
 }
 
-/// What the person's log says of this device.
+/// This device's status in its person's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum BindingPhase {
-    /// It is not named, and nothing is under way.
+    /// The log does not contain the device, and no binding is in progress.
     #[default]
     Unbound,
-    /// It may be: what became of a binding is to be found out.
+    /// The device may be bound: the outcome of a binding is not known yet.
     Unknown,
-    /// The directory took its binding; no epoch that was seen commits it.
+    /// The directory accepted the binding, but no epoch seen so far commits it.
     Admitted,
     Current,
     Removed,
 }
 
-/// Whether the directory still has this device, asked at this time.
+/// A pending check of whether the directory still has this device, with its start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Question {
     since: Mono,
-    /// It may not read its person's log: it was never named there, or the person was erased.
+    /// The device may not read its person's log: it was never in that log, or the person was
+    /// erased.
     forbidden: bool,
 }
 
-/// For so long self-monitoring may fail before the directory counts as unreachable, ms. Spec: §15.9
+/// How long self-monitoring may fail before the directory counts as unreachable, in ms. Spec: §15.9
 const UNCHECKED_MS: u64 = 2 * SELF_MONITOR_MS;
 
 impl DirectoryClient {
-    /// This home's device at the directory, with or without its keys.
+    /// Returns this home's device ID at the directory, whether or not its keys are available.
     #[must_use]
     pub fn device(&self) -> Option<&MachineId> {
         self.own.device.as_ref()
     }
 
-    /// Whose device this home's is, was, or is about to be.
+    /// Returns the person that this home's device belongs to, belonged to, or is being bound to.
     #[must_use]
     pub fn person(&self) -> Option<&HostedPerson> {
         self.own.subject()
     }
 
-    /// Where this device stands.
+    /// Returns this device's binding state.
     #[must_use]
     pub fn binding(&self) -> BindingState {
         let place = self.place();
@@ -173,7 +178,7 @@ impl DirectoryClient {
         is_recent(self.opened) || checked.is_some_and(|known| is_recent(known.at))
     }
 
-    /// What the verified log of this device's person says of it.
+    /// Returns this device's status according to its person's verified log.
     pub(crate) fn place(&self) -> BindingPhase {
         let (Some(device), Some(person)) = (&self.own.device, self.own.subject()) else {
             return BindingPhase::Unbound;
@@ -203,18 +208,20 @@ impl DirectoryClient {
         }
     }
 
-    /// This device as its person's verified log has it, while it is current.
+    /// Returns this device's record in its person's verified log, if the device is current.
     pub(crate) fn bound(&self) -> Option<(&VerifiedPerson, &BoundDevice)> {
         let state = self.view.as_ref()?.person(self.own.subject()?)?;
         Some((state, state.log.current(self.own.device.as_ref()?)?))
     }
 
-    /// Whether somebody is this device's person, or may be: then a visitor may read their log with this device's key.
+    /// Whether `person` is, or may become, this device's person. If so, a visitor may read their
+    /// log with this device's key.
     pub(crate) fn is_own(&self, person: &HostedPerson) -> bool {
         self.own.subject().or(self.linked_person()) == Some(person)
     }
 
-    /// Notes entries before they leave: an entry that is not noted was signed by another copy of this home.
+    /// Records entries before they are sent. An entry that was not recorded must have been signed
+    /// by another copy of this home.
     pub(crate) fn signs(&mut self, entries: impl IntoIterator<Item = Hash>) {
         let held = self.own.subject().and_then(|it| self.view.as_ref()?.person(it));
         for entry in entries {
@@ -224,16 +231,17 @@ impl DirectoryClient {
         }
     }
 
-    /// Stores what this device knows of itself.
+    /// Stores this device's own state.
     pub(crate) fn keep_own(&self, step: &mut Step<'_>) {
         step.out.push(Effect::Keep(Record::Own(self.own.row())));
     }
 
-    /// Looks whose keys are lent. A home that was never bound may have others than before.
+    /// Checks which keys the step provides. A home that was never bound may have different keys
+    /// than before.
     pub(crate) fn know_keys(&mut self, step: &mut Step<'_>) {
         let machine = step.keys.map(|keys| *keys.machine());
         if machine != self.machine {
-            // What the connection was for is over with the keys.
+            // The connection was made for the previous keys.
             self.redial(step);
             self.machine = machine;
         }
@@ -246,12 +254,12 @@ impl DirectoryClient {
         self.see_replacement(step);
     }
 
-    /// Whether the keys that are lent are this device's.
+    /// Whether the provided keys are this device's.
     pub(crate) fn has_keys(&self) -> bool {
         self.machine.is_some() && self.machine == self.own.device
     }
 
-    /// Draws what follows from what the log says of this device now.
+    /// Updates state and emits events according to this device's current status in the log.
     pub(crate) fn see_self(&mut self, step: &mut Step<'_>) {
         self.see_replacement(step);
         let place = self.place();
@@ -278,13 +286,15 @@ impl DirectoryClient {
         self.told = place;
     }
 
-    /// Something says that this device is not the person's any more: its own log has to say so.
+    /// Starts checking the person's log after a hint that this device was removed. Only the log can
+    /// confirm a removal.
     pub(crate) fn doubt(&mut self, now: Mono) {
         self.question = Some(Question { since: now, forbidden: false });
         self.reads.precede();
     }
 
-    /// The directory has no log that names this device. Says whether that is an answer to something.
+    /// Records that the directory has no log containing this device. Returns whether a check was
+    /// pending.
     pub(crate) fn was_forbidden(&mut self) -> bool {
         if let Some(question) = &mut self.question {
             question.forbidden = true;
@@ -292,8 +302,8 @@ impl DirectoryClient {
         self.question.is_some()
     }
 
-    /// Finds out whether the directory has this device: its person's log tells, which a visitor may read with the device's key.
-    /// Says whether that is found out now.
+    /// Checks whether the directory has this device by reading its person's log, which a visitor
+    /// may do with the device's key. Returns whether the check has just finished.
     pub(crate) fn tend_question(&mut self, step: &mut Step<'_>) -> bool {
         let now = step.now.mono;
         if self.question.is_none() && self.place() == BindingPhase::Unknown && self.has_keys() {
@@ -307,7 +317,8 @@ impl DirectoryClient {
         if known.is_some_and(|known| known.at.is_since(question.since)) {
             self.question = None;
             if self.place() == BindingPhase::Unknown {
-                // Whoever may read the log is named in it, if not at this epoch.
+                // Only a device that is in the log may read it, even if this epoch does not commit
+                // it yet.
                 self.admitted = Some(now);
             }
             return true;
@@ -327,7 +338,7 @@ impl DirectoryClient {
                 self.see_self(step);
             }
             Some(_) => {
-                // The binding did not arrive, or was dropped: new keys are to be bound again.
+                // The binding did not arrive, or was dropped, so the new keys must be bound again.
                 self.admitted = None;
                 let was_trying = self.own.trying.take().is_some();
                 let replace = self.own.replace.as_mut();
@@ -341,7 +352,7 @@ impl DirectoryClient {
         true
     }
 
-    /// What a connection is for now.
+    /// Returns the purpose for which a connection is currently needed.
     pub(crate) fn visits(&self) -> Visit {
         if !self.has_keys() {
             return Visit::Nothing;
@@ -355,7 +366,8 @@ impl DirectoryClient {
         }
     }
 
-    /// Greets as soon as this device is bound, and ends a visit before the relay does.
+    /// Sends `hello` as soon as this device is bound, and ends a visitor connection before the
+    /// relay does.
     pub(crate) fn tend_visit(&mut self, step: &mut Step<'_>) {
         let Some(challenge) = self.line.challenge().cloned() else { return };
         let now = step.now;
@@ -378,7 +390,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Has this device's own person read once a connection, and each hour.
+    /// Schedules a read of this device's own person once per connection, and every hour.
     pub(crate) fn monitor(&mut self, now: Mono) {
         let (Some(linked), Some(person)) = (self.line.linked(), self.own.subject().cloned()) else {
             return;
@@ -389,7 +401,7 @@ impl DirectoryClient {
         if due <= now { self.want(&person, due) } else { self.wake_at(due) }
     }
 
-    /// Says once a connection that envelopes may flow.
+    /// Reports, once per connection, that envelopes may flow.
     pub(crate) fn tell_ready(&mut self, step: &mut Step<'_>) {
         let (Some(linked), Some(person)) = (self.line.linked(), self.own.subject().cloned()) else {
             return;
@@ -401,7 +413,7 @@ impl DirectoryClient {
             use messaging_core::realm::RealmView as _;
             self.view.as_ref().is_some_and(|view| view.device(device).is_some())
         });
-        // Over a contradiction nothing is adopted, and what is held goes on.
+        // After a contradiction no new head is adopted, so the cached state stays in use.
         if !self.ready && is_seated && (is_checked || self.is_frozen()) {
             self.ready = true;
             step.out.push(Effect::Told(Event::Ready));
@@ -415,7 +427,7 @@ impl DirectoryClient {
     }
 }
 
-/// How a device came, and when the account service last vouched for it.
+/// Returns how a device was added, and when the account service last vouched for it.
 fn how(state: &VerifiedPerson, device: &MachineId) -> (Option<Via>, Option<Ms>) {
     let about =
         |entry: &LogEntry| entry.device() == device && !matches!(entry.op(), LogOp::Unbind { .. });

@@ -1,9 +1,9 @@
-//! The client: what it is driven by, and the order in which it looks at what there is to do.
+//! The client: its inputs, and the order in which it processes pending work.
 //! Spec: §15.9
 //!
-//! Nothing here remembers how far a conversation came. Each step looks at what is known (is this device bound? does the
-//! directory have its key? who is to be read?) and does what is missing. So a lost answer, another connection or another
-//! process need no case of their own.
+//! The client does not track the progress of request sequences. Each step inspects the known state
+//! (is this device bound? does the directory have its key? which persons need reading?) and does
+//! what is missing. So a lost answer, a reconnect or a restart needs no special handling.
 
 use std::collections::BTreeMap;
 
@@ -35,8 +35,8 @@ use crate::{Kept, Pins, Refused, Step, Visit, WebAnswer, WebId};
 
 /// A device's side of a key directory.
 ///
-/// It never waits: each method takes what happened, puts its wishes into [`Step::out`], and returns. After every step ask
-/// [`wants`](Self::wants) and [`deadline`](Self::deadline).
+/// The client never blocks: each method takes an input, appends its effects to [`Step::out`], and
+/// returns. After every step, check [`wants`](Self::wants) and [`deadline`](Self::deadline).
 #[derive(Debug)]
 pub struct DirectoryClient {
     pub(crate) pins: Pins,
@@ -45,7 +45,7 @@ pub struct DirectoryClient {
     pub(crate) persons: BTreeMap<HostedPerson, Known>,
     pub(crate) issuer: Issuer,
     pub(crate) own: Own,
-    /// The directory's.
+    /// The directory alarm.
     pub(crate) alarm: Option<Alarm>,
     pub(crate) restored: Option<Alarm>,
     pub(crate) line: Line,
@@ -55,35 +55,38 @@ pub struct DirectoryClient {
     pub(crate) watches: Watches,
     pub(crate) discoverable: Discoverable,
     pub(crate) anchors: Anchors,
-    /// The device whose keys are lent.
+    /// The device whose keys the steps provide.
     pub(crate) machine: Option<MachineId>,
-    /// Whether this device is still the person's is to be found out.
+    /// A pending check of whether this device still belongs to the person.
     pub(crate) question: Option<Question>,
-    /// When a connection was last ended because the directory said that it was removed.
+    /// When a connection was last closed because the directory reported this device as removed.
     doubted: Option<Mono>,
-    /// The directory took this device's first binding at this time, and no epoch that was seen commits it.
+    /// When the directory accepted this device's first binding, while no epoch seen so far commits
+    /// it.
     pub(crate) admitted: Option<Mono>,
-    /// What the owner was told of this device last.
+    /// The binding phase last reported to the owner.
     pub(crate) told: BindingPhase,
     /// Envelopes may flow on this connection.
     pub(crate) ready: bool,
     pub(crate) opened: Stamp,
-    /// How a device is called that nobody named.
+    /// The default device name.
     pub(crate) nameless: Label,
     visit: Visit,
     wake: Option<Mono>,
 }
 
-/// The shortest and the longest time for which a refusal puts something off, ms. What is counted is counted by the day.
-const PATIENCE_MS: (u64, u64) = (1_000, 86_400_000);
-/// Within this time the directory's word that this device was removed ends no second connection, ms.
+/// Minimum and maximum retry delay after a refusal, in ms. Quotas are counted per day.
+const RETRY_DELAY_RANGE_MS: (u64, u64) = (1_000, 86_400_000);
+/// Minimum interval between reconnects caused by the directory reporting this device as removed, in
+/// ms.
 const DOUBT_MS: u64 = 60_000;
 
-/// Of whatever ends by itself.
+/// The deadline of a job that handles its own timeout.
 pub(crate) const NEVER: Mono = Mono(u64::MAX);
 
 impl DirectoryClient {
-    /// Goes on from what a store kept: tree head and persons are verified again, and persons who do not hold are read again.
+    /// Restores the client from stored state. The tree head and persons are verified again, and
+    /// persons that fail verification are fetched again.
     ///
     /// Call [`tick`](Self::tick) next. Cost: one or two signature checks for each entry of each person. Errors:
     /// `invalid_request` for a damaged `dir.head`, `dir.own` or `dir.alarm`, which no directory can replace.
@@ -137,7 +140,8 @@ impl DirectoryClient {
         let state = persons::replay(row, &rules);
         match (state, &mut self.view) {
             (Ok(state), Some(view)) if row.size <= self.heads.size() => {
-                // When that was is not stored: whoever is there counts as somebody who was dealt with.
+                // The time of the last interaction is not stored, so every existing person counts
+                // as interacted with.
                 let is_there = matches!(&state, PersonState::Live(it) if it.log.head().is_some());
                 let known = Known {
                     size: row.size,
@@ -153,7 +157,7 @@ impl DirectoryClient {
         }
     }
 
-    /// The realm for the verifier; none before the first tree head.
+    /// Returns the realm's view for the verifier, or `None` before the first tree head.
     #[must_use]
     pub fn view(&self) -> Option<&DirectoryView> {
         self.view.as_ref()
@@ -165,19 +169,20 @@ impl DirectoryClient {
         self.heads.held().map(|held| &held.sth)
     }
 
-    /// What the home pins.
+    /// Returns the home's pinned realm settings.
     #[must_use]
     pub fn pins(&self) -> &Pins {
         &self.pins
     }
 
-    /// Whether a person was erased, as the directory proved. One of whom nothing is held was not.
+    /// Whether the directory proved that a person was erased. False for a person who is not cached.
     #[must_use]
     pub fn is_erased(&self, person: &HostedPerson) -> bool {
         self.persons.get(person).is_some_and(|known| known.erased)
     }
 
-    /// What a connection is wanted for. Without one, dial unless it is [`Visit::Nothing`]; with one, hang up when it became that.
+    /// Returns the purpose for which a connection is needed. The caller should connect unless this
+    /// is [`Visit::Nothing`], and disconnect when it becomes that.
     #[must_use]
     pub fn wants(&self) -> Visit {
         self.visit
@@ -189,8 +194,8 @@ impl DirectoryClient {
         self.wake
     }
 
-    /// A connection stands. Nothing is said to a relay that names another origin than the pinned one: it could pass on what this
-    /// device signs.
+    /// Handles the challenge on a new connection. Nothing is sent to a relay whose origin differs
+    /// from the pinned one, because it could forward what this device signs.
     pub fn challenged(&mut self, step: &mut Step<'_>, challenge: &Challenge) {
         self.unlinked();
         if url::is_same_relay(self.pins.url.as_str(), &challenge.relay) {
@@ -201,7 +206,7 @@ impl DirectoryClient {
         self.tend(step);
     }
 
-    /// The directory said something.
+    /// Handles a message from the directory.
     pub fn heard(&mut self, step: &mut Step<'_>, reply: DirReply) {
         self.compare(step, &reply);
         match reply {
@@ -218,8 +223,8 @@ impl DirectoryClient {
                 }
             }
             DirReply::Unbound { .. } => {
-                // The log says whether that is so, and a visitor may read it. Said again and again, it is looked up without another
-                // connection.
+                // Only the log can confirm this, and a visitor may read it. If the notice repeats,
+                // check the log without reconnecting.
                 let now = step.now.mono;
                 let is_new = self.doubted.is_none_or(|at| now.since(at) >= DOUBT_MS);
                 self.doubt(now);
@@ -237,19 +242,22 @@ impl DirectoryClient {
         self.tend(step);
     }
 
-    /// A refusal came. Says whether it answers a request of this client; any other is somebody else's.
+    /// Handles a refusal. Returns whether it answers one of this client's requests; if not, the
+    /// caller must handle it.
     pub fn refused(&mut self, step: &mut Step<'_>, nack: &Nack) -> bool {
         let Some(about) = self.line.answered(&nack.id) else { return false };
         let failure = Failure::new(nack.code, "the directory refused");
-        // Whoever says "at once" or "never" is not obeyed.
-        let retry_after_ms = nack.retry_after_ms.map(|ms| ms.clamp(PATIENCE_MS.0, PATIENCE_MS.1));
+        // Clamp the delay, so that the directory cannot demand an immediate retry or none at all.
+        let retry_after_ms =
+            nack.retry_after_ms.map(|ms| ms.clamp(RETRY_DELAY_RANGE_MS.0, RETRY_DELAY_RANGE_MS.1));
         let refused = Refused { failure, retry_after_ms };
         self.refuse(step, &about, refused);
         self.tend(step);
         true
     }
 
-    /// The relay refused the `hello` with this code; it closes the connection.
+    /// Handles the relay's rejection of the `hello` with this code. The relay closes the
+    /// connection.
     pub fn turned_away(&mut self, step: &mut Step<'_>, code: Code) {
         if code == Code::UnknownDevice && self.line.is_greeting() {
             self.doubt(step.now.mono);
@@ -257,25 +265,26 @@ impl DirectoryClient {
         self.tend(step);
     }
 
-    /// The connection is gone.
+    /// Handles a closed connection.
     pub fn closed(&mut self, step: &mut Step<'_>) {
         self.line.end();
         self.unlinked();
         self.tend(step);
     }
 
-    /// An answer of the account service came, or none does: not reached, too late, too large.
+    /// Handles the account service's answer. `None` means that the service was unreachable, or its
+    /// answer was too late or too large.
     pub fn answered(&mut self, step: &mut Step<'_>, id: WebId, answer: Option<WebAnswer>) {
         self.web_answered(step, id, answer);
         self.tend(step);
     }
 
-    /// Time has passed. Harmless at any time.
+    /// Runs any work that is due. Safe to call at any time.
     pub fn tick(&mut self, step: &mut Step<'_>) {
         self.tend(step);
     }
 
-    /// Looks at everything there is to do. Whoever has to wait says until when.
+    /// Runs all pending work. Each part that has to wait registers its deadline.
     pub(crate) fn tend(&mut self, step: &mut Step<'_>) {
         self.wake = None;
         self.know_keys(step);
@@ -285,7 +294,7 @@ impl DirectoryClient {
         self.tend_jobs(step);
         self.see_self(step);
         if self.tend_question(step) {
-            // A binding may have waited for it.
+            // A binding may have been waiting for this check.
             self.tend_jobs(step);
             self.see_self(step);
         }
@@ -301,7 +310,7 @@ impl DirectoryClient {
         self.visit = self.visits();
     }
 
-    /// Asks to be looked at again at this time.
+    /// Requests a tick at this time.
     pub(crate) fn wake_at(&mut self, at: Mono) {
         self.wake = Some(self.wake.map_or(at, |wake| wake.min(at))).filter(|at| *at != NEVER);
     }
@@ -312,7 +321,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Gives up what takes too long: a relay that does not answer is dialled again.
+    /// Times out overdue requests. Reconnects if the relay does not answer.
     fn give_up(&mut self, step: &mut Step<'_>) {
         let now = step.now.mono;
         if self.line.overdue_at().is_some_and(|by| by <= now) {
@@ -336,26 +345,27 @@ impl DirectoryClient {
         }
     }
 
-    /// Ends this connection for another one.
+    /// Closes this connection and requests a new one.
     pub(crate) fn redial(&mut self, step: &mut Step<'_>) {
         self.line.redial(step);
         self.unlinked();
     }
 
-    /// What only held for one connection.
+    /// Resets the per-connection state.
     fn unlinked(&mut self) {
         self.ready = false;
         self.watches.unlinked();
         self.discoverable.unlinked();
     }
 
-    /// Whatever was read so far is older than what happens now, though the clock may still say the same.
+    /// Marks everything read so far as older than `now`, even if the clock has not advanced.
     pub(crate) fn precede(&mut self, now: Mono) {
         self.heads.precede(now);
         self.persons.values_mut().for_each(|known| known.at.precede(now));
     }
 
-    /// A person changed: they are read at a tree head that is at least as new as the word of it.
+    /// Schedules a read of a changed person, at a tree head at least as new as the change
+    /// notification.
     fn changed(&mut self, step: &Step<'_>, person: &HostedPerson) {
         let now = step.now.mono;
         if let Some(known) = self.persons.get_mut(person) {
@@ -380,7 +390,7 @@ impl DirectoryClient {
             (About::Owner, DirReply::HeadsAre(reply)) => self.owner_came(step, &reply),
             (About::Anchor(asked), DirReply::SthIs(is)) => self.anchor_came(step, &asked, &is),
             (About::Discoverable(said), DirReply::Ok(_)) => self.discoverable.taken(said),
-            // An answer of another kind is none.
+            // Treat an answer of the wrong kind as a refusal.
             (about, _) => {
                 let failure = Failure::new(Code::Internal, "answer");
                 self.refuse(step, &about, Refused::from(failure));

@@ -7,13 +7,13 @@ use messaging_wire::directory::DirAsk;
 use crate::line::About;
 use crate::{DirectoryClient, Refused, Step};
 
-/// What the person wants, and what the directory was told.
+/// The desired setting, and the value last sent to the directory.
 #[derive(Debug)]
 pub(crate) struct Discoverable {
     wanted: bool,
-    /// What it took last, on whichever connection.
+    /// The value that the directory last accepted, on any connection.
     taken: Option<bool>,
-    /// It is to be said on this connection.
+    /// The setting still has to be sent on this connection.
     is_due: bool,
     rest_until: Mono,
 }
@@ -24,11 +24,11 @@ impl Default for Discoverable {
     }
 }
 
-/// Until it is said again when it was refused, ms.
+/// Retry delay after a refusal, in ms.
 const REFUSED_MS: u64 = 60_000;
 
 impl DirectoryClient {
-    /// Says it once a connection, and when it changes.
+    /// Sends the setting once per connection, and whenever it changes.
     pub(crate) fn tend_discoverable(&mut self, step: &mut Step<'_>) {
         let Discoverable { wanted, is_due, rest_until, .. } = self.discoverable;
         if !is_due || self.line.linked().is_none() {
@@ -48,7 +48,7 @@ impl Discoverable {
         self.wanted = wanted;
     }
 
-    /// The next connection is told again.
+    /// Marks the setting to be sent again on the next connection.
     pub(crate) fn unlinked(&mut self) {
         self.is_due = true;
     }
@@ -57,7 +57,8 @@ impl Discoverable {
         self.taken = Some(said);
     }
 
-    /// A device may say it ten times a day. Whoever has heard it needs not hear it again.
+    /// Handles a refusal. A device may send the setting ten times a day, so it retries only if the
+    /// directory lacks the desired value.
     pub(crate) fn refused(&mut self, now: Mono, refused: Refused) {
         self.is_due = self.taken != Some(self.wanted);
         self.rest_until = now.plus(refused.retry_after_ms.unwrap_or(REFUSED_MS));

@@ -1,4 +1,5 @@
-//! Every tree head that the directory names is held against the adopted one, though only those that were asked for are adopted.
+//! Compares every tree head that the directory sends with the adopted one. Only requested heads are
+//! adopted.
 //! Spec: §15.6 "keeps the evidence", §15.9 "Alarms"
 
 use messaging_core::directory::TreeHead;
@@ -8,14 +9,14 @@ use serde_json::json;
 use crate::{DirectoryClient, Step};
 
 impl DirectoryClient {
-    /// Looks for two signed heads of one size.
+    /// Checks a reply for equivocation: two different signed heads of the same size.
     pub(crate) fn compare(&mut self, step: &mut Step<'_>, reply: &DirReply) {
         let sth = match reply {
             DirReply::Welcome(sth) | DirReply::Unbound { sth, .. } => Some(sth),
             DirReply::Changed(changed) => Some(&changed.sth),
             DirReply::Persons(at) | DirReply::HeadsAre(at) => Some(&at.sth),
             DirReply::Ok(done) => done.sth.as_ref(),
-            // A head that was asked for is judged where it is adopted.
+            // A requested head is verified when it is adopted.
             DirReply::SthIs(_) | DirReply::Resolved { .. } => None,
         };
         if let Some(sth) = sth {
@@ -23,7 +24,7 @@ impl DirectoryClient {
         }
     }
 
-    /// A head was adopted: what was named before is held against it.
+    /// Compares a newly adopted head with the head that the directory announced earlier.
     pub(crate) fn compare_told(&mut self, step: &mut Step<'_>) {
         if let Some(told) = self.heads.reached() {
             self.compare_head(step, &told);

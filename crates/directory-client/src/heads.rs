@@ -1,4 +1,4 @@
-//! The tree head that was adopted, and everything by which a later one is judged.
+//! The adopted tree head, and the state needed to verify later ones.
 //! Spec: §15.6 "Adopting an STH", §15.9 "Adopting", §15.7
 
 mod lies;
@@ -18,15 +18,16 @@ use serde_json::{Map, Value, json};
 use crate::Pins;
 use crate::stamp::Stamp;
 
-/// What is believed of the directory's log.
+/// The trusted state of the directory's log.
 #[derive(Clone, Debug)]
 pub(crate) struct Heads {
     held: Option<Held>,
-    /// The largest one that the directory named beside its answers. It is compared when that size is adopted.
+    /// The largest head that the directory attached to its answers. It is compared once that size
+    /// is adopted.
     told: Option<TreeHead>,
     /// Every key ever trusted, beginning with the pinned one. The last one signs now.
     keys: Vec<MachineId>,
-    /// What led from one to the next.
+    /// The rotations from each key to the next.
     rotations: Vec<KeyRotation>,
     kept: KeptHeads,
 }
@@ -37,12 +38,12 @@ pub(crate) struct Held {
     pub(crate) sth: TreeHead,
     /// Its last leaf.
     pub(crate) head: EpochProof,
-    /// When it was asked for: it was the latest one then.
+    /// When the head was requested. It was the latest at that time.
     pub(crate) fetched: Stamp,
 }
 
-/// The row `dir.head`. `rotations` and `kept` are this implementation's: with the first, evidence can be checked by whoever has the
-/// pinned key; the second is what §15.7 asks for.
+/// The row `dir.head`. `rotations` and `kept` are specific to this implementation: the first lets
+/// anyone with the pinned key check evidence, and §15.7 requires the second.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Row {
@@ -52,21 +53,22 @@ struct Row {
     keys: Vec<MachineId>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     rotations: Vec<KeyRotation>,
-    /// Numbers and times of the last epochs of heads that were adopted.
+    /// The number and time of the last epoch of each adopted head.
     #[serde(default)]
     kept: Vec<(u64, Ms)>,
     fetched_at: Ms,
 }
 
-/// Changes of a realm's key: one answer names them all, so there are no more.
+/// Maximum number of rotations of a realm's key. All of them must fit in one answer.
 const ROTATIONS: usize = 64;
-/// Longest row that is read, bytes. None that is written comes near it.
+/// Maximum size of a stored row, in bytes. Real rows are far smaller.
 const ROW_BYTES: usize = 1_048_576;
-/// Of the heads adopted long ago, one is remembered for each of so many parts of its age.
+/// Thinning factor for old heads: a head is kept if the gap to the next kept head exceeds its age
+/// divided by this.
 const PARTS: u64 = 8;
 
 impl Heads {
-    /// Nothing but the pinned key.
+    /// Creates a state that trusts only the pinned key.
     pub(crate) fn new(pins: &Pins) -> Self {
         Self {
             held: Default::default(),
@@ -77,9 +79,10 @@ impl Heads {
         }
     }
 
-    /// What a store kept.
+    /// Restores the state from a stored row.
     ///
-    /// Errors: `invalid_request` for a row that is damaged or another realm's. Without it any history would be believed.
+    /// Errors: `invalid_request` for a row that is damaged or belongs to another realm. Ignoring
+    /// the row would make the client accept any history.
     pub(crate) fn replay(text: &str, pins: &Pins) -> Result<Self, Failure> {
         let damaged = || Failure::invalid("dir.head");
         let row: Row =
@@ -95,7 +98,7 @@ impl Heads {
         Ok(Self { held: Some(held), told: None, keys, rotations, kept: KeptHeads::of(kept) })
     }
 
-    /// The row `dir.head`; none before the first head.
+    /// Returns the row `dir.head`, or `None` before the first head.
     pub(crate) fn row(&self) -> Option<String> {
         let Held { sth, head, fetched } = self.held.clone()?;
         let row = Row {
@@ -115,14 +118,14 @@ impl Heads {
         self.held.as_ref()
     }
 
-    /// What follows is later than the adopted head, though the clock may still say the same.
+    /// Marks the adopted head as older than `now`, even if the clock has not advanced.
     pub(crate) fn precede(&mut self, now: Mono) {
         if let Some(held) = &mut self.held {
             held.fetched.precede(now);
         }
     }
 
-    /// How many epochs it covers; 0 before the first one.
+    /// Returns how many epochs the adopted head covers, or 0 if there is none.
     pub(crate) fn size(&self) -> u64 {
         self.held.as_ref().map_or(0, |held| held.sth.size.get())
     }
@@ -136,15 +139,16 @@ impl Heads {
         self.keys.last()
     }
 
-    /// What views are judged at.
+    /// Returns the state against which views are verified.
     pub(crate) fn at(&self) -> Option<At<'_>> {
         let held = self.held.as_ref()?;
         Some(At { sth: &held.sth, head: &held.head, kept: &self.kept })
     }
 
-    /// Adopts a tree head that was asked for at `asked`.
+    /// Adopts a tree head that was requested at time `asked`.
     ///
-    /// Errors: `directory_inconsistent`; then nothing changed, and [`lie`](Self::lie) says what can be shown.
+    /// Errors: `directory_inconsistent`. The state is then unchanged, and [`lie`](Self::lie)
+    /// returns the evidence.
     pub(crate) fn adopt(&mut self, pins: &Pins, is: &SthIs, asked: Now) -> Result<(), Failure> {
         let realm = &pins.realm.realm;
         let rotations = is.all_rotations();
@@ -165,8 +169,8 @@ impl Heads {
         Ok(())
     }
 
-    /// Whether the adopted head says what is true now, give or take `bound` ms: whoever withholds a newer one cannot keep an old
-    /// one alive, nor can one that was signed in the future live for ever.
+    /// Whether the adopted head is current to within `bound` ms. This keeps a head from staying
+    /// valid forever because newer ones are withheld or because it is dated in the future.
     pub(crate) fn is_signed_within(&self, bound: u64, now: Ms) -> bool {
         self.held.as_ref().is_some_and(|Held { sth, .. }| {
             now.since(sth.ts) <= bound.saturating_add(EPOCH_HEARTBEAT_MS)
@@ -174,8 +178,9 @@ impl Heads {
         })
     }
 
-    /// Hears of a head that is not to be adopted. Gives an earlier one when the two are of one size and of two histories, and this one
-    /// is signed: nobody but the directory can have done that.
+    /// Checks a head that will not be adopted. If it is validly signed and an earlier head has the
+    /// same size but another root, returns the earlier head: only the directory can have signed
+    /// both.
     ///
     /// Cost: one signature check for each key of the realm, when it is larger or differs.
     pub(crate) fn contradicts(&mut self, sth: &TreeHead) -> Option<TreeHead> {
@@ -198,18 +203,19 @@ impl Heads {
         self.keys.iter().any(|key| sth.is_signed_by(key))
     }
 
-    /// The largest head that the directory named, once the adopted one is as large.
+    /// Takes the largest head that the directory announced, once the adopted head is at least as
+    /// large.
     pub(crate) fn reached(&mut self) -> Option<TreeHead> {
         let size = self.size();
         self.told.take_if(|told| told.size.get() <= size)
     }
 
-    /// What shows that a refused head contradicts what is held.
+    /// Returns evidence that a rejected head contradicts the trusted state.
     pub(crate) fn lie(&self, pins: &Pins, is: &SthIs, now: Ms) -> Value {
         let mut told = self.clone();
         told.follow(pins, is.all_rotations());
         let (kind, parts) = lies::shown(&told, pins, is);
-        // Where the key was handed on twice, the keys up to there are undisputed.
+        // If a key was rotated twice, only the keys up to that point are undisputed.
         let served = is.all_rotations();
         let disputed = |it: &KeyRotation| served.iter().any(|one| one.old == it.old && one != it);
         if let Some(at) = told.rotations.iter().position(disputed) {
@@ -218,7 +224,8 @@ impl Heads {
         told.evidence(pins, kind, parts, now)
     }
 
-    /// Takes those of the statements that hand the key on, as far as they hold: for evidence alone, as nothing was adopted by them.
+    /// Applies key rotations as far as they are valid. Used only to build evidence, since no head
+    /// was adopted with them.
     fn follow(&mut self, pins: &Pins, rotations: &[KeyRotation]) {
         for rotation in rotations {
             let above = self.rotations.last().map_or(0, |last| last.from_size);
@@ -232,8 +239,9 @@ impl Heads {
         }
     }
 
-    /// Evidence about this realm, as a file of the auditor's: `messaging-audit verify` checks it for anybody. The kinds `past` and
-    /// `anchor` are no auditor's: they rest on what this device had verified.
+    /// Builds evidence about this realm in the auditor's file format, which anyone can check with
+    /// `messaging-audit verify`. The auditor cannot check the kinds `past` and `anchor`, which
+    /// depend on what this device had verified.
     pub(crate) fn evidence(&self, pins: &Pins, kind: &str, parts: Value, now: Ms) -> Value {
         let mut members = match parts {
             Value::Object(members) => members,
@@ -251,7 +259,8 @@ impl Heads {
     }
 }
 
-/// The kept heads, fewer the longer they were followed by others: a few hundred, whatever their times are.
+/// Thins the kept heads so that older ones are sparser. A few hundred remain, whatever their
+/// timestamps.
 fn thinned(kept: &KeptHeads) -> KeptHeads {
     let heads: Vec<(u64, Ms)> = kept.iter().collect();
     let oldest = heads.first().copied();

@@ -1,4 +1,4 @@
-//! The account service: its keys, and what was asked of it.
+//! The account service's keys, and pending requests to it.
 //! Spec: §15.2 "Finding the key", §15.9
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Effect, Record, Step, WebAnswer, WebAsk, WebId};
 
-/// What is known of the account service, and which of its answers are due.
+/// The account service's known keys and pending requests.
 #[derive(Debug, Default)]
 pub(crate) struct Issuer {
     pub(crate) keys: JellyKeyring,
@@ -24,7 +24,7 @@ pub(crate) struct Issuer {
     last: u64,
 }
 
-/// What an answer is for.
+/// The purpose of a request to the account service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IssuerRequest {
     Keys(KeyDocument),
@@ -66,13 +66,14 @@ impl Row {
     }
 }
 
-/// Longest archive that is read, bytes.
+/// Maximum size of a stored archive, in bytes.
 const ARCHIVE_BYTES: usize = 1_048_576;
-/// Whoever carries a question there has ten seconds; one whose answer is lost is given up after this, ms.
+/// How long to wait before treating an answer as lost, in ms. The HTTP request itself times out
+/// after ten seconds.
 const ANSWER_MS: u64 = 20_000;
 
 impl Issuer {
-    /// Knows the keys that a store kept. A damaged archive is an empty one: the keys are looked up again.
+    /// Loads the stored keys. A damaged archive counts as empty, so the keys are fetched again.
     pub(crate) fn replay(text: Option<String>) -> Self {
         let kept = text.unwrap_or_default();
         let rows = json::parse(kept.as_bytes(), ARCHIVE_BYTES)
@@ -83,7 +84,7 @@ impl Issuer {
         Self { keys, kept, ..Self::default() }
     }
 
-    /// Stores the archive, if it is another one now.
+    /// Stores the archive if it has changed.
     pub(crate) fn keep(&mut self, step: &mut Step<'_>) {
         let rows: Vec<Row> = self.keys.archive().map(|(kid, held)| Row::of(kid, held)).collect();
         let text = messaging_wire::directory::text::json(&rows);
@@ -93,7 +94,7 @@ impl Issuer {
         }
     }
 
-    /// Asks the account service something.
+    /// Sends a request to the account service.
     pub(crate) fn ask(&mut self, step: &mut Step<'_>, errand: IssuerRequest, ask: WebAsk) -> WebId {
         self.last = self.last.saturating_add(1);
         let id = WebId(self.last);
@@ -102,22 +103,23 @@ impl Issuer {
         id
     }
 
-    /// Takes the place of an answer; none for one that is not due any more.
+    /// Removes and returns the request that an answer belongs to, or `None` if it is no longer
+    /// pending.
     pub(crate) fn answered(&mut self, id: WebId) -> Option<IssuerRequest> {
         self.open.remove(&id).map(|(errand, _)| errand)
     }
 
-    /// An answer that was lost on its way.
+    /// Returns a request that has timed out.
     pub(crate) fn overdue(&self, now: Mono) -> Option<WebId> {
         self.open.iter().find(|(_, (_, by))| *by <= now).map(|(id, _)| *id)
     }
 
-    /// When the next one is.
+    /// Returns when the next request times out.
     pub(crate) fn overdue_at(&self) -> Option<Mono> {
         self.open.values().map(|(_, by)| *by).min()
     }
 
-    /// Takes a document of keys.
+    /// Handles a fetched key document.
     pub(crate) fn fetched(
         &mut self,
         step: &Step<'_>,
@@ -128,7 +130,7 @@ impl Issuer {
         self.keys.fetched(document, text, step.now);
     }
 
-    /// Whether every key is at hand that can be; what is missing is asked for.
+    /// Whether every obtainable key is available. Requests the missing ones.
     pub(crate) fn is_ready<'a>(
         &mut self,
         step: &mut Step<'_>,
@@ -149,7 +151,7 @@ impl Issuer {
     }
 }
 
-/// The name of the key that signed an entry's token.
+/// Returns the ID of the key that signed an entry's token.
 pub(crate) fn kid_of(entry: &LogEntry) -> Option<String> {
     let Authority::Jelly { token } = entry.authority() else { return None };
     JellyToken::decode(token).ok().map(|token| token.kid().to_owned())

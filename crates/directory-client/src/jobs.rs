@@ -1,8 +1,8 @@
-//! What this device was asked to do at the directory, and how far each of it is.
+//! Jobs: the operations that this device was asked to perform at the directory, and their progress.
 //! Spec: §15.9 "Binding"
 //!
-//! A job is asked again after every step what there is to do. What it sent on a connection that is gone may have arrived: the
-//! log tells.
+//! Each job is polled after every step. A request sent on a lost connection may have arrived; the
+//! log shows whether it did.
 
 mod bind;
 mod entry;
@@ -38,21 +38,21 @@ use token::Token;
 pub(crate) struct Jobs {
     all: Vec<Job>,
     last: u64,
-    /// Where the last sign-in stands, and what it became.
+    /// The state of the last sign-in, and its job.
     login: LoginState,
     signed_in: Option<JobId>,
-    /// Wrong codes for a link request, and when it ends.
+    /// For each link request, the number of wrong codes entered and its expiry time.
     wrong: BTreeMap<Sig, (u8, Ms)>,
 }
 
-/// One of them.
+/// An operation in progress.
 #[derive(Debug)]
 struct Job {
     id: JobId,
-    /// When whoever asked is told that the directory did not answer.
+    /// The deadline after which the caller gets an error that the directory did not answer.
     by: Mono,
     doing: Doing,
-    /// An answer came that ends it.
+    /// The job's result, once an answer has ended it.
     end: Option<Result<Done, Refused>>,
 }
 
@@ -64,48 +64,50 @@ enum Doing {
     Bind(Bind),
     /// Any other entry.
     Entry(Entry),
-    /// A key that was handed over is published.
+    /// Publishing a key that the caller provided.
     Publish(EncKey),
-    /// The person signs in; what follows is another job under the same name.
+    /// A sign-in. The job then continues as another kind under the same ID.
     Login(Box<Login>),
-    /// Another device is asked to let this one in.
+    /// Asking another device to approve this one.
     Link(Box<Linking>),
-    /// A question or a word that changes no log.
+    /// A query or command that changes no log.
     Ask(DirAsk),
 }
 
-/// How a job goes on.
+/// A job's next step.
 enum Next {
     Wait,
     End(Result<Done, Refused>),
-    /// It is another one from now on.
+    /// The job continues as another kind.
     Become(Doing),
 }
 
-/// Waits for something newer than what was seen.
+/// A wait for a tree head newer than those already seen.
 #[derive(Clone, Copy, Debug)]
 struct Newer {
-    /// It was the latest at this time.
+    /// The head must have been the latest at this time.
     since: Mono,
-    /// It covers more epochs than this.
+    /// The head must cover more epochs than this.
     beyond: u64,
-    /// Until when an entry is signed again that came too late; from the first time on.
+    /// The deadline for re-signing an entry after a log conflict. Set at the first conflict.
     until: Option<Mono>,
 }
 
-/// How long whoever asked waits, ms.
+/// Job timeout, in ms.
 const WAIT_MS: u64 = 30_000;
-/// How long an entry is signed again: two epochs and some. Spec: §2
+/// How long an entry is re-signed after log conflicts: two epochs plus a margin. Spec: §2
 const CONFLICT_MS: u64 = 2 * EPOCH_MIN_MS + 5_000;
-/// How often the next epoch is looked for, ms.
+/// Polling interval for the next epoch, in ms.
 const LOOK_MS: u64 = 1_500;
 
 impl DirectoryClient {
-    /// Begins something. It ends in an [`Event::Ended`], perhaps within this very step.
+    /// Starts an operation. It ends with an [`Event::Ended`], possibly within this step.
     ///
-    /// Errors: what can be refused at once is. `no_identity` without keys or before this device is bound, `unknown_device` once it
-    /// was removed, `directory_inconsistent` while that alarm stands; `invalid_state`, `forbidden`, `not_found`, `invalid_request`,
-    /// `device_limit`, `expired` as §8.2 has them for each act; `binding_invalid` for a token of another account or device.
+    /// Errors: any failure that can be detected immediately. `no_identity` without keys or before
+    /// this device is bound, `unknown_device` once it was removed, `directory_inconsistent` while
+    /// that alarm is active; `invalid_state`, `forbidden`, `not_found`, `invalid_request`,
+    /// `device_limit`, `expired` as §8.2 specifies for each act; `binding_invalid` for a token of
+    /// another account or device.
     pub fn begin(&mut self, step: &mut Step<'_>, act: Act) -> Result<JobId, Refused> {
         self.know_keys(step);
         let doing = match act {
@@ -151,11 +153,11 @@ impl DirectoryClient {
         Ok(id)
     }
 
-    /// Whoever asked does not want it any more: it ends without a word, but for a sign-in, which tells of it. What left already may
-    /// still happen.
+    /// Cancels a job. No event is emitted, except for a sign-in. Requests that were already sent
+    /// may still take effect.
     pub fn cancel(&mut self, step: &mut Step<'_>, job: JobId) {
         if self.jobs.signed_in == Some(job) {
-            // One that was approved does what it was for, and says so.
+            // A sign-in that was already approved completes its purpose and reports the result.
             self.cancel_login(step);
         } else {
             self.jobs.all.retain(|it| it.id != job);
@@ -167,7 +169,7 @@ impl DirectoryClient {
         self.jobs.last = self.jobs.last.saturating_add(1);
         let id = JobId(self.jobs.last);
         let by = match &doing {
-            // These know by themselves when they are over.
+            // These jobs handle their own timeouts.
             Doing::Login(_) | Doing::Link(_) => NEVER,
             _ => step.now.mono.plus(WAIT_MS),
         };
@@ -178,7 +180,7 @@ impl DirectoryClient {
         id
     }
 
-    /// Whether this device can act as its person's.
+    /// Checks that this device can act for its person.
     ///
     /// Errors: `no_identity`, `unknown_device`, `directory_inconsistent`.
     pub(crate) fn seated(&self) -> Result<(), Refused> {
@@ -193,12 +195,13 @@ impl DirectoryClient {
         }
     }
 
-    /// Errors: `directory_inconsistent` while the directory's alarm stands: nothing new is believed, so nothing can be built on it.
+    /// Errors: `directory_inconsistent` while the directory alarm is active, since no new state is
+    /// trusted and so none can be extended.
     fn unfrozen(&self) -> Result<(), Refused> {
         if self.is_frozen() { Err(refused(Code::DirectoryInconsistent, "alarm")) } else { Ok(()) }
     }
 
-    /// Goes on with every job, and tells of those that have ended.
+    /// Advances every job, and reports those that have ended.
     pub(crate) fn tend_jobs(&mut self, step: &mut Step<'_>) {
         let now = step.now.mono;
         // One entry at a time: each extends the one before.
@@ -236,7 +239,7 @@ impl DirectoryClient {
         loop {
             let extends = matches!(job.doing, Doing::Bind(_) | Doing::Entry(_));
             if extends && !*is_free {
-                // Its time begins with its turn, unless nobody gets anywhere.
+                // The timeout starts with the job's turn, unless the connection is down.
                 if self.line.is_up() {
                     job.by = step.now.mono.plus(WAIT_MS);
                 }
@@ -270,7 +273,7 @@ impl DirectoryClient {
 
     fn go_on_with_ask(&mut self, step: &mut Step<'_>, id: JobId, ask: &DirAsk) -> Next {
         if self.line.linked().is_none() {
-            // A ticket is its host's to hand over again.
+            // The host is responsible for submitting a wake ticket again.
             return match ask {
                 DirAsk::Arm(_) | DirAsk::Disarm => {
                     Next::End(Err(refused(Code::RelayUnavailable, "relay")))
@@ -284,11 +287,11 @@ impl DirectoryClient {
         Next::Wait
     }
 
-    /// The directory took what a job sent.
+    /// Handles the directory's acceptance of a job's request.
     pub(crate) fn job_answered(&mut self, step: &Step<'_>, id: JobId, reply: DirReply) {
         let Some(job) = self.jobs.all.iter_mut().find(|job| job.id == id) else { return };
         match (&mut job.doing, reply) {
-            // The job goes on by itself from there.
+            // The job continues from there when it is next polled.
             (Doing::Bind(_), DirReply::Ok(_)) => self.admitted = Some(step.now.mono),
             (Doing::Entry(entry), DirReply::Ok(_)) => entry.is_taken = true,
             (Doing::Ask(_), DirReply::Ok(_)) => job.end = Some(Ok(Done::Said)),
@@ -299,7 +302,7 @@ impl DirectoryClient {
         }
     }
 
-    /// The directory refused what a job sent.
+    /// Handles the directory's refusal of a job's request.
     pub(crate) fn job_refused(&mut self, step: &mut Step<'_>, id: JobId, refused: Refused) {
         let now = step.now.mono;
         let size = self.heads.size();
@@ -311,13 +314,14 @@ impl DirectoryClient {
             Doing::Entry(entry) => Some(&mut entry.newer),
             _ => None,
         };
-        // An entry that the directory took moments before is in no epoch yet: this one does not extend what was read. What it could
-        // not store may stand all the same.
+        // An entry accepted moments ago is in no epoch yet, so an entry that extends the log as
+        // read conflicts with it. An entry that the directory failed to store may still have taken
+        // effect.
         let is_behind = matches!(code, Code::LogConflict | Code::Internal);
         if is_behind && newer.is_some_and(|newer| newer.again(now, size)) {
             job.by = job.by.max(now.plus(CONFLICT_MS));
         } else if let (Doing::Bind(bind), Code::BindingInvalid) = (&mut job.doing, code) {
-            // A device that it knows is refused like that, too.
+            // The directory also returns this error for a device that is already bound.
             bind.refused = Some(refused);
         } else {
             job.end = Some(Err(refused));
@@ -327,7 +331,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Whether the adopted tree head is as new as that; if not, it is asked for.
+    /// Whether the adopted tree head satisfies `newer`. If not, requests a newer one.
     fn has_newer_head(&mut self, now: Mono, newer: &mut Newer) -> bool {
         let fetched = self.heads.held().map(|held| held.fetched);
         if fetched.is_some_and(|at| at.is_since(newer.since)) {
@@ -346,7 +350,7 @@ impl DirectoryClient {
 }
 
 impl Jobs {
-    /// Whether a device that is not bound has something to say to the directory.
+    /// Whether an unbound device has a job that needs a connection.
     pub(crate) fn needs_visit(&self) -> bool {
         self.all.iter().any(|job| matches!(job.doing, Doing::Bind(_) | Doing::Link(_)))
     }
@@ -357,7 +361,8 @@ impl Newer {
         Self { since: now, beyond: 0, until: None }
     }
 
-    /// What was sent came too late: whatever comes next extends a later epoch. Says whether it is tried again.
+    /// Records a log conflict, so that the next attempt extends a later epoch. Returns whether to
+    /// retry.
     fn again(&mut self, now: Mono, size: u64) -> bool {
         let until = *self.until.get_or_insert(now.plus(CONFLICT_MS));
         *self = Self { since: now.plus(LOOK_MS), beyond: size, until: Some(until) };
@@ -366,7 +371,7 @@ impl Newer {
 }
 
 impl Job {
-    /// Its time is over.
+    /// Returns the error for a job that timed out.
     fn too_late(&self) -> Refused {
         let newer = match &self.doing {
             Doing::Bind(Bind { refused: Some(refused), .. }) => return *refused,

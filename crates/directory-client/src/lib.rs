@@ -1,21 +1,25 @@
-//! The client of a directory realm: what a device believes of a key directory, and what it does there itself.
+//! The client of a directory realm: a device's verified view of a key directory, and its operations
+//! there.
 //! Spec: §15.9
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A pure machine: frames, answers of the account service and time go in; frames, errands, records to keep and events come
-//! out. Nothing is believed that was not verified against a tree head that was adopted.
+//! A pure state machine. The inputs are frames, account service answers and time; the outputs are
+//! frames, HTTP requests, records to store and events. Only data verified against an adopted tree
+//! head is trusted.
 //!
 //! # Driving it
-//! [`DirectoryClient::open`] goes on from what a store [`Kept`]. Each method takes a [`Step`] and puts its [`Effect`]s there;
-//! [`Pins`] say which realm it is. [`DirectoryClient::wants`] says what a connection is for.
+//! [`DirectoryClient::open`] restores the client from [`Kept`] state. Each method takes a [`Step`]
+//! and appends its [`Effect`]s to it; [`Pins`] identify the realm. [`DirectoryClient::wants`]
+//! returns whether and why a connection is needed.
 //! # Asking it
-//! [`DirectoryClient::view`] is the realm for a verifier, [`DirectoryClient::read`] has persons read, and
-//! [`DirectoryClient::begin`] does what this device can do there: an [`Act`], which ends in an [`Event`].
+//! [`DirectoryClient::view`] returns the realm for a verifier, [`DirectoryClient::read`] fetches
+//! persons, and [`DirectoryClient::begin`] starts an [`Act`], which ends with an [`Event`].
 //! # Inside
-//! `heads` adopts tree heads, `equivocation` compares them, `reads` persons at them, `issuer` finds the account service's keys;
-//! `own` and `standing` are this device, `jobs` what it was asked to do, `statement` its key, `watches` whom it follows; `line` is
-//! the connection.
+//! `heads` adopts tree heads, `equivocation` compares them, `reads` fetches persons at them, and
+//! `issuer` finds the account service's keys. `own` and `binding` track this device, `jobs` its
+//! operations, `statement` its key, and `watches` the persons that it follows. `line` is the
+//! connection.
 #![forbid(unsafe_code)]
 
 mod acts;

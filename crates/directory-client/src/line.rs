@@ -1,7 +1,9 @@
-//! The present connection as the directory sees it: a visitor's, of which it takes few frames and ten seconds, or this device's.
+//! The current connection to the directory: either a visitor's, limited to a few frames and ten
+//! seconds, or authenticated as this device.
 //! Spec: §7 "Pre-auth frames", "Directory frames"
 //!
-//! Requests are named `d` and a number: the names of whoever shares the connection are ULIDs, so the two never meet.
+//! Request IDs are `d` followed by a number. Other users of the connection use ULIDs, so the IDs
+//! never collide.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +16,7 @@ use messaging_wire::directory::{DirAsk, DirRequest};
 use crate::anchors::Asked;
 use crate::{Effect, JobId, Step};
 
-/// A connection, or none.
+/// The connection's state and its pending requests.
 #[derive(Debug, Default)]
 pub(crate) struct Line {
     phase: Phase,
@@ -24,15 +26,15 @@ pub(crate) struct Line {
 
 #[derive(Debug, Default)]
 enum Phase {
-    /// There is none, or it is about to be another one.
+    /// Disconnected, or about to reconnect.
     #[default]
     Down,
     Visiting(Visit),
-    /// The `hello` is out.
+    /// The `hello` was sent.
     Greeting,
     Linked {
         since: Mono,
-        /// The size of the tree head that it was welcomed with.
+        /// The size of the tree head in the `welcome`.
         size: u64,
     },
 }
@@ -50,39 +52,39 @@ struct Pending {
     by: Mono,
 }
 
-/// What an answer is for.
+/// The purpose of a pending request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum About {
-    /// The latest tree head, asked for at this time.
+    /// The latest tree head, requested at this time.
     Head(Now),
-    /// Persons' views: `reads` knows which.
+    /// Persons' views. `reads` tracks which persons.
     Views,
-    /// What the map holds of a person.
+    /// The value that the map commits for a person.
     PersonHead { person: HostedPerson, asked: Mono },
-    /// Whose this device is.
+    /// The person who owns this device.
     Owner,
-    /// Whether an envelope's anchor is of the adopted log.
+    /// Whether an envelope's anchor belongs to the adopted log.
     Anchor(Box<Asked>),
-    /// What a job asked for.
+    /// A job's request.
     Job(JobId),
     /// This device's keys statement.
     Statement,
-    /// Whose changes are told.
+    /// The list of persons watched for changes.
     Watch,
-    /// Whose presence is told.
+    /// The list of persons watched for presence.
     WatchPresence,
     /// Whether this person is found by their address.
     Discoverable(bool),
 }
 
 impl Line {
-    /// A connection stands, and the relay has sent its challenge.
+    /// Starts a visitor connection once the relay has sent its challenge.
     pub(crate) fn visit(&mut self, challenge: Challenge, since: Mono) {
         self.end();
         self.phase = Phase::Visiting(Visit { challenge, since, said: 0 });
     }
 
-    /// The relay welcomed this device. Says whether that was due.
+    /// Records the relay's `welcome`. Returns whether one was expected.
     pub(crate) fn welcome(&mut self, since: Mono, size: u64) -> bool {
         let is_due = matches!(self.phase, Phase::Greeting);
         if is_due {
@@ -91,13 +93,13 @@ impl Line {
         is_due
     }
 
-    /// The connection is gone, with every answer that was due on it.
+    /// Marks the connection as closed and drops its pending requests.
     pub(crate) fn end(&mut self) {
         self.phase = Phase::Down;
         self.pending.clear();
     }
 
-    /// The challenge, while this device has not said who it is.
+    /// Returns the challenge, as long as this device has not sent `hello`.
     pub(crate) fn challenge(&self) -> Option<&Challenge> {
         match &self.phase {
             Phase::Visiting(visit) => Some(&visit.challenge),
@@ -105,7 +107,7 @@ impl Line {
         }
     }
 
-    /// Since when this device is linked.
+    /// Returns when this device's connection was authenticated.
     pub(crate) fn linked(&self) -> Option<Mono> {
         match self.phase {
             Phase::Linked { since, .. } => Some(since),
@@ -113,7 +115,7 @@ impl Line {
         }
     }
 
-    /// The size of the tree head that this device was welcomed with.
+    /// Returns the size of the tree head in the `welcome`.
     pub(crate) fn welcomed_at(&self) -> u64 {
         match self.phase {
             Phase::Linked { size, .. } => size,
@@ -121,17 +123,17 @@ impl Line {
         }
     }
 
-    /// Whether a `hello` is out.
+    /// Whether a `hello` was sent and is still unanswered.
     pub(crate) fn is_greeting(&self) -> bool {
         matches!(self.phase, Phase::Greeting)
     }
 
-    /// Whether anything can be asked.
+    /// Whether requests can be sent.
     pub(crate) fn is_up(&self) -> bool {
         matches!(self.phase, Phase::Visiting(_) | Phase::Linked { .. })
     }
 
-    /// When a visit that has nothing more to say is over: in time for the relay not to end it.
+    /// Returns when to close an idle visitor connection, before the relay does.
     pub(crate) fn visit_ends(&self) -> Option<Mono> {
         match &self.phase {
             Phase::Visiting(visit) => Some(visit.since.plus(VISIT_MS)),
@@ -139,34 +141,34 @@ impl Line {
         }
     }
 
-    /// Whether an answer is due.
+    /// Whether any request is pending.
     pub(crate) fn waits(&self) -> bool {
         !self.pending.is_empty()
     }
 
-    /// Whether an answer for this is due.
+    /// Whether a matching request is pending.
     pub(crate) fn waits_for(&self, is_it: impl Fn(&About) -> bool) -> bool {
         self.pending.values().any(|pending| is_it(&pending.about))
     }
 
-    /// When the first answer is overdue.
+    /// Returns the earliest deadline of the pending requests.
     pub(crate) fn overdue_at(&self) -> Option<Mono> {
         self.pending.values().map(|pending| pending.by).min()
     }
 
-    /// Takes the place of the answer to `req`.
+    /// Removes the pending request `req` and returns its purpose.
     pub(crate) fn answered(&mut self, req: &Req) -> Option<About> {
         self.pending.remove(req).map(|pending| pending.about)
     }
 
-    /// Asks. When that is more than a visitor may say, it says that the connection is to be another one instead, and nothing was
-    /// asked: whoever wanted to will want to again.
+    /// Sends a request, and returns whether it was sent. If it would exceed a visitor's limits,
+    /// requests a reconnect instead; the caller tries again in a later step.
     pub(crate) fn ask(&mut self, step: &mut Step<'_>, about: About, ask: DirAsk) -> bool {
         let now = step.now.mono;
         match &mut self.phase {
             Phase::Linked { .. } => {}
             Phase::Visiting(visit) => {
-                // One frame is left for the `hello`.
+                // Reserve one frame for the `hello`.
                 let has_room = visit.said.saturating_add(1) < PRE_AUTH_FRAMES;
                 if !has_room || now.since(visit.since) >= VISIT_MS {
                     self.redial(step);
@@ -183,7 +185,7 @@ impl Line {
         true
     }
 
-    /// Whether a `hello` can still be said; if so, it is out from now on.
+    /// Returns whether there is still time to send a `hello` and, if so, marks it as sent.
     pub(crate) fn greets(&mut self, now: Mono) -> bool {
         let can = match &self.phase {
             Phase::Visiting(visit) => now.since(visit.since) < GREET_MS,
@@ -195,7 +197,7 @@ impl Line {
         can
     }
 
-    /// Ends the connection for another one.
+    /// Closes the connection and requests a new one.
     pub(crate) fn redial(&mut self, step: &mut Step<'_>) {
         if !matches!(self.phase, Phase::Down) {
             self.end();
@@ -204,9 +206,10 @@ impl Line {
     }
 }
 
-/// How long a visitor asks, ms: the relay gives ten seconds, and answers may take some of them.
+/// How long a visitor may send requests, in ms. The relay allows ten seconds, and the answers need
+/// some of that time.
 const VISIT_MS: u64 = 7_000;
-/// How long a visitor may still greet, ms.
+/// How long a visitor may still send `hello`, in ms.
 const GREET_MS: u64 = HELLO_TIMEOUT_MS - 1_000;
-/// An answer that takes longer does not come, ms. The relay may ask the account service first.
+/// Request timeout, in ms. The relay may have to query the account service first.
 const ANSWER_MS: u64 = 20_000;

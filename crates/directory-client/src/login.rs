@@ -1,66 +1,66 @@
-//! A sign-in through the browser as others see it.
+//! The public state of a browser sign-in.
 //! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 
 use messaging_core::code::Failure;
 
 use crate::{Done, Shown};
 
-/// Where the last sign-in stands. It lives in memory: a restart cancels it.
+/// The state of the last sign-in. It is kept in memory only, so a restart cancels it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub enum LoginState {
-    /// There was none.
+    /// No sign-in was started.
     #[default]
     Idle,
-    /// The account service is asked for a code.
+    /// A code is being requested from the account service.
     Starting {
-        /// What it is for.
+        /// The sign-in's purpose.
         purpose: LoginPurpose,
     },
-    /// The code waits for its person.
+    /// Waiting for the person to enter the code.
     Pending {
-        /// What it is for.
+        /// The sign-in's purpose.
         purpose: LoginPurpose,
         /// The page and the code.
         shown: Shown,
     },
-    /// The person approved it, and what it was for is done.
+    /// The person approved the sign-in, and its operation is done.
     Done {
-        /// What it was for.
+        /// The sign-in's purpose.
         purpose: LoginPurpose,
-        /// What came of it.
+        /// The operation's result.
         done: Done,
     },
-    /// It failed.
+    /// The sign-in or its operation failed.
     Failed {
-        /// What it was for.
+        /// The sign-in's purpose.
         purpose: LoginPurpose,
-        /// Why.
+        /// The error.
         failure: Failure,
     },
-    /// Another one took its place, or nobody wanted it any more.
+    /// The sign-in was cancelled, or replaced by a newer one.
     Cancelled {
-        /// What it was for.
+        /// The sign-in's purpose.
         purpose: LoginPurpose,
     },
 }
 
-/// What a sign-in is for, in a word.
+/// The purpose of a sign-in, without its details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoginPurpose {
     /// Binding this device.
     Bind,
-    /// Vouching for it again.
+    /// Vouching for this device again.
     Attest,
-    /// Removing another one.
+    /// Removing another device.
     Remove,
-    /// Replacing this one.
+    /// Replacing this device.
     Replace,
     /// Erasing the person.
     Erase,
 }
 
 impl LoginState {
-    /// What the last sign-in is for, or was.
+    /// Returns the purpose of the last sign-in.
     #[must_use]
     pub fn purpose(&self) -> Option<LoginPurpose> {
         match self {

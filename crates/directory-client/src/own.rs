@@ -1,8 +1,8 @@
-//! What this device knows of itself: whose it is, and everything that it ever signed.
+//! This device's own state: its person, and everything that it has signed.
 //! Spec: §15.9 "Self-monitoring", §3
 //!
-//! Whatever is signed is recorded before it leaves. So an entry in the log that is not recorded was signed by another copy of
-//! this home, and a lost answer or a crash never looks like one.
+//! Everything signed is recorded before it is sent. So an unrecorded entry in the log was signed by
+//! another copy of this home, and a lost answer or a crash is never mistaken for one.
 
 use std::collections::BTreeSet;
 
@@ -17,11 +17,11 @@ use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 /// The row `dir.own`. `trying`, `kind`, `recent`, `links`, `statements`, `restored` and
-/// `replace.earlier` are this implementation's.
+/// `replace.earlier` are specific to this implementation.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Own {
-    /// The person of this home, once a device of it was theirs.
+    /// This home's person, once one of its devices has been bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) person: Option<HostedPerson>,
     /// This device.
@@ -30,94 +30,100 @@ pub(crate) struct Own {
     /// Its name, as it was bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) label: Option<Label>,
-    /// What it is, as it was bound.
+    /// Its kind, as it was bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) kind: Option<DeviceKind>,
     /// The person's account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) account: Option<AccountId>,
-    /// The hashes of the entries that it signed, or took as its own.
+    /// The hashes of the entries that this device signed, or recorded as its own.
     #[serde(default)]
     pub(crate) entries: BTreeSet<Hash>,
-    /// Those that it signed last, oldest first. What the directory refused need not be known for ever.
+    /// The most recently signed entries, oldest first. Entries that the directory refused need not
+    /// be kept forever.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) recent: Vec<Hash>,
-    /// The signatures of its link requests, oldest first. Somebody may have approved one that this device has given up.
+    /// The signatures of its link requests, oldest first. A request that this device abandoned may
+    /// still have been approved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) links: Vec<Sig>,
     /// The number of the last keys statement that it signed.
     #[serde(default)]
     pub(crate) keys_seq: u64,
-    /// The signatures of the last ones, by number: another copy of this home may use a number, too.
+    /// The signatures of the latest keys statements, by number. Another copy of this home may use
+    /// the same number.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) statements: Vec<(u64, Sig)>,
-    /// A first binding to this person left, and what became of it is not seen in their log yet.
+    /// A first binding to this person was sent, and their log does not show the outcome yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) trying: Option<HostedPerson>,
-    /// Since when this home is known to run from an older copy.
+    /// When this home was found to be restored from an older backup.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) restored: Option<Ms>,
-    /// New keys take the place of older ones.
+    /// The replacement in progress, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) replace: Option<Replace>,
 }
 
-/// A replacement under way.
+/// A device replacement in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Replace {
     /// The device that is replaced.
     pub(crate) predecessor: MachineId,
-    /// Those whose place this one took before anybody removed them, and those that may have been bound before their keys were lost.
-    /// They are removed first.
+    /// Earlier devices that were replaced but not removed, or that may have been bound before their
+    /// keys were lost. They are removed first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) earlier: Vec<MachineId>,
-    /// The one that takes its place, once it has keys.
+    /// The new device, once it has keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) device: Option<MachineId>,
-    /// The directory took its binding.
+    /// The directory accepted the new device's binding.
     #[serde(default)]
     pub(crate) bound: bool,
-    /// The directory took the predecessor's removal.
+    /// The directory accepted the predecessor's removal.
     #[serde(default)]
     pub(crate) unbound: bool,
 }
 
 impl Replace {
-    /// Whose removal is next.
+    /// Returns the next device to remove.
     pub(crate) fn next(&self) -> MachineId {
         self.earlier.first().copied().unwrap_or(self.predecessor)
     }
 }
 
-/// Link requests that are remembered: a person asks for one at a time, and each can be approved for ten minutes.
+/// Maximum number of remembered link requests. A person makes one at a time, and each can be
+/// approved for ten minutes.
 const LINKS: usize = 256;
-/// Entries that are remembered though no log has them: a directory that refuses everything must not fill the store.
+/// Maximum number of remembered entries that are in no log, so that a directory that refuses
+/// everything cannot fill the database.
 const RECENT: usize = 4_096;
-/// Keys statements whose signatures are remembered: a device may publish four a day.
+/// Maximum number of remembered keys statement signatures. A device may publish four a day.
 const STATEMENTS: usize = 64;
-/// Longest row that is read, bytes.
+/// Maximum size of a stored row, in bytes.
 const ROW_BYTES: usize = 4 * 1_048_576;
 
 impl Own {
-    /// What a store kept.
+    /// Parses the stored row.
     ///
-    /// Errors: `invalid_request` for a damaged row. It cannot be read again from anywhere.
+    /// Errors: `invalid_request` for a damaged row, which cannot be recovered from anywhere else.
     pub(crate) fn read(text: &str) -> Result<Self, Failure> {
         let raw = json::parse(text.as_bytes(), ROW_BYTES)?;
         json::decode(&raw).map_err(|_| Failure::invalid("dir.own"))
     }
 
-    /// The row.
+    /// Serializes the row.
     pub(crate) fn row(&self) -> String {
         messaging_wire::directory::text::json(self)
     }
 
-    /// Whose log says whether this device is bound.
+    /// Returns the person whose log determines whether this device is bound.
     pub(crate) fn subject(&self) -> Option<&HostedPerson> {
         self.person.as_ref().or(self.trying.as_ref())
     }
 
-    /// Notes an entry before it leaves. `is_logged` says whether the log that is held has an older one, which is never forgotten.
+    /// Records an entry before it is sent. `is_logged` says whether an older entry is in the cached
+    /// log; such entries are never forgotten.
     pub(crate) fn signs(&mut self, entry: Hash, is_logged: impl Fn(&Hash) -> bool) {
         self.entries.insert(entry);
         self.recent.push(entry);
@@ -129,7 +135,7 @@ impl Own {
         }
     }
 
-    /// Notes a keys statement before it leaves.
+    /// Records a keys statement before it is sent.
     pub(crate) fn says_key(&mut self, statement: &KeysStatement) {
         self.keys_seq = statement.seq.0;
         let surplus = self.statements.len().saturating_add(1).saturating_sub(STATEMENTS);
@@ -144,20 +150,21 @@ impl Own {
         own.map_or(seq.0 <= self.keys_seq, |(_, own)| own == sig)
     }
 
-    /// Notes a link request before anybody is shown it.
+    /// Records a link request before it is shown.
     pub(crate) fn asked_in(&mut self, request: &LinkRequest) {
         let surplus = self.links.len().saturating_add(1).saturating_sub(LINKS);
         self.links.drain(..surplus);
         self.links.push(request.sig);
     }
 
-    /// Whether an entry lets this device in by one of its own requests.
+    /// Whether an entry approves one of this device's own link requests.
     fn asked_for(&self, entry: &LogEntry) -> bool {
         matches!(entry.authority(), Authority::Device { link, .. } if self.links.contains(&link.sig))
     }
 
-    /// Whether another copy of this home signed something: an entry by or about this device that is not recorded, or a keys
-    /// statement that is not. That another device removed this one, or approved what it asked for, is no such thing. Spec: §15.9
+    /// Whether another copy of this home signed something: an unrecorded entry by or about this
+    /// device, or an unrecorded keys statement. A removal by another device does not count, nor
+    /// does the approval of this device's own request. Spec: §15.9
     pub(crate) fn has_twin(&self, state: &VerifiedPerson) -> bool {
         let Some(device) = self.device else { return false };
         let is_foreign = |entry: &LogEntry| {

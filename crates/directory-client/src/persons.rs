@@ -15,19 +15,19 @@ use serde_json::Value;
 use crate::PersonRow;
 use crate::stamp::Stamp;
 
-/// How new what is held of a person has to be.
+/// How recently a cached person must have been verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Freshness {
-    /// For whoever was written to before, and for what waits to be sent: 24 hours.
+    /// For previous recipients and for queued messages: 24 hours.
     Usual,
-    /// For a first message to them: ten minutes.
+    /// For a first message to a person: ten minutes.
     First,
-    /// As the directory has them now: for a device of theirs that is not known here.
+    /// The directory's current state, for when one of the person's devices is unknown here.
     Latest,
 }
 
 impl Freshness {
-    /// The bound, ms. The latest view stays that for no time at all.
+    /// Returns the maximum age, in ms. It is 0 for the latest view.
     pub(crate) const fn within(self) -> u64 {
         match self {
             Self::Usual => DIR_FRESH_MS,
@@ -37,21 +37,22 @@ impl Freshness {
     }
 }
 
-/// What is known of a person beside their verified state, which the view holds.
+/// Metadata about a cached person. Their verified state is in the view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Known {
     /// The size of the tree head at which they were verified last.
     pub(crate) size: u64,
-    /// When that was the latest one.
+    /// When that tree head was the latest.
     pub(crate) at: Stamp,
     pub(crate) erased: bool,
-    /// The directory said at this time that they changed: what is held is no more than what they were.
+    /// When the directory reported that they changed. The cached state is stale from then on.
     pub(crate) changed: Option<Mono>,
-    /// When something was last to be sent to them, or came; 0 for somebody who was only looked up.
+    /// When a message was last queued for them or received from them. 0 for a person who was only
+    /// looked up.
     pub(crate) dealt: Ms,
 }
 
-/// The row of a person who was verified.
+/// Builds the row for a verified person.
 pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> PersonRow {
     let (log, keys) = match state {
         PersonState::Live(held) => {
@@ -67,7 +68,7 @@ pub(crate) fn row(person: &HostedPerson, state: &PersonState, known: &Known) -> 
     PersonRow { person: person.clone(), log, keys, size, verified_at, tombstone: known.erased }
 }
 
-/// What a row says, verified again by the keys at hand.
+/// Parses a row and verifies it again with the available keys.
 ///
 /// Cost: one or two signature checks an entry. Errors: those of the log and of the statements.
 pub(crate) fn replay(row: &PersonRow, rules: &LogRules<'_>) -> Result<PersonState, Failure> {
@@ -89,7 +90,7 @@ pub(crate) fn replay(row: &PersonRow, rules: &LogRules<'_>) -> Result<PersonStat
 }
 
 fn array(text: &str) -> Result<Vec<Value>, Failure> {
-    // What was served in pieces may be longer than one frame.
+    // A log that was served in pieces may be longer than one frame.
     match json::parse(text.as_bytes(), 2 * ROSTER_FRAME_BYTES)? {
         Value::Array(items) => Ok(items),
         _ => Err(Failure::invalid("dir_persons")),

@@ -1,4 +1,4 @@
-//! What a home pins of its realm: nothing else is ever taken on trust.
+//! The realm settings that a home pins. Nothing else is trusted without verification.
 //! Spec: §15.8, §8.11 "The first start", §7, §8.5
 
 mod served;
@@ -25,18 +25,18 @@ pub struct Pins {
     pub org_domains: Vec<String>,
 }
 
-/// Where two pins are of different realms.
+/// The first difference between two sets of pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Difference<'a> {
     /// The member of [`Pins::to_value`] that differs.
     pub member: &'static str,
-    /// Its value in the one that was asked.
+    /// Its value in the pins that the method was called on.
     pub here: &'a str,
-    /// Its value in the other one.
+    /// Its value in the other pins.
     pub there: &'a str,
 }
 
-/// A realm as it is written: in a home's configuration, and by the directory itself.
+/// A realm's serialized form, used in a home's configuration and by the directory itself.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Written {
@@ -59,10 +59,10 @@ enum Kind {
 const MEMBERS: &[&str] = &["kind", "url", "issuer", "resource", "key", "orgDomains"];
 
 impl Pins {
-    /// Pins a realm; its id follows from the relay's origin, the issuer and the key.
+    /// Pins a realm. Its ID is derived from the relay's origin, the issuer and the key.
     ///
-    /// Errors: `invalid_request`, naming the member, for an address that no relay or issuer may have, an empty resource, and a
-    /// key that is not usable.
+    /// Errors: `invalid_request`, naming the member, for an invalid relay or issuer address, an
+    /// empty resource, or an unusable key.
     pub fn new(
         url: RelayUrl,
         issuer: String,
@@ -92,7 +92,7 @@ impl Pins {
         Self::new(url, issuer, resource, key, org_domains.unwrap_or_default())
     }
 
-    /// The realm as a home's configuration holds it.
+    /// Serializes the realm for a home's configuration.
     #[must_use]
     pub fn to_value(&self) -> Value {
         let mut value = json!({
@@ -105,8 +105,8 @@ impl Pins {
         value
     }
 
-    /// The first member that makes `other` another realm than this one, or the same one elsewhere. Org domains do not: an
-    /// operator may change them.
+    /// Returns the first member that makes `other` a different realm, or the same realm at another
+    /// address. Org domains are ignored, because an operator may change them.
     #[must_use]
     pub fn difference<'a>(&'a self, other: &'a Self) -> Option<Difference<'a>> {
         let pairs = [
@@ -120,7 +120,7 @@ impl Pins {
     }
 }
 
-/// The member that a path of declared names points at or into.
+/// Returns the top-level member that an error path points at or into.
 fn member_of(path: &str) -> &'static str {
     let member = path.split(['.', '[']).next().unwrap_or_default();
     MEMBERS.iter().find(|known| **known == member).copied().unwrap_or("not an object")

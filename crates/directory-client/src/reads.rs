@@ -5,8 +5,9 @@
 //! wants ─▶ dir.sth ─▶ adopt ─▶ dir.lookup at its size ─▶ the account service's keys ─▶ verify ─▶ store, tell
 //! ```
 //!
-//! One read is under way at a time, for everybody who is wanted then. So a view is judged against what was held when it was
-//! asked for, and at the tree head at which it was asked: no two views ever race.
+//! Only one read runs at a time, and it covers all persons wanted at that moment. So a view is
+//! verified against the cached state and tree head from when it was requested, and no two views
+//! ever race.
 
 mod judge;
 mod replies;
@@ -26,45 +27,47 @@ use crate::line::About;
 use crate::persons::Freshness;
 use crate::{DirectoryClient, Effect, Event, Step};
 
-/// Who is to be read, and the read under way.
+/// The persons to read, and the read in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
     wants: BTreeMap<HostedPerson, Want>,
-    /// A tree head is wanted that was the latest one at this time.
+    /// A tree head is needed that was the latest at this time.
     head_since: Option<Mono>,
     round: Option<Round>,
-    /// The directory asked for patience, or failed.
+    /// No read is sent before this time, because the directory failed or asked for a delay.
     rest_until: Mono,
-    /// It had no proof from the adopted head on: it is asked for its own latest head alone.
+    /// The directory had no consistency proof from the adopted head, so request only its latest
+    /// head.
     bare: bool,
-    /// It answers no more at the size of the adopted head: the latest one is adopted first.
+    /// The directory no longer answers at the adopted head's size, so adopt the latest head first.
     anew: bool,
-    /// It was asked at the latest one since, once.
+    /// The read has already been retried once at the latest head.
     again: bool,
     person_head: Option<HeadFound>,
 }
 
-/// Somebody who is to be read.
+/// A pending read of one person.
 #[derive(Clone, Copy, Debug)]
 struct Want {
-    /// At a tree head that was the latest one at this time.
+    /// The tree head must have been the latest at this time.
     since: Mono,
-    /// What whoever waits for it asked for, and until when they wait.
+    /// The freshness that a waiting caller requested, and the caller's deadline.
     asked: Option<(Freshness, Mono)>,
     not_before: Mono,
 }
 
-/// Persons who were asked for at the adopted tree head.
+/// A batch of persons requested at the adopted tree head.
 #[derive(Debug)]
 struct Round {
     persons: Vec<HostedPerson>,
-    /// What was served of them; it may wait for a key of the account service.
+    /// The served views. They may be waiting for an account service key.
     served: Option<Vec<PersonView>>,
-    /// This device was doubted after they were asked for: a refusal says nothing about that.
+    /// A check of this device's binding began after the request, so a refusal does not answer that
+    /// check.
     is_old: bool,
 }
 
-/// What the map held of a person.
+/// The value that the map committed for a person.
 #[derive(Clone, Debug)]
 pub(crate) struct HeadFound {
     pub(crate) person: HostedPerson,
@@ -72,17 +75,18 @@ pub(crate) struct HeadFound {
     pub(crate) committed: CommittedPerson,
 }
 
-/// How long somebody waits for a read, ms. Spec: §15.9
+/// Read timeout, in ms. Spec: §15.9
 const WAIT_MS: u64 = 30_000;
-/// A head is as good as the latest one for this long, ms: the directory answers at its last 32 epochs, and makes one each five
-/// seconds at most.
+/// How long a fetched head counts as the latest, in ms. The directory answers at its last 32
+/// epochs, and makes at most one every five seconds.
 const HEAD_GOOD_MS: u64 = 60_000;
 
 impl DirectoryClient {
-    /// Reads persons, unless what is held of them is as fresh as that. Each ends in an [`Event::Read`], half a minute after they
-    /// were last asked for at the latest.
+    /// Reads persons, unless their cached state is fresh enough. Each read ends with an
+    /// [`Event::Read`], at most 30 seconds after the person was last requested.
     ///
-    /// [`Freshness::Latest`] always asks the directory. While this device is not linked, the others wait for that.
+    /// [`Freshness::Latest`] always queries the directory. Until this device's connection is
+    /// authenticated, reads of other persons wait.
     pub fn read(
         &mut self,
         step: &mut Step<'_>,
@@ -100,18 +104,19 @@ impl DirectoryClient {
             let since = if is_latest || !is_good { now } else { Mono(0) };
             let want = self.reads.want(person, since);
             let before = want.asked.map_or(fresh, |(before, _)| before);
-            // Whoever asks later waits as long as the first one did.
+            // A later caller gets the same full timeout as the first.
             want.asked = Some((before.max(fresh), now.plus(WAIT_MS)));
             want.not_before = Mono(0);
         }
         self.tend(step);
     }
 
-    /// Whether what is held of a person may be sealed to: verified within the bound, at a tree head that was signed within it and
-    /// one heartbeat more, and after the last word that they changed.
+    /// Whether a cached person is fresh enough to encrypt to. They must have been verified within
+    /// `bound` and after the last change notification, at a tree head signed within `bound` plus
+    /// one heartbeat.
     #[must_use]
     pub fn is_fresh(&self, person: &HostedPerson, bound: Freshness, now: Now) -> bool {
-        // Who is not there is not watched: nobody tells when they come.
+        // Absent persons are not watched, so there is no notification when they appear.
         let bound = if self.is_absent(person) { bound.max(Freshness::First) } else { bound };
         let within = bound.within();
         self.persons.get(person).is_some_and(|known| {
@@ -120,17 +125,18 @@ impl DirectoryClient {
         }) && self.heads.is_signed_within(within, now.wall)
     }
 
-    /// Wishes for a person at a tree head that was the latest one at `since`, for the client's own use.
+    /// Schedules an internal read of a person, at a tree head that was the latest at `since`.
     pub(crate) fn want(&mut self, person: &HostedPerson, since: Mono) {
         self.reads.want(person.clone(), since);
     }
 
-    /// Wishes for a tree head that was the latest one at `since`.
+    /// Schedules fetching a tree head that was the latest at `since`.
     pub(crate) fn want_head(&mut self, since: Mono) {
         self.reads.head_since = self.reads.head_since.max(Some(since));
     }
 
-    /// What the map holds of a person at the adopted tree head, if it was asked for at `since` or later; otherwise it is asked for.
+    /// Returns the value that the map commits for a person at the adopted tree head, if it was
+    /// requested at or after `since`. Otherwise requests it.
     pub(crate) fn person_head(
         &mut self,
         step: &mut Step<'_>,
@@ -154,7 +160,7 @@ impl DirectoryClient {
         None
     }
 
-    /// What is held of a person.
+    /// Returns a person's cached state.
     pub(crate) fn state_of(&self, person: &HostedPerson) -> Option<PersonState> {
         if self.persons.get(person)?.erased {
             return Some(PersonState::Erased);
@@ -163,13 +169,14 @@ impl DirectoryClient {
         Some(PersonState::Live(Box::new(held.clone())))
     }
 
-    /// Whether the directory holds nothing of a person, as it proved: they never had a device.
+    /// Whether the directory proved that it has no record of a person, who therefore never had a
+    /// device.
     pub(crate) fn is_absent(&self, person: &HostedPerson) -> bool {
         let held = self.view.as_ref().and_then(|view| view.person(person));
         held.is_some_and(|held| held.log.head().is_none())
     }
 
-    /// Tells those whose time is over.
+    /// Fails the reads that have timed out.
     pub(crate) fn expire_reads(&mut self, step: &mut Step<'_>) {
         let now = step.now.mono;
         let late = |want: &Want| want.asked.is_some_and(|(_, by)| by <= now);
@@ -190,10 +197,10 @@ impl DirectoryClient {
         self.wake_at_some(next);
     }
 
-    /// Asks for the next thing that is wanted.
+    /// Sends the next needed request.
     pub(crate) fn tend_reads(&mut self, step: &mut Step<'_>) {
         if self.is_frozen() {
-            // Nothing is adopted over a contradiction.
+            // Nothing is adopted after a contradiction.
             let failure = Failure::new(Code::DirectoryInconsistent, "alarm");
             for person in self.reads.wants.keys().cloned().collect::<Vec<_>>() {
                 self.fail_read(step, &person, failure);
@@ -205,7 +212,7 @@ impl DirectoryClient {
         if is_asked || self.reads.waits_for_keys() || !self.line.is_up() {
             return;
         }
-        // Whatever was asked on a connection that is gone is asked again.
+        // A request sent on a lost connection is sent again.
         self.reads.round = None;
         let now = step.now.mono;
         if self.reads.rest_until > now {
@@ -216,7 +223,7 @@ impl DirectoryClient {
         let since = wanted.map(|want| want.since).max();
         let fetched = self.heads.held().map(|held| held.fetched);
         let is_latest = |since| fetched.is_some_and(|at| at.is_since(since));
-        // One that was fetched before the clock was set back makes nobody fresh.
+        // A head fetched before the clock was set back cannot make a person fresh.
         let has_age = fetched.is_some_and(|at| at.age(step.now).is_some());
         let is_good = has_age && is_latest(Mono(now.0.saturating_sub(HEAD_GOOD_MS)));
         if self.reads.head_since.is_some_and(is_latest) {
@@ -235,7 +242,7 @@ impl DirectoryClient {
         let ask = SthAsk {
             size: None,
             from: held.map(|held| held.sth.size.get()),
-            // Should the two not be of one log, this shows it to anybody.
+            // If the two heads belong to different logs, this proof shows it to anyone.
             epoch: held.map(|held| held.sth.last_epoch()),
         };
         self.line.ask(step, About::Head(step.now), DirAsk::Sth(ask));
@@ -263,7 +270,8 @@ impl DirectoryClient {
         }
     }
 
-    /// Who is read next: this device's own person first, then whoever is waited for. A visitor reads nobody else.
+    /// Returns the next persons to read: this device's own person first, then those that a caller
+    /// waits for. A visitor reads only its own person.
     fn next_persons(&mut self, now: Now) -> Vec<HostedPerson> {
         let visits = self.line.challenge().is_some();
         let mut first = Vec::new();
@@ -292,7 +300,7 @@ impl DirectoryClient {
         first
     }
 
-    /// Tells whoever waits for a person why they were not read.
+    /// Reports a failed read to the caller waiting for this person.
     fn fail_read(&mut self, step: &mut Step<'_>, person: &HostedPerson, failure: Failure) {
         let Some(want) = self.reads.wants.get_mut(person) else { return };
         if want.asked.take().is_some() {
@@ -310,7 +318,7 @@ impl Reads {
         want
     }
 
-    /// Something happens after whatever is asked now.
+    /// Marks the request in flight as older than whatever happens next.
     pub(crate) fn precede(&mut self) {
         if let Some(round) = &mut self.round {
             round.is_old = true;
@@ -321,7 +329,7 @@ impl Reads {
         self.round.as_ref().is_some_and(|round| round.served.is_some())
     }
 
-    /// Nothing more is asked for a while.
+    /// Pauses requests until the given time.
     fn rest(&mut self, until: Mono) {
         self.rest_until = self.rest_until.max(until);
     }

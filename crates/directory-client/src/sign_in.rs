@@ -7,8 +7,8 @@
 //!             └─ Failed ─┘            └─ until it expires ─▶ Failed
 //! ```
 //!
-//! A refusal before the code is shown ends the sign-in at once. Afterwards a person may be typing, so only a clear word
-//! ends it: whatever else goes wrong is tried again until the code expires.
+//! A refusal before the code is shown ends the sign-in at once. After that a person may be typing,
+//! so only a definite answer ends it: any other failure is retried until the code expires.
 
 mod answers;
 #[cfg(test)]
@@ -28,7 +28,8 @@ use answers::{Offer, Poll, Routes};
 
 /// One sign-in. It lives in memory only.
 ///
-/// Each [`WebAsk`] that it gives is answered by [`answered`](Self::answered), with nothing when nothing came.
+/// Pass the answer to each [`WebAsk`] to [`answered`](Self::answered), or `None` if no answer
+/// arrived.
 #[derive(Debug)]
 pub(crate) struct SignIn {
     issuer: String,
@@ -39,43 +40,45 @@ pub(crate) struct SignIn {
     stage: Stage,
 }
 
-/// What a person needs to approve a sign-in. There is no address with the code in it: the person types the code.
+/// The details that a person needs to approve a sign-in. The URL never contains the code: the
+/// person types it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Shown {
     /// The account service's page, on its own origin: printable ASCII.
     pub verification_uri: String,
-    /// What the person types there: printable ASCII, 1 to 32 characters. It belongs into no event and no log.
+    /// The code to type on that page: printable ASCII, 1 to 32 characters. It must not appear in
+    /// any event or log.
     pub user_code: String,
     /// When the code expires.
     pub expires: Ms,
-    /// How often the account service is asked, seconds, unless it asks for patience.
+    /// The polling interval in seconds, unless the account service asks to slow down.
     pub interval_s: u64,
 }
 
-/// What follows from an answer.
+/// The next step after an answer.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Ask this.
+    /// Send this request.
     Ask(WebAsk),
-    /// The code is there: [`SignIn::shown`].
+    /// The code is available from [`SignIn::shown`].
     Shown,
-    /// Nothing until [`SignIn::deadline`].
+    /// Wait until [`SignIn::deadline`].
     Wait,
-    /// The token, unverified. It is good for one act, and belongs into no event, log or file but the log entry that it
-    /// vouches for. The sign-in is over.
+    /// The unverified token, which ends the sign-in. It is valid for one act, and must not appear
+    /// in any event, log or file except the log entry that it vouches for.
     Token(String),
-    /// The sign-in is over: `login_unsupported`, `jelly_unavailable` and `rate_limited` before the code is there,
-    /// `login_denied` and `expired` afterwards.
+    /// The sign-in failed: `login_unsupported`, `jelly_unavailable` or `rate_limited` before the
+    /// code is available, `login_denied` or `expired` afterwards.
     Failed(Failure),
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// The metadata was asked for.
+    /// Waiting for the metadata.
     Metadata,
-    /// A code was asked for.
+    /// Waiting for a code.
     Code(Routes),
-    /// The code waits for its person.
+    /// Waiting for the person to enter the code.
     Shown(Pending),
     Over,
 }
@@ -83,7 +86,7 @@ enum Stage {
 #[derive(Debug)]
 struct Pending {
     shown: Shown,
-    /// What collects the token. It holds the device code.
+    /// The request that polls for the token. It contains the device code.
     poll: WebAsk,
     interval_ms: u64,
     ends: Mono,
@@ -113,7 +116,8 @@ impl SignIn {
         (sign_in, WebAsk { url, form: None })
     }
 
-    /// Takes the answer to the last [`WebAsk`]; `None` when nothing came back. One that nobody waits for changes nothing.
+    /// Handles the answer to the last [`WebAsk`], or `None` if none arrived. An unexpected answer
+    /// is ignored.
     pub(crate) fn answered(&mut self, answer: Option<WebAnswer>, now: Now) -> Next {
         let moved = match std::mem::replace(&mut self.stage, Stage::Over) {
             Stage::Metadata => self.offered(answer.as_ref()),
@@ -142,7 +146,7 @@ impl SignIn {
         self.pending()?.next
     }
 
-    /// What the person is shown, while the code waits.
+    /// Returns the details to show the person while the code is pending.
     #[must_use]
     pub(crate) fn shown(&self) -> Option<&Shown> {
         self.pending().map(|pending| &pending.shown)
@@ -158,7 +162,7 @@ impl SignIn {
     fn offered(&self, answer: Option<&WebAnswer>) -> Result<(Stage, Next), Failure> {
         let routes = answers::routes(answer, &self.issuer, &self.resource)?;
         let key = json!({"crv": "Ed25519", "kty": "OKP", "x": self.device});
-        // A kind is a word wherever it is written.
+        // A kind always serializes as a string.
         let kind = json!(self.kind).as_str().unwrap_or_default().to_owned();
         let form = vec![
             ("client_id", routes.client.clone()),
@@ -218,7 +222,8 @@ impl Pending {
         Ok((Stage::Shown(self), Next::Wait))
     }
 
-    /// The wait begins with the last answer, so that two polls are never nearer to each other than they left here.
+    /// Schedules the next poll. The wait starts at the last answer, so that polls never arrive
+    /// closer together than the interval.
     fn poll_after(&mut self, wait_ms: u64, now: Now) {
         self.next = Some(now.mono.plus(wait_ms).min(self.ends));
     }

@@ -1,9 +1,10 @@
-//! When something was the latest, on both clocks.
+//! Timestamps on both the wall clock and the monotonic clock.
 
 use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::time::{Mono, Ms, Now};
 
-/// A moment that a store keeps as wall time: after a restart the other clock says nothing of it.
+/// A point in time. Only the wall time is stored, because monotonic time is meaningless after a
+/// restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) wall: Ms,
@@ -16,8 +17,8 @@ impl Stamp {
         Self { wall, mono: None }
     }
 
-    /// How long ago it was, ms: by the clock that says more, so that one which was set back makes nothing fresh. None for one
-    /// that lies ahead.
+    /// Returns the age in ms, or `None` for a time in the future. Uses the larger of the two
+    /// clocks' ages, so that setting a clock back makes nothing fresh.
     pub(crate) fn age(self, now: Now) -> Option<u64> {
         if self.wall > now.wall.plus(CLOCK_SKEW_MS) {
             return None;
@@ -26,14 +27,14 @@ impl Stamp {
         Some(now.wall.since(self.wall).max(running))
     }
 
-    /// Whether it was in this run, at `since` or later.
+    /// Whether the stamp is from this run, at `since` or later.
     pub(crate) fn is_since(self, since: Mono) -> bool {
         self.mono.is_some_and(|at| at >= since)
     }
 }
 
 impl Stamp {
-    /// Something happens after this, though the clock may still say the same.
+    /// Moves the stamp to before `now`, even if the clock has not advanced.
     pub(crate) fn precede(&mut self, now: Mono) {
         if self.is_since(now) {
             self.mono = now.0.checked_sub(1).map(Mono);

@@ -1,4 +1,4 @@
-//! This device's encryption key, as the directory has it.
+//! Publishes this device's encryption key to the directory.
 //! Spec: §15.4, §15.9 "Binding", §4
 
 use messaging_core::directory::{KeysSeq, StatementDraft};
@@ -11,23 +11,25 @@ use crate::binding::BindingPhase;
 use crate::line::About;
 use crate::{DirectoryClient, Done, Refused, Step};
 
-/// The last statement that left.
+/// The last keys statement sent.
 #[derive(Debug, Default)]
 pub(crate) struct Statement {
     sent: Option<(EncKey, KeysSeq)>,
-    /// What became of it; nothing while no answer came.
+    /// Its result, or `None` until the answer arrives.
     end: Option<Result<(), Refused>>,
-    /// The next one leaves only after the person was read at a tree head that is as new as this.
+    /// The next statement is sent only after the person was read at a tree head from this time or
+    /// later.
     after: Mono,
 }
 
-/// Until the epoch that commits a statement is there, ms.
+/// How long to wait for the epoch that commits a statement, in ms.
 const COMMITTED_MS: u64 = EPOCH_MIN_MS + 1_500;
-/// Until a statement is tried again that was refused, ms.
+/// Retry delay for a refused statement, in ms.
 const REFUSED_MS: u64 = 60_000;
 
 impl DirectoryClient {
-    /// Publishes this device's key, unless the directory has one: a device without a statement is nobody's.
+    /// Publishes this device's key unless the directory already has one. A device is unusable
+    /// without a statement.
     pub(crate) fn tend_statement(&mut self, step: &mut Step<'_>) {
         let (Some(keys), Some(_)) = (step.keys, self.line.linked()) else { return };
         if self.place() != BindingPhase::Current || self.restored.is_some() || self.is_frozen() {
@@ -39,7 +41,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Publishes a key for whoever asked; nothing while that is under way.
+    /// Publishes a key on the caller's request. Returns `None` while that is in progress.
     pub(crate) fn publish(
         &mut self,
         step: &mut Step<'_>,
@@ -66,13 +68,13 @@ impl DirectoryClient {
         None
     }
 
-    /// The key and number that the verified log's person has for this device.
+    /// Returns this device's key and statement number from its person's verified state.
     fn published(&self) -> Option<(EncKey, KeysSeq)> {
         let (state, bound) = self.bound()?;
         state.keys.get(&bound.device).map(|statement| (statement.enc, statement.seq))
     }
 
-    /// Whether it is known what the directory has; if not, it will be.
+    /// Whether the directory's current state is known. If not, schedules a read.
     fn may_publish(&mut self, step: &Step<'_>) -> bool {
         let now = step.now.mono;
         let (Some(linked), Some(person)) = (self.line.linked(), self.own.person.clone()) else {
@@ -106,7 +108,8 @@ impl DirectoryClient {
         };
         let Ok(signed) = draft.sign(&keys.signing) else { return };
         let Ok(statement) = messaging_core::jcs::to_value(&signed) else { return };
-        // Recorded before it leaves: a lost answer must not look like another copy of this home.
+        // Record the statement before sending it: a lost answer must not look like another copy of
+        // this home.
         self.own.says_key(&signed);
         self.keep_own(step);
         if self.line.ask(step, About::Statement, DirAsk::Keys(statement)) {
@@ -116,13 +119,13 @@ impl DirectoryClient {
         }
     }
 
-    /// The directory took the statement. The next epoch commits it.
+    /// Records that the directory accepted the statement. The next epoch commits it.
     pub(crate) fn statement_taken(&mut self, step: &Step<'_>) {
         self.statement.end = Some(Ok(()));
         self.statement.after = step.now.mono.plus(COMMITTED_MS);
     }
 
-    /// The directory refused the statement.
+    /// Records that the directory refused the statement.
     pub(crate) fn statement_refused(&mut self, step: &Step<'_>, refused: Refused) {
         let wait = refused.retry_after_ms.unwrap_or(REFUSED_MS);
         self.statement.end = Some(Err(refused));

@@ -1,4 +1,4 @@
-//! What a step of the client is lent, and what it wishes for.
+//! The context and the effects of a client step.
 //! Spec: §15.9
 
 use std::fmt;
@@ -12,40 +12,40 @@ use messaging_wire::directory::DirRequest;
 
 use crate::{Event, WebAsk, WebId};
 
-/// What is lent to each step.
+/// The context passed to each step.
 pub struct Step<'a> {
     /// The clocks, read once.
     pub now: Now,
     /// Randomness.
     pub rng: &'a mut dyn Random,
-    /// This device's keys; none while there are none, or while they are missing.
+    /// This device's keys, or `None` if they do not exist yet or are missing.
     pub keys: Option<&'a Identity>,
-    /// Where the step puts its wishes, in their order. None of them may leave before every [`Effect::Keep`] of the step is
-    /// on disk.
+    /// The step's effects, in order. None may be performed until every [`Effect::Keep`] of the step
+    /// is on disk.
     pub out: &'a mut Vec<Effect>,
 }
 
-/// What the client wishes for.
+/// An action that the client asks its owner to perform.
 #[derive(Clone, PartialEq)]
 pub enum Effect {
-    /// Say this on the present connection.
+    /// Send this request on the current connection.
     Ask(DirRequest),
-    /// Greet on the present connection: the device is bound.
+    /// Send `hello` on the current connection: the device is bound.
     Hello(HostedHello),
-    /// End this connection and begin another one at once: a visitor has used up what one may say, the keys are other ones now,
-    /// or the relay does not answer.
+    /// Close this connection and reconnect at once: a visitor has reached its limits, the keys have
+    /// changed, or the relay does not answer.
     Redial,
-    /// Ask the account service. The answer, or that there is none, comes to
+    /// Send a request to the account service. Pass the answer, or the lack of one, to
     /// [`answered`](crate::DirectoryClient::answered).
     Web {
-        /// Names it.
+        /// The request's ID.
         id: WebId,
-        /// What is asked.
+        /// The request.
         ask: WebAsk,
     },
     /// Store this in the same transaction as whatever else the step leads to.
     Keep(Record),
-    /// What whoever owns the client wants to know.
+    /// An event for the client's owner.
     Told(Event),
 }
 
@@ -63,7 +63,7 @@ impl fmt::Debug for Effect {
     }
 }
 
-/// Something to be stored. Texts are JSON.
+/// A record to store. Strings are JSON.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Record {
     /// The row `dir.head`: the adopted tree head, and the keys that are trusted.
@@ -76,13 +76,14 @@ pub enum Record {
     Alarm(String),
     /// A row of `dir_persons`, new or changed.
     Person(PersonRow),
-    /// A person's row is as it was, and was verified again: its `size` and `verified_at` alone change.
+    /// A person was verified again and is unchanged. Only the row's `size` and `verified_at`
+    /// change.
     Verified {
         /// The person.
         person: HostedPerson,
         /// The size of the tree head.
         size: u64,
-        /// When that was the latest one.
+        /// When that tree head was the latest.
         verified_at: Ms,
     },
     /// A person's row is deleted.
@@ -90,7 +91,7 @@ pub enum Record {
 }
 
 impl fmt::Debug for Record {
-    // Entries hold tokens, and tokens names and addresses.
+    // Entries contain tokens, which contain names and addresses.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Head(_) => f.write_str("Keep(dir.head)"),
@@ -115,7 +116,7 @@ pub struct PersonRow {
     pub keys: String,
     /// The size of the tree head at which they were verified last.
     pub size: u64,
-    /// When that was the latest one.
+    /// When that tree head was the latest.
     pub verified_at: Ms,
     /// They were erased.
     pub tombstone: bool,
@@ -127,7 +128,7 @@ impl fmt::Debug for PersonRow {
     }
 }
 
-/// What a store kept: the rows of [`Record`] as they were written last.
+/// The stored state: each row of [`Record`] as it was last written.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Kept {
     /// `dir.head`.

@@ -1,4 +1,4 @@
-//! Whose changes and whose presence this device is told of.
+//! The persons whose changes and presence this device subscribes to.
 //! Spec: §7 "Watching", §15.9 "Who it watches"
 
 use std::collections::BTreeSet;
@@ -14,23 +14,24 @@ use crate::{DirectoryClient, Refused, Step};
 /// The watch list of the present connection.
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
-    /// What the directory took.
+    /// The list that the directory accepted.
     list: BTreeSet<HostedPerson>,
-    /// What it was asked.
+    /// The list that was sent and is still unanswered.
     asked: Option<BTreeSet<HostedPerson>>,
     rest_until: Mono,
 }
 
-/// Between two lists, ms: a device may send thirty a minute.
+/// Minimum interval between two lists, in ms. A device may send thirty a minute.
 const BETWEEN_MS: u64 = 2_100;
-/// Until a list is sent again that was refused, ms.
+/// Retry delay for a refused list, in ms.
 const REFUSED_MS: u64 = 10_000;
 
 impl DirectoryClient {
-    /// Says whom this device watches, when that is somebody else than before.
+    /// Sends the watch list if it has changed.
     ///
-    /// Whoever joins the list is read after it was sent: a change before that is told by nobody. The relay takes frames in their
-    /// order, so a tree head that is asked for behind the list is new enough.
+    /// Newly watched persons are read after the list is sent, because earlier changes trigger no
+    /// notification. The relay handles frames in order, so a tree head requested after the list is
+    /// new enough.
     pub(crate) fn tend_watches(&mut self, step: &mut Step<'_>) {
         let now = step.now.mono;
         if self.line.linked().is_none() || self.watches.asked.is_some() {
@@ -52,7 +53,8 @@ impl DirectoryClient {
         self.watches.asked = Some(persons);
     }
 
-    /// Everybody who is held and there, this device's person first, then those of the latest dealings; last those about to be read.
+    /// Returns the persons to watch: this device's person, then cached persons who exist, by most
+    /// recent interaction, then those about to be read.
     fn watched(&self) -> BTreeSet<HostedPerson> {
         let own = self.own.subject().cloned();
         let held = self.persons.iter();
@@ -68,7 +70,8 @@ impl DirectoryClient {
         own.into_iter().chain(others).take(WATCH_PERSONS).collect()
     }
 
-    /// Notes that something was sent to a person, or came. Of more than 500 persons, those of the latest dealings are watched.
+    /// Records a message to or from a person. With more than 500 persons, those with the most
+    /// recent interactions are watched.
     pub fn deal(&mut self, person: &HostedPerson, at: Ms) {
         if let Some(known) = self.persons.get_mut(person) {
             known.dealt = known.dealt.max(at);
@@ -77,19 +80,19 @@ impl DirectoryClient {
 }
 
 impl Watches {
-    /// The list was that connection's.
+    /// Resets the list, which applies to one connection only.
     pub(crate) fn unlinked(&mut self) {
         *self = Self::default();
     }
 
-    /// The directory took the list.
+    /// Records that the directory accepted the list.
     pub(crate) fn taken(&mut self) {
         if let Some(asked) = self.asked.take() {
             self.list = asked;
         }
     }
 
-    /// The directory refused a list: the one before stands.
+    /// Records that the directory refused a list. The previous list stays in effect.
     pub(crate) fn refused(&mut self, now: Mono, refused: Refused) {
         self.asked = None;
         self.rest_until = now.plus(refused.retry_after_ms.unwrap_or(REFUSED_MS));

@@ -1,30 +1,30 @@
-//! What is asked of the account service over HTTP, and what it answers.
+//! HTTP requests to the account service, and its answers.
 //! Spec: §2, §15.9
 
 use std::fmt;
 
-/// Names one [`WebAsk`] until it is answered.
+/// Identifies one [`WebAsk`] until it is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WebId(pub u64);
 
-/// A request to the account service: a `GET`, or a `POST` of a form. It takes ten seconds at most, follows no redirect, and
-/// reads 262,144 bytes.
+/// A request to the account service: a `GET`, or a `POST` of a form. It times out after ten
+/// seconds, follows no redirects, and reads at most 262,144 bytes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WebAsk {
-    /// Where, an address that [`is_issuer_url`](messaging_core::url::is_issuer_url) allows.
+    /// The URL, which must satisfy [`is_issuer_url`](messaging_core::url::is_issuer_url).
     pub url: String,
     /// The form's fields; none for a `GET`.
     pub form: Option<Vec<(&'static str, String)>>,
 }
 
 impl fmt::Debug for WebAsk {
-    // A form may hold a code that is worth a token.
+    // A form may contain a code that can be exchanged for a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("WebAsk").field("url", &self.url).finish_non_exhaustive()
     }
 }
 
-/// What came back. Whoever got nothing at all has none.
+/// An HTTP response. A request that got no response has no `WebAnswer`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WebAnswer {
     /// The HTTP status.

@@ -1,4 +1,4 @@
-//! What a refused tree head shows, in the form in which `messaging-audit verify` reads it.
+//! Evidence from a rejected tree head, in the format that `messaging-audit verify` reads.
 //! Spec: §15.6 "keeps the evidence", §15.7
 
 use messaging_core::directory::{EpochProof, KeyRotation};
@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 use super::{Heads, Held};
 use crate::Pins;
 
-/// What a head shows that was not adopted: the name of the lie, and its parts.
+/// Classifies a rejected head. Returns the kind of misbehaviour and the parts of the evidence.
 pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Value) {
     let SthIs { sth, head, consistency, epoch, .. } = is;
-    if let Some((one, other)) = two_heirs(heads, is.all_rotations()) {
+    if let Some((one, other)) = conflicting_rotations(heads, is.all_rotations()) {
         return ("rotation", json!({"one": one, "other": other}));
     }
     let is_signed = heads.keys.iter().any(|key| sth.is_signed_by(key));
@@ -35,7 +35,8 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
     if sth.size == held.size && sth.root != held.root {
         return ("fork", json!({"older": held, "newer": sth}));
     }
-    // The path of the held head's last epoch tells what the log was then: the directory convicts itself.
+    // The proof for the adopted head's last epoch yields the root at that size, so the directory's
+    // own proof shows the fork.
     let proof: Option<&EpochProof> = epoch.as_ref().filter(|it| it.index == held.last_epoch());
     if let Some(Ok(root)) = proof.map(|epoch| epoch.root_then(sth))
         && root != held.root
@@ -49,8 +50,8 @@ pub(super) fn shown(heads: &Heads, pins: &Pins, is: &SthIs) -> (&'static str, Va
     ("unproven", json!({"held": held, "sth": sth, "head": head, "consistency": consistency}))
 }
 
-/// Two statements by which one key was handed on.
-fn two_heirs<'a>(
+/// Finds two conflicting rotations of the same key.
+fn conflicting_rotations<'a>(
     heads: &'a Heads,
     served: &'a [KeyRotation],
 ) -> Option<(&'a KeyRotation, &'a KeyRotation)> {

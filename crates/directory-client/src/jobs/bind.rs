@@ -1,8 +1,8 @@
-//! The first entry about this device, which lets it in.
+//! The log entry that first binds this device.
 //! Spec: §15.9 "Binding"
 //!
-//! A visitor may not read logs, so the entry extends what the map holds of the person. The log is read and verified as soon as
-//! the device is in.
+//! A visitor may not read logs, so the entry extends the log head that the map commits for the
+//! person. The log is read and verified as soon as the device is bound.
 
 use messaging_core::code::Code;
 use messaging_core::directory::{
@@ -18,16 +18,17 @@ use crate::line::About;
 use crate::own::place_of;
 use crate::{DirectoryClient, Done, JobId, Refused, Step};
 
-/// A binding under way.
+/// A binding in progress.
 #[derive(Debug)]
 pub(super) struct Bind {
     token: Token,
     label: Option<Label>,
     kind: Option<DeviceKind>,
     pub(super) newer: Newer,
-    /// What was sent last.
+    /// The log head of the entry sent last.
     sent: Option<LogHead>,
-    /// The directory's last word, if that was no. It says so of a device that it has, too: the log tells which it is.
+    /// The directory's last refusal. It also refuses a device that is already bound, so the log
+    /// decides which case applies.
     pub(super) refused: Option<Refused>,
 }
 
@@ -45,7 +46,7 @@ impl DirectoryClient {
         Ok(Doing::Bind(Bind { token, label, kind, newer, sent: None, refused: None }))
     }
 
-    /// Whether this device may be bound, or vouched for again.
+    /// Checks that this device may be bound, or vouched for again.
     ///
     /// Errors: `no_identity` without keys; `invalid_state` for a removed device, and for a restored one, which is replaced first.
     pub(super) fn may_be_bound(&self) -> Result<(), Refused> {
@@ -69,7 +70,8 @@ impl DirectoryClient {
             (BindingPhase::Removed, _) => {
                 return Next::End(Err(refused(Code::InvalidState, "removed")));
             }
-            // It said so, or its answer was lost and it has this device all the same.
+            // The directory confirmed the binding, or its answer was lost but it has this device
+            // anyway.
             (BindingPhase::Admitted, Some(sent)) => return self.was_bound(step, bind, sent.seq),
             (BindingPhase::Current, _) if self.restored.is_some() => {
                 return Next::End(Err(refused(Code::InvalidState, "restored")));
@@ -134,7 +136,8 @@ impl DirectoryClient {
         let act = (&op, device, authority);
         let entry = sign_log_entry(realm, person, head, act, step.now.wall, &keys.signing)?;
         let ask = DirAsk::Bind(entry.to_value()?);
-        // Recorded before it leaves: whatever becomes of it, this device knows that it signed it.
+        // Record the entry before sending it, so that this device knows that it signed it, whatever
+        // the outcome.
         self.signs([*entry.hash()]);
         self.own.trying = Some(person.clone());
         self.own.label = Some(label);
@@ -148,7 +151,8 @@ impl DirectoryClient {
         Ok(())
     }
 
-    /// What this device is called, and what it is: as asked for, as it was, or as nobody said.
+    /// Returns this device's name and kind: the requested values, else the previous ones, else the
+    /// defaults.
     pub(super) fn called(
         &self,
         label: Option<Label>,
@@ -159,7 +163,7 @@ impl DirectoryClient {
         (label.unwrap_or_else(|| self.nameless.clone()), kind)
     }
 
-    /// This device is its person's from now on.
+    /// Records that this device is now bound to its person.
     fn was_bound(&mut self, step: &mut Step<'_>, bind: &Bind, seq: LogSeq) -> Next {
         let (Some(person), Some(device)) = (self.own.subject().cloned(), self.own.device) else {
             return Next::Wait;
@@ -172,7 +176,7 @@ impl DirectoryClient {
         }
     }
 
-    /// A binding did not arrive.
+    /// Clears the record of a binding that did not arrive.
     pub(super) fn not_bound(&mut self, step: &mut Step<'_>) {
         if self.own.trying.take().is_some() {
             self.keep_own(step);

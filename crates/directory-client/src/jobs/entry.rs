@@ -1,4 +1,5 @@
-//! Every later entry of the person's log that this device signs: it is vouched for again, lets another device in, or removes one.
+//! Log entries that this device signs after its first: vouching for it again, approving another
+//! device, or removing one.
 //! Spec: §15.3 "Authority rules", §15.9 "Binding"
 
 use messaging_core::code::Code;
@@ -18,29 +19,29 @@ use crate::line::About;
 use crate::own::place_of;
 use crate::{DirectoryClient, Done, JobId, Refused, Step};
 
-/// Entries under way: one, but for an erasure.
+/// A pending log entry. An erasure sends several.
 #[derive(Debug)]
 pub(super) struct Entry {
     pub(super) what: What,
     pub(super) token: Option<Token>,
     pub(super) newer: Newer,
-    /// The hashes of all that was sent for it, and the number of the last one.
+    /// The hashes of all entries sent for this job, and the sequence number of the last one.
     sent: Vec<Hash>,
     last: Option<LogSeq>,
-    /// The directory said that it took the last one.
+    /// The directory accepted the last entry.
     pub(super) is_taken: bool,
 }
 
-/// What entries do.
+/// The operation that the entries perform.
 #[derive(Debug)]
 pub(super) enum What {
     /// The account service vouches for this device again.
     Attest { label: Option<Label>, kind: Option<DeviceKind> },
-    /// Another device is let in.
+    /// Approves another device.
     Approve(Box<LinkRequest>),
-    /// A device is removed.
+    /// Removes a device.
     Unbind { device: MachineId, reason: UnbindReason },
-    /// All of them are, this one last, and their person with them.
+    /// Removes all devices, this one last, and erases their person.
     Erase,
 }
 
@@ -86,10 +87,10 @@ impl DirectoryClient {
         Ok(Doing::Entry(entry))
     }
 
-    /// Whether this device may remove that one.
+    /// Checks that this device may remove `device`.
     ///
-    /// Errors: as [`seated`](Self::seated); `invalid_request` for a reason that does not fit, `not_found` for a device that is not
-    /// current, `forbidden` for a device that another one let in.
+    /// Errors: as [`seated`](Self::seated); `invalid_request` for an unsuitable reason, `not_found`
+    /// for a device that is not current, `forbidden` if this device was approved by another device.
     pub(super) fn may_remove(
         &self,
         device: &MachineId,
@@ -125,7 +126,7 @@ impl DirectoryClient {
         if self.line.waits_for(|about| *about == About::Job(id)) {
             return Next::Wait;
         }
-        // It said so, or its answer was lost and the log has it all the same.
+        // The directory confirmed the entry, or its answer was lost but the log contains the entry.
         let said = entry.last.filter(|_| entry.is_taken);
         if let Some(seq) = said.or_else(|| self.is_logged(entry)) {
             return self.done(step, entry, seq);
@@ -134,7 +135,7 @@ impl DirectoryClient {
             return Next::End(Err(refused(Code::UnknownDevice, "device")));
         }
         if self.restored.is_some() && matches!(entry.what, What::Attest { .. } | What::Approve(_)) {
-            // That came to light since it began.
+            // The restore was detected after the job began.
             return Next::End(Err(refused(Code::InvalidState, "restored")));
         }
         if !self.has_newer_log(step.now.mono, &mut entry.newer) {
@@ -156,7 +157,8 @@ impl DirectoryClient {
         }
     }
 
-    /// One whose place this device took needs no removal when another device removed it meanwhile, or when it never was bound.
+    /// Skips removing a replaced device if another device has removed it meanwhile, or if it was
+    /// never bound.
     fn is_replaced_already(&mut self, step: &mut Step<'_>, entry: &Entry) -> Option<Next> {
         let What::Unbind { device, reason: UnbindReason::Replaced } = &entry.what else {
             return None;
@@ -165,12 +167,13 @@ impl DirectoryClient {
             return Some(Next::End(Ok(done)));
         }
         let next = self.own.replace.as_ref()?.next();
-        // Nothing was done with the token yet.
+        // The token has not been used yet.
         let token = entry.token.clone().filter(|_| next != *device)?;
         Some(Next::Become(Self::unbind_replaced(step, next, token)))
     }
 
-    /// The number of what was sent, when the log that was read last has it. Of somebody erased there is no log.
+    /// Returns the sent entry's sequence number if the most recently read log contains it. An
+    /// erased person has no log.
     fn is_logged(&self, entry: &Entry) -> Option<LogSeq> {
         let person = self.own.person.as_ref()?;
         if self.is_erased(person) {
@@ -179,7 +182,8 @@ impl DirectoryClient {
         place_of(&self.view.as_ref()?.person(person)?.log, &entry.sent)
     }
 
-    /// Whether this person's log was read on the present connection, and as new as that; if not, it will be.
+    /// Whether this person's log was read on the current connection and satisfies `newer`. If not,
+    /// schedules a read.
     fn has_newer_log(&mut self, now: Mono, newer: &mut Newer) -> bool {
         let (Some(linked), Some((state, _))) = (self.line.linked(), self.bound()) else {
             return false;
@@ -218,7 +222,8 @@ impl DirectoryClient {
             }
             _ => DirAsk::Append(values.pop().ok_or(refused(Code::Internal, "entry"))?),
         };
-        // Recorded before it leaves: a lost answer must not look like another copy of this home.
+        // Record the entries before sending them: a lost answer must not look like another copy of
+        // this home.
         self.signs(signed.iter().map(|entry| *entry.hash()));
         self.keep_own(step);
         if self.line.ask(step, About::Job(id), ask) {
@@ -228,7 +233,8 @@ impl DirectoryClient {
         Ok(())
     }
 
-    /// Signs entries on a log, and judges each as the directory will: what can be known here needs no network.
+    /// Signs entries that extend a log, and validates each as the directory will, so that invalid
+    /// entries fail without a round trip.
     fn sign(
         &self,
         log: &DeviceLog,
@@ -266,7 +272,7 @@ impl DirectoryClient {
                 if let Some(done) = self.replaced(step, *device, seq) {
                     return Next::End(Ok(done));
                 }
-                // Another one is left.
+                // Another replaced device remains to be removed.
                 let next = entry.token.as_ref().and_then(|token| self.replaces_next(step, token));
                 if let Some(next) = next {
                     return next;
@@ -284,7 +290,7 @@ impl DirectoryClient {
 }
 
 impl Entry {
-    /// What is to be signed, on this log.
+    /// Returns the operations to sign, given this log.
     fn acts(
         &self,
         log: &DeviceLog,

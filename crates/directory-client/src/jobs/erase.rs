@@ -1,4 +1,4 @@
-//! A person is forgotten, because they ask.
+//! Erases a person at their own request.
 //! Spec: §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
@@ -16,9 +16,10 @@ impl DirectoryClient {
         Ok(Doing::Entry(Entry::new(What::Erase, Some(token), step.now.mono)))
     }
 
-    /// Whether this device may erase its person.
+    /// Checks that this device may erase its person.
     ///
-    /// Errors: as [`seated`](Self::seated); `forbidden` for a device that another one let in.
+    /// Errors: as [`seated`](Self::seated); `forbidden` if this device was approved by another
+    /// device.
     pub(super) fn may_erase(&self) -> Result<(), Refused> {
         self.seated()?;
         match self.bound() {

@@ -1,4 +1,5 @@
-//! A device that the account service does not enrol asks another one of its person to let it in, and that one does.
+//! Device linking: a device that the account service does not enrol is approved by another of its
+//! person's devices.
 //! Spec: §15.3 "Approving a device by link", §15.9, §8.9
 
 use std::fmt;
@@ -23,16 +24,16 @@ use crate::binding::BindingPhase;
 use crate::line::About;
 use crate::{DirectoryClient, Done, Refused, Step};
 
-/// What another device of the person is shown, for ten minutes.
+/// A link request to show to another of the person's devices. It is valid for ten minutes.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ShownLink {
-    /// The request: as text, or in a picture.
+    /// The encoded request, to show as text or as an image.
     pub text: String,
     /// Six digits, which a person compares on both screens.
     pub sas: String,
-    /// This device's key, compared beside them.
+    /// This device's key fingerprint, compared along with the digits.
     pub fingerprint: String,
-    /// When it ends.
+    /// When the request expires.
     pub expires: Ms,
 }
 
@@ -42,34 +43,34 @@ impl fmt::Debug for ShownLink {
     }
 }
 
-/// A device that asks to be let in.
+/// A device that asks for approval.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Newcomer {
     /// The device.
     pub device: MachineId,
-    /// What it would be called.
+    /// Its requested name.
     pub label: Label,
-    /// What it says it is.
+    /// Its claimed kind.
     pub kind: DeviceKind,
-    /// Six digits that it shows, too.
+    /// The six digits that the device also shows.
     pub sas: String,
-    /// Its key, as it shows it, too.
+    /// Its key fingerprint, which the device also shows.
     pub fingerprint: String,
 }
 
-/// A request that waits for its approval. It lives in memory.
+/// A link request that is waiting for approval. It is kept in memory only.
 #[derive(Debug)]
 pub(super) struct Linking {
     request: LinkRequest,
     until: Mono,
     poll_at: Mono,
-    /// Who let this device in, and since when that is said.
+    /// The person who approved this device, and when the directory reported that.
     found: Option<(HostedPerson, Mono)>,
 }
 
-/// How often the directory is asked, ms.
+/// Polling interval, in ms.
 const POLL_MS: u64 = 1_000;
-/// Wrong codes that end a request on this device. Spec: §15.9
+/// The number of wrong codes after which this device rejects a request. Spec: §15.9
 const WRONG_CODES: u8 = 3;
 
 impl DirectoryClient {
@@ -97,10 +98,11 @@ impl DirectoryClient {
             ts: step.now.wall,
         };
         let request = draft.sign(&keys.signing)?;
-        // Recorded before it is shown: whatever becomes of it, an approval does not look like another copy of this home.
+        // Record the request before showing it, so that an approval never looks like another copy
+        // of this home.
         self.own.asked_in(&request);
         self.keep_own(step);
-        // The one before is not to be approved any more: what it leads to would not be believed.
+        // The previous request must no longer be approved: its result would not be accepted.
         let now = step.now.mono;
         for job in &mut self.jobs.all {
             if matches!(job.doing, Doing::Link(_)) {
@@ -112,7 +114,7 @@ impl DirectoryClient {
         Ok(Doing::Link(Box::new(Linking { request, until, poll_at: now, found: None })))
     }
 
-    /// What is to be shown while this device asks to be let in.
+    /// Returns the request to display while this device waits for approval.
     #[must_use]
     pub fn link(&self) -> Option<ShownLink> {
         let request = &self.linking()?.request;
@@ -131,7 +133,8 @@ impl DirectoryClient {
         })
     }
 
-    /// Who let this device in, as the directory says; their log is to be read.
+    /// Returns the person who approved this device, according to the directory. Their log still has
+    /// to be read.
     pub(crate) fn linked_person(&self) -> Option<&HostedPerson> {
         self.linking()?.found.as_ref().map(|(person, _)| person)
     }
@@ -164,12 +167,12 @@ impl DirectoryClient {
         let person = person.clone();
         match self.approval(&person, &linking.request) {
             Some(entry) => self.let_in(step, person, &entry, &linking.request),
-            // Somebody approved another request: this device asked for nothing that they could have.
+            // The log has no approval of this request, so some other request was approved.
             None => Next::End(Err(refused(Code::BindingInvalid, "link"))),
         }
     }
 
-    /// The entry that binds this device by this very request.
+    /// Returns the entry that binds this device with exactly this request.
     fn approval(&self, person: &HostedPerson, request: &LinkRequest) -> Option<LogEntry> {
         let log = &self.view.as_ref()?.person(person)?.log;
         log.current(&request.device)?;
@@ -181,7 +184,8 @@ impl DirectoryClient {
         log.entries().iter().map(|it| &it.entry).find(|entry| approves(entry)).cloned()
     }
 
-    /// The entry is this device's own from now on: another copy of this home did not sign it.
+    /// Records the entry as this device's own, so that it is not attributed to another copy of this
+    /// home.
     fn let_in(
         &mut self,
         step: &mut Step<'_>,
@@ -199,7 +203,8 @@ impl DirectoryClient {
         Next::End(Ok(Done::Entry { person, device, seq }))
     }
 
-    /// The directory said whose this device is; nobody's, while nobody let it in.
+    /// Handles the directory's answer about who owns this device. The answer is empty until the
+    /// device is approved.
     pub(crate) fn owner_came(&mut self, step: &Step<'_>, reply: &PersonsAt) {
         let named = reply.persons.first().and_then(|head| head.get("person"));
         let person = named.and_then(Value::as_str).and_then(|it| HostedPerson::parse(it).ok());
@@ -210,7 +215,7 @@ impl DirectoryClient {
         }
     }
 
-    /// The directory refused to say it.
+    /// Handles a refusal of the owner query.
     pub(crate) fn owner_refused(&mut self, step: &Step<'_>, refused: Refused) {
         let at = step.now.mono.plus(refused.retry_after_ms.unwrap_or(POLL_MS));
         for job in &mut self.jobs.all {
@@ -220,11 +225,12 @@ impl DirectoryClient {
         }
     }
 
-    /// Says what a link request is, without doing anything: a person compares digits and key with the other screen before
-    /// [`Act::Approve`](crate::Act::Approve).
+    /// Describes a link request without acting on it, so that a person can compare the digits and
+    /// key with the other screen before [`Act::Approve`](crate::Act::Approve).
     ///
-    /// Errors: as [`begin`](Self::begin); `binding_invalid` for another realm's request or one that its device did not sign,
-    /// `expired`, `forbidden` for a device that another one let in.
+    /// Errors: as [`begin`](Self::begin); `binding_invalid` for another realm's request or one that
+    /// its device did not sign, `expired`, `forbidden` if this device was approved by another
+    /// device.
     pub fn preview(&self, link: &LinkRequest, now: Ms) -> Result<Newcomer, Refused> {
         self.seated()?;
         if self.is_restored() {
@@ -256,7 +262,7 @@ impl DirectoryClient {
         if wrong.0 >= WRONG_CODES {
             return Err(refused(Code::Forbidden, "too many wrong codes"));
         }
-        if !is_same(sas, &newcomer.sas) {
+        if !constant_time_eq(sas, &newcomer.sas) {
             wrong.0 = wrong.0.saturating_add(1);
             return Err(refused(Code::InvalidRequest, "sas"));
         }
@@ -268,8 +274,8 @@ impl DirectoryClient {
     }
 }
 
-/// Whether two codes are the same, in a time that does not tell where they differ.
-fn is_same(a: &str, b: &str) -> bool {
+/// Compares two codes in constant time.
+fn constant_time_eq(a: &str, b: &str) -> bool {
     let differ = a.bytes().zip(b.bytes()).fold(0, |differ, (a, b)| differ | (a ^ b));
     a.len() == b.len() && differ == 0
 }

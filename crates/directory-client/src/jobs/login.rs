@@ -1,4 +1,4 @@
-//! A person signs in through the browser, and the token does what it was asked for.
+//! Browser sign-in: obtains a token and uses it for the requested operation.
 //! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 
 use messaging_core::code::{Code, Failure};
@@ -16,14 +16,14 @@ use crate::{
     WebAnswer, WebAsk, WebId,
 };
 
-/// A sign-in under way.
+/// A sign-in in progress.
 #[derive(Debug)]
 pub(super) struct Login {
     purpose: LoginFor,
     label: Option<Label>,
     kind: Option<DeviceKind>,
     sign_in: SignIn,
-    /// What is to be asked next.
+    /// The next request to send.
     ask: Option<WebAsk>,
     web: Option<WebId>,
     /// How the sign-in itself ended.
@@ -39,7 +39,8 @@ impl DirectoryClient {
         kind: Option<DeviceKind>,
     ) -> Result<Doing, Refused> {
         let name = match &purpose {
-            // What would be refused with a token needs no person.
+            // Check first, so that the person does not sign in for an operation that would be
+            // refused.
             LoginFor::Bind => {
                 self.may_be_bound()?;
                 if self.place() == BindingPhase::Unbound {
@@ -59,7 +60,7 @@ impl DirectoryClient {
             LoginFor::Replace => {
                 let has_new = |replace: &Replace| replace.device.is_some() && self.has_keys();
                 if !self.own.replace.as_ref().is_some_and(has_new) {
-                    // There is nothing yet that a token could name.
+                    // There are no new keys yet for a token to name.
                     return self.begin_replace(step, None, label, kind);
                 }
                 self.unfrozen()?;
@@ -79,13 +80,13 @@ impl DirectoryClient {
         Ok(Doing::Login(Box::new(Login { purpose, label, kind, sign_in, ask, web, end })))
     }
 
-    /// Where the last sign-in stands.
+    /// Returns the state of the last sign-in.
     #[must_use]
     pub fn login(&self) -> &LoginState {
         &self.jobs.login
     }
 
-    /// Ends the sign-in that waits for its person, if there is one.
+    /// Cancels the pending sign-in, if there is one.
     pub(super) fn cancel_login(&mut self, step: &mut Step<'_>) {
         let is_login = |job: &super::Job| matches!(job.doing, Doing::Login(_));
         let Some(at) = self.jobs.all.iter().position(is_login) else { return };
@@ -125,7 +126,7 @@ impl DirectoryClient {
         Next::Wait
     }
 
-    /// The account service answered the sign-in, or did not.
+    /// Handles the account service's answer to a sign-in request, or the lack of one.
     pub(crate) fn login_answered(
         &mut self,
         step: &mut Step<'_>,
@@ -153,7 +154,7 @@ impl DirectoryClient {
         }
     }
 
-    /// What a sign-in was for has ended.
+    /// Records the result of the operation that a sign-in was for.
     pub(super) fn login_ended(&mut self, step: &mut Step<'_>, outcome: &Result<Done, Refused>) {
         let Some(purpose) = self.jobs.login.purpose() else { return };
         self.login_is(

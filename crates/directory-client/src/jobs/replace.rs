@@ -1,12 +1,13 @@
-//! New keys take the place of this device's: those are bound, then the old ones are removed as replaced.
+//! Device replacement: binds new keys, then removes the old ones as replaced.
 //! Spec: §15.9 "Replacing this device"
 //!
 //! ```text
 //! begin ─▶ MakeKeys ─▶ the owner makes and saves them ─▶ Token ─▶ bound ─▶ (a sign-in's token is spent: Token) ─▶ Done
 //! ```
 //!
-//! Keys that are lost before the old device is removed are replaced in their turn, and every device before them is removed.
-//! What was recorded and whose keys are lent say how far it is: a process that dies anywhere goes on from there.
+//! If the new keys are lost before the old device is removed, they are replaced too, and every
+//! earlier device is removed. Progress is derived from the stored record and the provided keys, so
+//! a process can resume after a crash at any point.
 
 use messaging_core::code::Code;
 use messaging_core::directory::{
@@ -31,13 +32,15 @@ impl DirectoryClient {
         kind: Option<DeviceKind>,
     ) -> Result<Doing, Refused> {
         self.unfrozen()?;
-        // New keys that are lost in their turn are replaced like any others, if they were bound; else they are made again.
+        // Lost new keys are replaced like any others if they were bound, and otherwise generated
+        // again.
         let goes_on = |replace: &Replace| self.has_keys() || !replace.bound;
         let Some(replace) = self.own.replace.clone().filter(goes_on) else {
             let BoundDevice { device, label, kind, .. } = self.may_replace()?.clone();
             self.own.label = Some(label);
             self.own.kind = Some(kind);
-            // Recorded before there are any keys: whoever finds others later knows whose place they take.
+            // Record the replacement before the new keys exist, so that a later process that finds
+            // them knows which device they replace.
             let before = self.own.replace.take();
             let earlier = before.map(|it| it.earlier.into_iter().chain([it.predecessor]).collect());
             self.own.replace = Some(Replace {
@@ -56,7 +59,8 @@ impl DirectoryClient {
         if replace.bound
             && let Some(done) = self.pass_removed(step)
         {
-            // The directory took the removal, and its answer was lost; or another device removed it.
+            // The directory accepted the removal but its answer was lost, or another device removed
+            // the predecessor.
             return Ok(Doing::Over(done));
         }
         let Some(token) = token else {
@@ -65,14 +69,14 @@ impl DirectoryClient {
         };
         if replace.bound {
             let token = Token::look(self, token)?;
-            // Some may have been passed just now.
+            // `pass_removed` may just have skipped some devices.
             let next = self.own.replace.as_ref().unwrap_or(&replace).next();
             return Ok(Self::unbind_replaced(step, next, token));
         }
         self.begin_bind(step, token, label, kind)
     }
 
-    /// Whether new keys may take this device's place; what it is.
+    /// Checks that this device may be replaced, and returns its record.
     ///
     /// Errors: `invalid_state` for a removed device, `no_identity` for one that was never bound, `not_found` when its person's log
     /// does not name it, `device_limit` for ten devices: once the old keys are gone it is too late to make room.
@@ -93,17 +97,18 @@ impl DirectoryClient {
         Ok(bound)
     }
 
-    /// Notes how far a replacement is, by the keys that are lent and by what the directory has.
+    /// Updates a replacement's progress from the provided keys and the directory's state.
     pub(crate) fn see_replacement(&mut self, step: &mut Step<'_>) {
         let Some(machine) = self.machine else { return };
         let place = self.place();
         let Some(replace) = &mut self.own.replace else { return };
         if !replace.bound && replace.device != Some(machine) && replace.predecessor != machine {
-            // A binding of the keys before may have arrived: nobody else knows of that device.
+            // The binding of the previous keys may have arrived, and only this home knows about
+            // that device.
             let lost = replace.device.filter(|_| self.own.trying.is_some());
             replace.earlier.extend(lost);
             replace.device = Some(machine);
-            // Nothing that was said of the old keys holds for these.
+            // State recorded for the old keys does not apply to the new ones.
             self.own.device = Some(machine);
             self.own.keys_seq = 0;
             self.own.statements.clear();
@@ -122,8 +127,8 @@ impl DirectoryClient {
         }
     }
 
-    /// What follows at once when the new keys are bound: a host's token is good for the removal, too. A sign-in's vouches for one
-    /// act, which was the binding.
+    /// Returns the step that directly follows binding the new keys. A host's token also authorizes
+    /// the removal. A sign-in token authorizes only one act, which was the binding.
     pub(super) fn replaces_next(&self, step: &Step<'_>, token: &Token) -> Option<Next> {
         let replace = self.own.replace.as_ref()?;
         let read = JellyToken::decode(&token.0).ok()?;
@@ -136,8 +141,9 @@ impl DirectoryClient {
         Doing::Entry(Entry::new(What::Unbind { device, reason }, Some(token), step.now.mono))
     }
 
-    /// Passes over those whom the log shows as removed: the directory's answer was lost, or another device did it; and those who
-    /// never were in it. Gives the end, if nobody is left.
+    /// Skips devices that were never in the log, or that it shows as removed (the directory's
+    /// answer was lost, or another device removed them). Returns the result if no device is left to
+    /// remove.
     pub(super) fn pass_removed(&mut self, step: &mut Step<'_>) -> Option<Done> {
         loop {
             let replace = self.own.replace.as_ref()?;
@@ -156,7 +162,8 @@ impl DirectoryClient {
         }
     }
 
-    /// The directory took the removal of one whose place this device took. Gives the end, if that was the last one.
+    /// Records that the directory accepted the removal of a replaced device. Returns the result if
+    /// it was the last one.
     pub(super) fn replaced(
         &mut self,
         step: &mut Step<'_>,

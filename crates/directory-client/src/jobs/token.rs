@@ -1,4 +1,4 @@
-//! A token of the account service, for one act and no longer.
+//! Account service tokens, each kept only for the duration of one act.
 //! Spec: §15.2, §15.9
 
 use std::fmt;
@@ -9,7 +9,7 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 
 use crate::{DirectoryClient, Step};
 
-/// A token. Whoever holds a live one can bind a device with it.
+/// A token. Anyone who has an unexpired one can bind a device with it.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Token(pub(super) String);
 
@@ -20,7 +20,8 @@ impl fmt::Debug for Token {
 }
 
 impl Token {
-    /// Looks at what can be known without the account service's keys: that it names this device, and this home's account.
+    /// Runs the checks that need no account service keys: the token must name this device and this
+    /// home's account.
     ///
     /// Errors: `binding_invalid`.
     pub(super) fn look(client: &DirectoryClient, token: String) -> Result<Self, Failure> {
@@ -31,7 +32,7 @@ impl Token {
 }
 
 impl DirectoryClient {
-    /// Verifies a token as it is presented live: nothing while a key is looked up for it.
+    /// Verifies a token for use now. Returns `None` while its signing key is being fetched.
     ///
     /// Errors: `binding_invalid`, `jelly_unavailable`.
     pub(super) fn judge_token(
@@ -47,7 +48,8 @@ impl DirectoryClient {
             return None;
         }
         let device = self.machine.as_ref();
-        // This clock may be behind by as much as is put up with everywhere; the directory judges by its own.
+        // The local clock may be behind by the usual skew tolerance. The directory checks against
+        // its own clock.
         let wall = step.now.wall;
         let issued = token.claims().issued();
         let now = if issued <= wall.plus(CLOCK_SKEW_MS) { wall.max(issued) } else { wall };

@@ -1,4 +1,4 @@
-//! What a directory says of its own realm: `/.well-known/messaging.json`.
+//! A directory's description of its own realm: `/.well-known/messaging.json`.
 //! Spec: §8.11 "The first start", §15.10 "The realm", §2, §7
 
 use messaging_core::code::{Code, Failure};
@@ -10,17 +10,18 @@ use serde::Deserialize;
 use super::Pins;
 use crate::web::{WebAnswer, WebAsk};
 
-/// Largest document, bytes.
+/// Maximum document size, in bytes.
 const BYTES: usize = 262_144;
 
-/// What the document says beside the pins.
+/// The document's members other than the pins.
 #[derive(Deserialize)]
 struct Named {
     realm: Hash,
 }
 
 impl Pins {
-    /// Asks the directory at `url` which realm it serves. The answer is for [`served`](Self::served).
+    /// Builds the request that asks the directory at `url` which realm it serves. Pass the answer
+    /// to [`served`](Self::served).
     #[must_use]
     pub fn ask(url: &RelayUrl) -> WebAsk {
         // `wss://host` is served beside `https://host`, and `ws://` beside `http://`.
@@ -28,12 +29,14 @@ impl Pins {
         WebAsk { url: format!("{origin}/.well-known/messaging.json"), form: None }
     }
 
-    /// The realm that the directory at `url` says it serves. It is this relay's own: its address has the same origin, and its id
-    /// follows from the rest.
+    /// Parses the realm that the directory at `url` claims to serve. Checks that it is this relay's
+    /// own: its address must have the same origin, and its ID must match the other members.
     ///
-    /// Whoever was told of a realm by somebody else compares the two with [`difference`](Self::difference).
+    /// A caller that learned of the realm from another source should compare the two with
+    /// [`difference`](Self::difference).
     ///
-    /// Errors: `directory_unavailable` without a whole answer, `invalid_request` for one that is no realm's, naming the member.
+    /// Errors: `directory_unavailable` without a complete answer; `invalid_request`, naming the
+    /// member, for an answer that is not a valid realm.
     pub fn served(url: &RelayUrl, answer: Option<&WebAnswer>) -> Result<Self, Failure> {
         let unavailable = |at| Failure::new(Code::DirectoryUnavailable, at);
         let answer = answer.ok_or(unavailable("no answer"))?;
@@ -109,7 +112,7 @@ mod tests {
             ("url", json!("wss://other.example/v1/connect"), "url"),
             ("realm", json!("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"), "realm"),
             ("realm", Value::Null, "realm"),
-            // Each of these makes another id.
+            // Each of these changes the realm's ID.
             ("issuer", json!("https://other.example"), "realm"),
             ("key", other_key, "realm"),
         ] {

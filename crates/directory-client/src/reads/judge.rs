@@ -1,4 +1,4 @@
-//! Served views are verified, and what is new is stored and told.
+//! Verifies served views, and stores and reports changes.
 //! Spec: §15.7, §15.9
 
 use std::collections::BTreeSet;
@@ -13,12 +13,13 @@ use crate::issuer::kid_of;
 use crate::persons::{self, Freshness, Known};
 use crate::{DirectoryClient, Effect, Event, Record, Step};
 
-/// Persons that are held; beyond, those are forgotten who were only looked up. Whoever wrote or was written to never is: without
-/// what was held of them, the directory could take back the removal of a device.
+/// Maximum number of cached persons. Beyond it, persons who were only looked up are evicted.
+/// Senders and recipients never are: without their cached state, the directory could undo a
+/// device's removal.
 const PERSONS: usize = 8_192;
 
 impl DirectoryClient {
-    /// Judges the views that came, once every key that they need was looked up.
+    /// Verifies the received views, once every key that they need has been looked up.
     pub(crate) fn judge(&mut self, step: &mut Step<'_>) {
         let Some(Round { served: Some(served), .. }) = &self.reads.round else { return };
         let entries = served.iter().flat_map(|view| &view.log);
@@ -35,7 +36,8 @@ impl DirectoryClient {
                 self.judge_view(step, &view);
             }
         }
-        // Whoever waited is told once all of them are known: what waits for one may come from another.
+        // Report finished reads last, once all persons are known: work that waits for one person
+        // may depend on another.
         step.out.sort_by_key(|effect| matches!(effect, Effect::Told(Event::Read { .. })));
     }
 
@@ -78,7 +80,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Takes in what was verified of a person at the adopted head.
+    /// Caches a person's state that was verified at the adopted head.
     pub(crate) fn hold(
         &mut self,
         step: &mut Step<'_>,
@@ -91,7 +93,7 @@ impl DirectoryClient {
         let erased = state == PersonState::Erased;
         let known = self.persons.get(person);
         let dealt = known.map_or(Ms(0), |known| known.dealt);
-        // The word of a change that came after this tree head is not answered by it.
+        // A change notification newer than this tree head stays pending.
         let changed = known.and_then(|known| known.changed).filter(|since| !at.is_since(*since));
         let known = Known { size, at, erased, changed, dealt };
         let is_news = before != Some(&state);
@@ -106,12 +108,12 @@ impl DirectoryClient {
                 view.hold(person, state);
             }
             step.out.push(Effect::Told(Event::Person(person.clone())));
-            self.forget_some(step);
+            self.evict_persons(step);
         }
         self.answer_read(step, person);
     }
 
-    /// Whoever waited for a person is told, if the head is as new as they asked for.
+    /// Completes a caller's read of a person, if the head is as new as requested.
     fn answer_read(&mut self, step: &mut Step<'_>, person: &HostedPerson) {
         let Some(want) = self.reads.wants.get(person).copied() else { return };
         let held = self.heads.held().map(|held| held.fetched);
@@ -120,7 +122,7 @@ impl DirectoryClient {
         }
         self.reads.wants.remove(person);
         let Some((fresh, _)) = want.asked else { return };
-        // The directory serves no newer head: what it hides, nobody knows.
+        // If the directory serves no newer head, it may be hiding changes.
         let bound = fresh.min(Freshness::First).within();
         let outcome = if self.heads.is_signed_within(bound, step.now.wall) {
             Ok(())
@@ -130,8 +132,9 @@ impl DirectoryClient {
         step.out.push(Effect::Told(Event::Read { person: person.clone(), outcome }));
     }
 
-    /// Forgets those who were only looked up, once there are too many: first whom the directory does not have.
-    fn forget_some(&mut self, step: &mut Step<'_>) {
+    /// Evicts persons who were only looked up once the cache is over its limit, starting with those
+    /// absent from the directory.
+    fn evict_persons(&mut self, step: &mut Step<'_>) {
         while self.persons.len() > PERSONS {
             let others = self.persons.iter();
             let others = others.filter(|(it, known)| known.dealt == Ms(0) && !self.is_own(it));
@@ -146,8 +149,8 @@ impl DirectoryClient {
     }
 }
 
-/// A served view with the entry that it ends with, though that was held already: by it and the statements, whoever checks the
-/// evidence knows what the map should hold.
+/// Returns a served view including its last entry, even if that entry was already cached. Anyone
+/// who checks the evidence needs it and the statements to compute the map's expected value.
 fn view_as_believed(view: &PersonView, held: Option<&PersonState>) -> Value {
     let mut view = view.clone();
     if let (true, Some(PersonState::Live(held))) = (view.log.is_empty(), held) {
@@ -185,13 +188,13 @@ mod tests {
         }
         let mut rng = SeededRandom::new(1);
         let mut out = Vec::new();
-        client.forget_some(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
+        client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
         assert_eq!((client.persons.len(), out.len()), (PERSONS, 11));
         assert!(client.persons.contains_key(&friend));
-        // Not even for each other.
+        // Persons with interactions are not evicted even to make room for each other.
         client.persons.values_mut().for_each(|known| known.dealt = Ms(5));
         client.persons.insert(realm.person("carol"), known(Ms(6)));
-        client.forget_some(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
+        client.evict_persons(&mut Step { now, rng: &mut rng, keys: None, out: &mut out });
         assert_eq!(client.persons.len(), PERSONS + 1);
     }
 }

@@ -1,4 +1,4 @@
-//! What the directory answered to a read, or why it did not.
+//! Handles the directory's answers and refusals to reads.
 //! Spec: §15.9
 
 use std::collections::BTreeMap;
@@ -15,19 +15,19 @@ use super::{HeadFound, Round};
 use crate::line::About;
 use crate::{DirectoryClient, Effect, Event, Record, Refused, Step};
 
-/// Until a directory that failed is asked again, ms.
+/// Retry delay after a directory failure, in ms.
 pub(super) const REST_MS: u64 = 5_000;
-/// Longest time for which nothing is read because the directory says so, ms.
+/// Maximum retry delay that the directory can impose on reads, in ms.
 const LONGEST_REST_MS: u64 = 600_000;
-/// Until somebody is read again who could not be served, ms: the next epoch may say why.
+/// Retry delay for a person who could not be served, in ms. The next epoch may show why.
 const LEFT_OUT_MS: u64 = EPOCH_MIN_MS + 1_000;
 
 impl DirectoryClient {
-    /// A tree head came: it is adopted, or the directory contradicted itself.
+    /// Adopts a received tree head, or raises the alarm if the directory contradicted itself.
     pub(crate) fn head_came(&mut self, step: &mut Step<'_>, asked: Now, is: &SthIs) {
         let held = self.heads.size();
         if self.reads.bare && is.sth.size.get() > held && held > 0 {
-            // It is longer after all, so there is a proof.
+            // The directory's log is longer after all, so a proof exists.
             self.reads.bare = false;
             return self.reads.rest(step.now.mono.plus(REST_MS));
         }
@@ -54,7 +54,7 @@ impl DirectoryClient {
         }
     }
 
-    /// Views came. They are judged when the account service's keys are at hand.
+    /// Handles received views. They are verified once the account service's keys are available.
     pub(crate) fn views_came(&mut self, step: &mut Step<'_>, reply: PersonsAt) {
         let Some(round) = self.reads.round.take() else { return };
         if !self.is_adopted(&reply) {
@@ -76,7 +76,8 @@ impl DirectoryClient {
                 }
             }
         }
-        // Whoever comes after the last one served did not fit; those before were left out.
+        // Persons after the last one served did not fit in the answer. Missing persons before it
+        // were left out.
         let is_there = |person: &HostedPerson| served.iter().any(|view| view.person == *person);
         let last = round.persons.iter().rposition(|it| is_there(it) || misread.contains_key(it));
         let through = last.map_or(round.persons.len(), |at| at.saturating_add(1));
@@ -96,7 +97,7 @@ impl DirectoryClient {
         }
     }
 
-    /// A head came: what the map holds of a person.
+    /// Handles a received person head: the value that the map commits for a person.
     pub(crate) fn person_head_came(
         &mut self,
         step: &mut Step<'_>,
@@ -122,7 +123,7 @@ impl DirectoryClient {
         self.reads.person_head = Some(HeadFound { person, asked, committed: head.committed });
     }
 
-    /// The directory refused a read.
+    /// Handles a refused read.
     pub(crate) fn read_refused(&mut self, step: &mut Step<'_>, about: &About, refused: Refused) {
         let now = step.now.mono;
         let Refused { failure, retry_after_ms } = refused;
@@ -130,11 +131,13 @@ impl DirectoryClient {
         let is_old = round.as_ref().is_some_and(|round| round.is_old);
         let persons = round.map(|round| round.persons).unwrap_or_default();
         match (failure.code, about) {
-            // So answers a directory whose log does not reach the adopted head: its own head tells.
+            // This is the answer of a directory whose log is shorter than the adopted head. Its own
+            // head will show whether that is so.
             (Code::InvalidRequest, About::Head(_)) if self.heads.size() > 0 && !self.reads.bare => {
                 self.reads.bare = true;
             }
-            // The size is none of its last epochs any more: the latest one is.
+            // The size is no longer among the directory's recent epochs, so retry at the latest
+            // one.
             (Code::InvalidRequest, About::Views) if !self.reads.again => {
                 self.reads.again = true;
                 self.reads.anew = true;
@@ -149,7 +152,7 @@ impl DirectoryClient {
                 self.fail_round(step, &persons, failure);
             }
             (Code::Forbidden, About::Views) => {
-                // This device was never named in that log, or whoever had it was forgotten.
+                // This device was never in that log, or its person was erased.
                 if !is_old && !self.was_forbidden() {
                     self.reads.rest(now.plus(REST_MS));
                 }
@@ -170,7 +173,8 @@ impl DirectoryClient {
         }
     }
 
-    /// A person could not be read: whoever waits is told, and it is tried again later if the client itself wants to know.
+    /// Handles a failed read of a person: reports it to the waiting caller, and retries later if
+    /// the client itself needs the person.
     pub(super) fn put_off(&mut self, step: &mut Step<'_>, person: &HostedPerson, failure: Failure) {
         self.fail_read(step, person, failure);
         let is_known = self.persons.contains_key(person) || self.is_own(person);
@@ -181,12 +185,12 @@ impl DirectoryClient {
         }
     }
 
-    /// Whether an answer is of the very head that is adopted.
+    /// Whether an answer was served at exactly the adopted head.
     fn is_adopted(&self, reply: &PersonsAt) -> bool {
         let held = self.heads.held();
         held.is_some_and(|held| held.sth == reply.sth && held.head == reply.head)
     }
 }
 
-/// Until somebody is read again whose view was not to be believed, or not to be verified yet, ms.
+/// Retry delay for a person whose view was invalid or could not be verified yet, in ms.
 const PUT_OFF_MS: u64 = 60_000;

@@ -1,4 +1,4 @@
-//! What the account service answers to a device that signs in.
+//! Parses the account service's answers during a sign-in.
 //! Spec: §15.9 "Signing in through the browser", §15.2
 
 use messaging_core::bounded::Str;
@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::WebAnswer;
 
-/// Where a sign-in goes on, and as whom.
+/// The client ID and endpoints for a sign-in.
 #[derive(Debug)]
 pub(super) struct Routes {
     pub(super) client: String,
@@ -18,7 +18,7 @@ pub(super) struct Routes {
     pub(super) token: String,
 }
 
-/// A code that waits for its person.
+/// A code for the person to enter.
 pub(super) struct Offer {
     pub(super) device_code: String,
     pub(super) user_code: String,
@@ -27,14 +27,15 @@ pub(super) struct Offer {
     pub(super) interval_s: u64,
 }
 
-/// What a poll comes to.
+/// The result of a poll.
 pub(super) enum Poll {
     Token(String),
     Denied,
     /// Expired, or not accepted any more.
     Expired,
     SlowDown,
-    /// Undecided, unreachable, or an answer that says nothing: ask again, after this many ms or the interval.
+    /// Still pending, unreachable, or an unrecognized answer. Poll again after this many ms or the
+    /// interval.
     Later {
         after_ms: u64,
     },
@@ -49,8 +50,9 @@ pub(super) fn routes(
     resource: &str,
 ) -> Result<Routes, Failure> {
     let unread = unavailable("Jelly ID's metadata cannot be read");
-    let metadata = document(before_the_code(answer, unread)?).ok_or(unread)?;
-    // At Jelly ID, RFC 8628's own `device_authorization_endpoint` enrols hosts: it is never taken.
+    let metadata = document(require_success(answer, unread)?).ok_or(unread)?;
+    // At Jelly ID, RFC 8628's own `device_authorization_endpoint` enrols hosts, so it is never
+    // used.
     let authorize = text(&metadata, "jelly_resource_device_authorization_endpoint");
     let token = text(&metadata, "jelly_resource_device_token_endpoint");
     let authorize = authorize.ok_or(unsupported(NO_AUTHORIZATION))?;
@@ -67,10 +69,11 @@ pub(super) fn routes(
     Ok(Routes { client: client.ok_or(unsupported(NO_RESOURCE))?, authorize, token })
 }
 
-/// Reads what a sign-in began with. A `verification_uri_complete` is not looked at: who opens a link with a code in it
-/// approves a stranger's device with one click.
+/// Parses the device authorization response. `verification_uri_complete` is ignored, because a link
+/// containing the code would let one click approve a stranger's device.
 ///
-/// Errors: `jelly_unavailable`, also for a page that is not shown; `rate_limited`; `login_unsupported`.
+/// Errors: `jelly_unavailable`, also for a URL that is unsafe to show; `rate_limited`;
+/// `login_unsupported`.
 pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, Failure> {
     #[derive(Deserialize)]
     struct Begun {
@@ -81,13 +84,13 @@ pub(super) fn offer(answer: Option<&WebAnswer>, issuer: &str) -> Result<Offer, F
         interval: Option<u64>,
     }
     let unread = unavailable("Jelly ID returned no sign-in code");
-    // The resource is there, and its device sign-in is switched off.
+    // The resource exists, but its device sign-in is disabled.
     if let Some("invalid_client" | "unauthorized_client" | "invalid_target") =
         answer.filter(|answer| matches!(answer.status, 400 | 401)).and_then(refusal).as_deref()
     {
         return Err(unsupported(NO_RESOURCE));
     }
-    let answer = before_the_code(answer, unread)?;
+    let answer = require_success(answer, unread)?;
     let begun: Begun =
         document(answer).and_then(|value| json::decode(&value).ok()).ok_or(unread)?;
     // Both are shown in terminals.
@@ -126,7 +129,7 @@ pub(super) fn poll(answer: Option<&WebAnswer>) -> Poll {
 }
 
 /// The answer, if it is a success.
-fn before_the_code(answer: Option<&WebAnswer>, unread: Failure) -> Result<&WebAnswer, Failure> {
+fn require_success(answer: Option<&WebAnswer>, unread: Failure) -> Result<&WebAnswer, Failure> {
     match answer {
         Some(answer) if answer.status == 200 => Ok(answer),
         Some(answer) if answer.status == 429 => {
@@ -140,7 +143,7 @@ fn document(answer: &WebAnswer) -> Option<Value> {
     json::parse(&answer.body, answer.body.len()).ok().filter(Value::is_object)
 }
 
-/// The name of a refusal, as OAuth writes one.
+/// Returns the OAuth error code of a refusal.
 fn refusal(answer: &WebAnswer) -> Option<String> {
     text(&document(answer)?, "error")
 }
@@ -167,7 +170,7 @@ const NO_AUTHORIZATION: &str = "Jelly ID does not offer device sign-in yet: its 
 const NO_TOKEN: &str = "Jelly ID does not offer device sign-in yet: its metadata names no \
                         jelly_resource_device_token_endpoint";
 const NO_RESOURCE: &str = "Jelly ID offers no device sign-in for this realm's resource";
-/// How often to ask when the account service does not say, seconds.
+/// Default polling interval, in seconds.
 const USUAL_INTERVAL_S: u64 = 5;
-/// A code that lives longer is taken for one that lives a day, seconds: its end stays a time.
+/// Cap on a code's lifetime (one day), in seconds, so that its expiry stays a valid time.
 const LONGEST_LIFE_S: u64 = 86_400;

@@ -1,4 +1,5 @@
-//! Sign-ins under virtual time: at an account service in memory, and at one that answers anything.
+//! Sign-in tests in virtual time, against an in-memory account service and against arbitrary
+//! answers.
 
 use messaging_core::directory::{JellyKeyring, JellyToken, MintedBy, Prepared};
 use messaging_core::ids::Hash;
@@ -34,12 +35,12 @@ fn begin() -> (SignIn, WebAsk) {
     begin_as(DeviceKind::Laptop)
 }
 
-/// The time so many ms after the beginning.
+/// Returns the time `ms` after the start.
 fn at(ms: u64) -> Now {
     Now { wall: BEGIN.wall.plus(ms), mono: BEGIN.mono.plus(ms) }
 }
 
-/// A sign-in at an account service, from its first question on.
+/// A sign-in and its account service.
 struct Desk {
     service: AccountService,
     sign_in: SignIn,
@@ -50,7 +51,7 @@ struct Desk {
 }
 
 impl Desk {
-    /// The code is there.
+    /// Starts a sign-in and runs it until the code is available.
     fn new() -> Self {
         let (sign_in, ask) = begin();
         let service = AccountService::new(Settings::new(ISSUER, RESOURCE));
@@ -77,7 +78,7 @@ impl Desk {
         self.ask(&ask)
     }
 
-    /// Polls until something else than patience follows.
+    /// Polls until the result is something other than `Wait`.
     fn end(&mut self) -> Next {
         loop {
             let next = self.poll();
@@ -203,12 +204,12 @@ fn a_device_that_was_too_fast_for_the_account_service_is_slow_enough_afterwards(
     assert_eq!(desk.polls, [5_000, 15_000]);
 }
 
-/// An answer with a document.
+/// Builds an answer with a JSON body.
 fn says(status: u16, body: &Value) -> Option<WebAnswer> {
     Some(WebAnswer { status, retry_after_ms: None, body: body.to_string().into_bytes() })
 }
 
-/// An object without the members that are null in `changes`, and with its others.
+/// Applies `changes` to an object: null members are removed, and the others are set.
 fn changed(mut object: Value, changes: &Value) -> Value {
     let members = object.as_object_mut().unwrap();
     for (name, value) in changes.as_object().unwrap() {
@@ -242,7 +243,7 @@ fn code(changes: &Value) -> Option<WebAnswer> {
     says(200, &changed(whole, changes))
 }
 
-/// What follows from an answer to the first question.
+/// Returns the next step after this answer to the metadata request.
 fn offered(answer: Option<WebAnswer>) -> Next {
     let (mut sign_in, _) = begin();
     let next = sign_in.answered(answer, BEGIN);
@@ -252,7 +253,7 @@ fn offered(answer: Option<WebAnswer>) -> Next {
     next
 }
 
-/// A sign-in that got this answer to its question for a code, and what follows.
+/// Returns a sign-in that got this answer to its code request, and its next step.
 fn begun(answer: Option<WebAnswer>) -> (SignIn, Next) {
     let (mut sign_in, _) = begin();
     let Next::Ask(ask) = sign_in.answered(metadata(&json!({})), BEGIN) else { panic!() };
@@ -261,7 +262,7 @@ fn begun(answer: Option<WebAnswer>) -> (SignIn, Next) {
     (sign_in, next)
 }
 
-/// A sign-in whose first poll was just asked.
+/// Returns a sign-in that has just sent its first poll.
 fn polling() -> (SignIn, WebAsk) {
     let (mut sign_in, next) = begun(code(&json!({})));
     assert_eq!(next, Next::Shown);
@@ -276,7 +277,7 @@ fn code_of(next: &Next) -> Option<Code> {
     }
 }
 
-/// Answers that are no word of an account service.
+/// Returns malformed answers that no account service would send.
 fn odd() -> [Option<WebAnswer>; 8] {
     let text = |status, text: &str| {
         Some(WebAnswer { status, retry_after_ms: None, body: text.as_bytes().to_vec() })
@@ -410,7 +411,7 @@ fn the_interval_is_the_account_services_or_five_seconds_and_never_none() {
         assert_eq!(sign_in.shown().unwrap().interval_s, seconds);
         assert_eq!(sign_in.deadline(), Some(at(seconds * 1_000).mono));
     }
-    // An interval past the end does not hold the end up.
+    // An interval longer than the code's lifetime does not delay the expiry.
     let (sign_in, _) = begun(code(&json!({"interval": 9_000_000_000_000_000_u64})));
     assert_eq!(sign_in.deadline(), Some(at(10 * MINUTE).mono));
 }
@@ -511,7 +512,7 @@ fn the_last_poll_is_when_the_code_expires_and_may_still_bring_a_token() {
 
 #[test]
 fn answers_that_never_come_end_a_sign_in_too() {
-    // Whoever asks waits ten seconds, and then has nothing.
+    // The caller times out after ten seconds, and passes no answer.
     let (mut sign_in, _) = begin();
     assert_eq!(sign_in.deadline(), None);
     assert_eq!(code_of(&sign_in.answered(None, at(10_000))), Some(Code::JellyUnavailable));

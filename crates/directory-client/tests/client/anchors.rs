@@ -1,4 +1,4 @@
-//! Whether the head that an envelope names is of the history that is known here.
+//! Tests that an envelope's anchor is checked against the locally known history.
 //! Spec: §15.9 "The epoch anchor check"
 
 use messaging_core::code::Code;

@@ -1,4 +1,4 @@
-//! A device becomes its person's.
+//! Tests of binding a device to its person.
 //! Spec: §15.9 "Binding"
 
 use messaging_core::code::Code;

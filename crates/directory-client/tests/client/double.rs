@@ -1,4 +1,4 @@
-//! A directory made of the core's double: it says what a test wants it to say.
+//! A scriptable directory built on the core's test double.
 
 use std::collections::VecDeque;
 
@@ -18,28 +18,28 @@ use serde_json::json;
 use crate::home::Home;
 use crate::relay::{ORIGIN, URL};
 
-/// The accounts of every story.
+/// The accounts used in every test.
 const ACCOUNTS: [&str; 3] = ["alice", "bob", "mallory"];
 
-/// A directory, and one device of alice at it.
+/// A directory and one of alice's devices.
 pub(crate) struct Double {
     pub(crate) realm: Realm,
     pub(crate) home: Home,
     pub(crate) now: Now,
-    /// What it makes of its heads.
+    /// Transforms the heads that the directory serves.
     pub(crate) head: fn(&Realm, SthIs) -> SthIs,
-    /// What it makes of its views.
+    /// Transforms the views that the directory serves.
     pub(crate) view: fn(&Realm, PersonView) -> PersonView,
-    /// What it makes of the frames that hold them.
+    /// Transforms the frames that contain the views.
     pub(crate) frame: fn(&Realm, PersonsAt) -> PersonsAt,
-    /// It refuses the next request of this name.
+    /// The directory refuses the next request of this type.
     pub(crate) refuses: VecDeque<(&'static str, Code)>,
-    /// It answers nothing.
+    /// The directory does not answer.
     pub(crate) silent: bool,
 }
 
 impl Double {
-    /// A directory with a past: alice at the device that is looked at, and bob.
+    /// Creates a directory with some history: alice, whose device is under test, and bob.
     pub(crate) fn new() -> Self {
         let mut realm = Realm::at(URL);
         realm.epoch();
@@ -51,7 +51,7 @@ impl Double {
         Self::over(realm)
     }
 
-    /// Alice's first device at this directory, linked.
+    /// Connects alice's first device to this directory.
     pub(crate) fn over(realm: Realm) -> Self {
         let url = RelayUrl::parse(URL).unwrap();
         let issuer = ISSUER.to_owned();
@@ -96,17 +96,17 @@ impl Double {
         self.step(|client, step| client.tick(step));
     }
 
-    /// Makes an epoch of a directory that stands in for the one so far.
+    /// Replaces the directory with `realm`, and advances the clock to match.
     pub(crate) fn becomes(&mut self, realm: Realm) {
         self.realm = realm;
         let wall: Ms = self.now.wall.max(self.realm.clock);
         self.now = Now { wall, mono: self.now.mono.plus(wall.since(self.now.wall)) };
     }
 
-    /// Reads a person anew.
+    /// Reads a person again.
     pub(crate) fn read(&mut self, account: &str) {
         let person = self.realm.person(account);
-        // What the directory did since took its time.
+        // Advance the clock by the time that the directory's changes took.
         let took = self.realm.clock.since(self.now.wall).max(1);
         self.now = Now { wall: self.now.wall.plus(took), mono: self.now.mono.plus(took) };
         let fresh = messaging_directory_client::Freshness::Latest;
@@ -227,7 +227,7 @@ impl Double {
     }
 }
 
-/// Hands the epoch key of a directory on.
+/// Signs a rotation of a directory's epoch key.
 pub(crate) fn rotation(realm: &Realm, from: u64, to: u8) -> KeyRotation {
     KeyRotation::sign(&realm.id(), from, &realm.epoch_signer(), &key(to)).unwrap()
 }

@@ -21,20 +21,20 @@ pub(crate) struct Home {
     pub(crate) store: Rows,
     pins: Pins,
     rng: SeededRandom,
-    /// Its connection, once it stands.
+    /// Its connection, once established.
     pub(crate) conn: Option<ConnId>,
-    /// It is about to have one.
+    /// It is connecting.
     pub(crate) dials: bool,
     pub(crate) rest_until: Mono,
     /// When it took its last step.
     pub(crate) stepped: Mono,
-    /// What it was told, oldest first.
+    /// The events that it emitted, oldest first.
     pub(crate) events: VecDeque<Event>,
-    /// The names of what it asked, oldest first.
+    /// The types of its requests, oldest first.
     pub(crate) said: Vec<&'static str>,
-    /// The same as it was asked.
+    /// The same requests in full.
     pub(crate) asks: Vec<DirAsk>,
-    /// The addresses that it asked at the account service.
+    /// The account service URLs that it requested.
     pub(crate) asked: Vec<String>,
 }
 
@@ -108,7 +108,7 @@ impl Home {
         *self.keys.as_ref().unwrap().machine()
     }
 
-    /// Takes a step, stores what it keeps, and gives what is to leave.
+    /// Runs a step, stores its records, and returns the effects to send.
     pub(crate) fn step<T>(
         &mut self,
         now: Now,
@@ -130,7 +130,7 @@ impl Home {
         (done, leaving)
     }
 
-    /// The process ends, and another one goes on from what was stored.
+    /// Simulates a process restart from the stored state.
     pub(crate) fn restart(&mut self, now: Now) {
         self.client =
             DirectoryClient::open(self.pins.clone(), self.store.kept(), now.wall).unwrap();
@@ -145,12 +145,12 @@ impl Home {
         self.asks.push(ask.clone());
     }
 
-    /// How often it asked something of this name.
+    /// Counts its requests of this type.
     pub(crate) fn count(&self, t: &str) -> usize {
         self.said.iter().filter(|said| **said == t).count()
     }
 
-    /// How a read ended that was asked for last.
+    /// Returns the result of the last read of this person.
     pub(crate) fn read_ended(&self, person: &HostedPerson) -> Option<Result<(), Code>> {
         self.events.iter().rev().find_map(|event| match event {
             Event::Read { person: it, outcome } if it == person => {
@@ -172,7 +172,7 @@ impl Home {
         self.events.contains(event)
     }
 
-    /// What a host's token lets it do.
+    /// Builds the act that binds with a host's token.
     pub(crate) fn bind(token: String) -> Act {
         Act::Bind { token, label: None, kind: None }
     }

@@ -1,5 +1,5 @@
-//! Whoever holds the other end of the connection, the clock or the disk may do as they like: nothing panics, nothing is asked without
-//! pause, no alarm is raised that is not true, and two histories leave their proof.
+//! Tests with a hostile peer, clock or disk. The client must not panic, send requests in a tight
+//! loop or raise a false alarm, and a forked history must leave evidence.
 //! Spec: §15.6, §15.9 "Alarms"
 
 use messaging_audit::{Evidence, Weight};
@@ -22,7 +22,7 @@ use serde_json::{Value, json};
 use crate::double::{Double, rotation};
 use crate::relay::ORIGIN;
 
-/// The same directory with another history of one size.
+/// Forks the directory into another history of the same size.
 fn other(realm: &Realm) -> Realm {
     let mut other = realm.clone();
     other.bind("mallory", 9);
@@ -30,7 +30,7 @@ fn other(realm: &Realm) -> Realm {
     other
 }
 
-/// The ways in which a directory names a tree head that nobody adopts.
+/// Builds one of the replies that carry a tree head without it being adopted.
 fn named(sth: &TreeHead, way: &str) -> DirReply {
     let sth = sth.clone();
     match way {
@@ -125,7 +125,7 @@ fn two_homes_that_use_one_number_for_their_keys_find_out() {
     let mut double = Double::new();
     double.realm.publish("alice", 1);
     double.realm.epoch();
-    // This copy signed a second statement, too; the directory took the other one's.
+    // This copy also signed a second statement, but the directory accepted the other copy's.
     let mut own: Value = serde_json::from_str(double.home.store.own.as_ref().unwrap()).unwrap();
     own["keysSeq"] = json!(2);
     for (statement, is_restored) in [(None, false), (Some(Sig::from_bytes(&[5; 64])), true)] {
@@ -153,7 +153,7 @@ fn after_a_clock_is_set_right_whoever_is_read_is_fresh() {
     assert!(double.home.client.is_fresh(&bob, Freshness::Usual, double.now));
 }
 
-/// A relay, an account service and an owner that do anything at any time.
+/// A relay, an account service and an owner that behave randomly.
 struct Anything {
     double: Double,
     dice: SeededRandom,
@@ -166,7 +166,8 @@ impl Anything {
         usize::try_from(random::below(&mut self.dice, bound as u64)).unwrap()
     }
 
-    /// A true answer to one request under the name of another, or a head that was named once.
+    /// Returns a valid answer to one request under another request's ID, or a previously announced
+    /// head.
     fn reply(&mut self) -> Option<DirReply> {
         let one = self.below(self.asked.len());
         let other = self.below(self.asked.len());
@@ -234,7 +235,7 @@ impl Anything {
             _ => client.tick(step),
         });
         assert!(effects.len() < 50, "{effects:?}");
-        // What was due while the time leapt is done first.
+        // First run the work that became due during the time jump.
         let ((), more) = self.double.home.step(now, |client, step| client.tick(step));
         for effect in effects.into_iter().chain(more) {
             match effect {
@@ -271,7 +272,7 @@ fn whatever_is_answered_in_whatever_order_nothing_panics_or_asks_without_pause()
     }
 }
 
-/// The statements that a head comes with, when there is more than one.
+/// Attaches several key rotations to a head.
 fn with(is: SthIs, rotations: Vec<KeyRotation>) -> SthIs {
     SthIs { rotation: rotations.last().cloned(), rotations: List::new(rotations).ok(), ..is }
 }
@@ -282,7 +283,7 @@ fn statements_that_lead_nowhere_do_not_make_a_home_forget_what_it_adopted() {
     double.read("bob");
     let other = other(&double.realm);
     double.realm.epoch();
-    // The key that signed this head is handed on, and the last statement ends at it again.
+    // The key that signed this head is rotated away, and the last rotation leads back to it.
     double.head = |realm, is| {
         let back = KeyRotation::sign(&realm.id(), 1, &key(33), &realm.epoch_signer()).unwrap();
         with(is, vec![rotation(realm, 3, 34), back])

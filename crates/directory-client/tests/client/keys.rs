@@ -42,7 +42,7 @@ fn another_key_takes_its_place_whatever_is_lost_on_the_way() {
         world.until(|world| published(world, home) == Some(enc));
         world.pass(10_000);
         assert!(world.homes[home].client.alarm().is_none(), "{cut:?}");
-        // The old key is this device's own still; it is not published again over the new one.
+        // The device still has the old key, but must not publish it again over the new one.
         world.cut(home);
         world.until(|world| world.homes[home].client.is_ready());
         world.pass(10_000);

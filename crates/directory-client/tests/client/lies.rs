@@ -1,4 +1,5 @@
-//! No lie is believed, each raises the alarm, and what it leaves can be checked by whoever has the pinned key.
+//! Tests that every lie is rejected, raises the alarm, and leaves evidence that anyone with the
+//! pinned key can check.
 //! Spec: §15.6 "Adopting an STH", §15.7, §15.9 "Alarms"
 
 use messaging_audit::{Evidence, Weight};
@@ -9,7 +10,7 @@ use messaging_wire::directory::SthIs;
 
 use crate::double::{Double, rotation};
 
-/// Looks at the latest head, and says what was made of it.
+/// Fetches the latest head, and returns the kind and weight of the resulting evidence.
 fn told(double: &mut Double) -> (String, Option<Weight>) {
     let held = double.home.client.head().unwrap().clone();
     double.read("bob");
@@ -20,7 +21,7 @@ fn told(double: &mut Double) -> (String, Option<Weight>) {
     assert!(stored.contains(r#""kind":"directory""#));
     let text = alarm.evidence.to_string();
     let checked = Evidence::read(text.as_bytes()).ok().and_then(|it| it.verify().ok());
-    // Nothing was adopted over it, and a restart changes nothing of that.
+    // Nothing was adopted after the alarm, and a restart does not change that.
     let kept = double.home.client.head().unwrap();
     assert!(kept.size >= held.size && kept.ts >= held.ts);
     let size = kept.size;
@@ -191,7 +192,8 @@ fn a_person_does_not_get_another_past() {
     double.realm.attest("bob", 2);
     double.realm.link("bob", 4, 2);
     double.realm.epoch();
-    // The two signed entries are what was held against what was served: they need this device's word.
+    // The two signed entries are the cached one and the served one, so the evidence depends on
+    // trusting this device.
     assert_eq!(told(&mut double), ("past".to_owned(), None));
     let past = &double.home.client.alarm().unwrap().evidence["past"];
     assert_eq!(past["kind"], "fork");

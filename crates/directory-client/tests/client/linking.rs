@@ -1,4 +1,4 @@
-//! A device is let in by another one of its person.
+//! Tests of a device being approved by another of its person's devices.
 //! Spec: §15.3 "Approving a device by link", §15.9
 
 use messaging_core::code::Code;
@@ -119,7 +119,7 @@ fn whatever_became_of_its_request_a_device_that_was_let_in_suspects_no_other_cop
         world.pass(700_000);
         world.offline.clear();
         assert_eq!(world.homes[new].client.binding(), BindingState::Unbound, "{fate}");
-        // The account service vouches for it, and it finds itself let in already.
+        // The account service vouches for the device, which finds that it was already approved.
         let token = world.token("alice", new);
         world.does(new, crate::home::Home::bind(token)).unwrap();
         world.until(|world| world.homes[new].client.is_ready());

@@ -1,4 +1,4 @@
-//! A person signs in through the browser, and the token does what it was for.
+//! Tests of browser sign-in and of the operation that uses its token.
 //! Spec: §8.2 `device.login`, §15.9 "Signing in through the browser"
 
 use messaging_core::code::Code;
@@ -9,7 +9,7 @@ use messaging_directory_client::{
 
 use crate::world::{World, code};
 
-/// Begins a sign-in and gives its job, its code and what it says it is for.
+/// Begins a sign-in and returns its job, code and purpose.
 fn begin(world: &mut World, home: usize, purpose: LoginFor) -> (JobId, String, LoginPurpose) {
     let act = Act::Login { purpose, label: None, kind: None };
     let job = world.step(home, |client, step| client.begin(step, act).unwrap());

@@ -1,5 +1,5 @@
-//! The client of a directory realm against the real directory and an account service, under one clock; and against a directory that
-//! breaks its word.
+//! Tests of the directory client against the real directory and an account service on one clock,
+//! and against a dishonest directory.
 //! Spec: §15.6, §15.7, §15.9, §15.10
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test that cannot go on should stop")]
 

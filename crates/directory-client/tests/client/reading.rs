@@ -1,4 +1,4 @@
-//! Persons as the real directory has them, and as they change.
+//! Tests of reading persons from the real directory, and of following their changes.
 //! Spec: §15.9 "Reads", "Who it watches"
 
 use messaging_core::code::Code;
@@ -46,7 +46,8 @@ fn whoever_is_held_is_watched_and_their_changes_arrive_with_the_next_epoch() {
     world.pass(10_000);
     assert!(world.homes[alice].was_told(&Event::Person(person.clone())));
     assert!(world.homes[alice].client.view().unwrap().device(&device).is_some());
-    // On the next connection they are watched again, and read: nobody told what happened in between.
+    // On the next connection they are watched and read again, because changes in between were not
+    // notified.
     world.offline.insert(alice);
     world.cut(alice);
     let third = world.settled("bob");
@@ -193,7 +194,7 @@ fn made_up_persons_take_nobodys_place_among_those_who_are_watched() {
     let lists: Vec<_> = lists.collect();
     assert!(lists.iter().all(|list| list.contains(&bob)));
     assert_eq!(lists.last().map(|list| list.len()), Some(2), "nobody is watched who is not there");
-    // Nobody tells when they come, so they are asked for again after ten minutes.
+    // There is no notification when they appear, so they are requested again after ten minutes.
     let fresh =
         |world: &World| world.homes[alice].client.is_fresh(&ghosts[0], Freshness::Usual, world.now);
     assert!(fresh(&world));

@@ -1,4 +1,4 @@
-//! The directory's process: its loop, its disk and its errands.
+//! The simulated directory process: its loop, disk and background requests.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -33,7 +33,7 @@ pub(crate) struct Relay {
     conns: u64,
 }
 
-/// What a turn led to.
+/// The outputs of a turn.
 #[derive(Default)]
 pub(crate) struct Said {
     pub(crate) texts: Vec<(ConnId, String)>,

@@ -1,4 +1,4 @@
-//! A device is removed, and believes its own log alone.
+//! Tests of device removal, which a device accepts only from its own log.
 //! Spec: §15.9, §15.10 "Removal", "Erasure"
 
 use messaging_core::code::Code;

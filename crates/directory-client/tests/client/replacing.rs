@@ -1,4 +1,4 @@
-//! New keys take the place of a device's.
+//! Tests of replacing a device's keys.
 //! Spec: §15.9 "Replacing this device", §8.9
 
 use messaging_core::code::Code;
@@ -66,7 +66,7 @@ fn a_host_token_binds_the_new_keys_and_removes_the_old_ones() {
         world.until(|world| world.homes[home].client.is_ready());
         assert!(matches!(world.homes[home].client.binding(), BindingState::Bound(_)));
         assert!(world.homes[home].client.alarm().is_none());
-        // Whoever wrote to the old one finds the new one.
+        // A sender who wrote to the old device finds the new one.
         let alice = world.person("alice");
         world.pass(10_000);
         world.reads(other, &alice, messaging_directory_client::Freshness::Latest).unwrap();
@@ -111,7 +111,7 @@ fn a_person_with_ten_devices_makes_room_before_any_key_is_made() {
     let homes: Vec<usize> = (0..10)
         .map(|_| {
             let home = world.settled("alice");
-            // A person binds ten devices a day.
+            // A person may bind ten devices a day.
             world.pass(8_640_000);
             home
         })
@@ -179,7 +179,7 @@ fn a_sign_in_that_has_no_keys_to_vouch_for_begins_the_replacement() {
     assert_eq!(replacing(world.does(home, act())), Replacing::MakeKeys);
 }
 
-/// The keys are gone, and others take their place.
+/// Discards a home's keys and generates replacements.
 fn lose_keys(world: &mut World, home: usize, seed: u64) {
     world.homes[home].keys = None;
     world.restart(home);
@@ -188,7 +188,7 @@ fn lose_keys(world: &mut World, home: usize, seed: u64) {
     world.step(home, |client, step| client.tick(step));
 }
 
-/// The devices that a person has, as somebody else sees them.
+/// Returns a person's devices, as another home sees them.
 fn devices(world: &mut World, reader: usize, account: &str) -> Vec<messaging_core::ids::MachineId> {
     let person = world.person(account);
     world.pass(10_000);

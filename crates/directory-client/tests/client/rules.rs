@@ -1,4 +1,4 @@
-//! What is believed of a directory that keeps its word, frame by frame.
+//! Frame-by-frame tests of what the client accepts from an honest directory.
 //! Spec: §15.9 "Adopting", "One tree head per view", "Freshness"
 
 use messaging_core::code::Code;
@@ -63,7 +63,7 @@ fn what_is_held_is_fresh_for_ten_minutes_and_for_a_day() {
     let mut double = Double::new();
     let bob = double.realm.person("bob");
     double.read("bob");
-    // A directory that goes on signing, and says nothing more of bob.
+    // The directory keeps signing heads, but reports nothing more about bob.
     let fresh = |double: &Double, after: u64, bound: Freshness| {
         let Now { wall, mono } = double.now;
         let now = Now { wall: wall.plus(after), mono: mono.plus(after) };
@@ -143,7 +143,7 @@ fn what_was_stored_is_verified_again_and_what_does_not_hold_is_read_again() {
     double.read("bob");
     double.home.restart(double.now);
     assert!(double.home.client.view().unwrap().person(&bob).is_some(), "nobody was asked");
-    // One signature of bob's is another one now.
+    // Corrupt one of bob's signatures.
     let row = double.home.store.persons.get_mut(&bob).unwrap();
     let at = row.log.rfind(r#""sig":""#).unwrap() + 8;
     let other = if &row.log[at..=at] == "A" { "B" } else { "A" };

@@ -78,7 +78,7 @@ impl Storm {
         self.make_keys(home);
     }
 
-    /// The owner's part of a replacement.
+    /// Generates new keys, which is the owner's part of a replacement.
     fn make_keys(&mut self, home: usize) {
         let standing = self.world.homes[home].client.binding();
         if matches!(standing, BindingState::Replacing { has_keys: false, .. }) && self.below(2) == 0
@@ -117,7 +117,7 @@ impl Storm {
         storm.judge(seed);
     }
 
-    /// Everything works again, and what was begun comes to an end.
+    /// Clears all faults and checks that every started operation ends.
     fn judge(mut self, seed: u64) {
         let world = &mut self.world;
         world.cuts = None;
@@ -137,7 +137,7 @@ impl Storm {
             assert!(!matches!(standing, BindingState::Binding { .. }), "{seed}: home {home}");
             let _ = (is_in, Replacing::MakeKeys);
         }
-        // Whoever is in is seen by everybody who is.
+        // Every bound device is visible to every other.
         let bound: Vec<usize> = (0..world.homes.len())
             .filter(|home| matches!(world.homes[*home].client.binding(), BindingState::Bound(_)))
             .collect();

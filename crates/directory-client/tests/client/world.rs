@@ -1,4 +1,5 @@
-//! Homes, a directory and an account service under one clock, and everything that is on its way between them.
+//! A simulation of homes, a directory and an account service on one clock, with the messages in
+//! flight between them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +20,7 @@ use messaging_wire::{ClientFrame, CloseCode, RelayFrame};
 use crate::home::Home;
 use crate::relay::{Relay, Said, URL};
 
-/// What is on its way.
+/// A scheduled event.
 enum Due {
     /// A frame to the directory.
     Up(ConnId, String),
@@ -32,7 +33,7 @@ enum Due {
     Errand(Errand),
 }
 
-/// Everything.
+/// The whole simulation.
 pub(crate) struct World {
     pub(crate) now: Now,
     pub(crate) relay: Relay,
@@ -42,9 +43,9 @@ pub(crate) struct World {
     agenda: BTreeMap<(Mono, u64), Due>,
     last: u64,
     whose: BTreeMap<ConnId, usize>,
-    /// The next frame of this name never arrives, and its connection breaks.
+    /// The next frame of this type is dropped, and its connection breaks.
     pub(crate) cuts: Option<&'static str>,
-    /// Homes whose machine is off the network.
+    /// Homes whose device is offline.
     pub(crate) offline: BTreeSet<usize>,
 }
 
@@ -89,7 +90,7 @@ impl World {
         }
     }
 
-    /// A new home. Its number.
+    /// Adds a home and returns its index.
     pub(crate) fn home(&mut self) -> usize {
         let number = self.homes.len();
         self.homes.push(Home::new(&self.pins, 100 + number as u64, self.now));
@@ -97,7 +98,7 @@ impl World {
         number
     }
 
-    /// A home whose device is an account's, and ready.
+    /// Adds a home whose device is bound to an account and ready.
     pub(crate) fn settled(&mut self, account: &str) -> usize {
         let home = self.home();
         let token = self.token(account, home);
@@ -106,20 +107,20 @@ impl World {
         home
     }
 
-    /// What a device's host would be given now.
+    /// Returns the token that a device's host would get now.
     pub(crate) fn token(&mut self, account: &str, home: usize) -> String {
         let device = self.homes[home].device();
         self.accounts.host_token(account, &device, self.now.wall).unwrap()
     }
 
-    /// Has a home do something, and waits for its end.
+    /// Runs an act on a home and waits for its result.
     pub(crate) fn does(&mut self, home: usize, act: Act) -> Result<Done, Refused> {
         let job = self.step(home, |client, step| client.begin(step, act))?;
         self.until(|world| world.homes[home].ended(job).is_some());
         self.homes[home].ended(job).unwrap()
     }
 
-    /// Has a home read somebody, and says how that ended.
+    /// Reads a person on a home and returns the result.
     pub(crate) fn reads(
         &mut self,
         home: usize,
@@ -137,7 +138,7 @@ impl World {
         self.accounts.person(account).unwrap()
     }
 
-    /// Lets time pass until something holds.
+    /// Advances time until the condition is true.
     pub(crate) fn until(&mut self, holds: impl Fn(&Self) -> bool) {
         let end = self.now.mono.plus(7_200_000);
         while !holds(self) {
@@ -161,7 +162,7 @@ impl World {
         self.now = Now { wall: self.now.wall.plus(ms), mono: self.now.mono.plus(ms) };
     }
 
-    /// The next thing that happens before `end`, if anything does.
+    /// Runs the next event before `end`. Returns whether there was one.
     fn next(&mut self, end: Mono) -> bool {
         let due = self.agenda.keys().next().map(|(at, _)| *at);
         let relay = self.relay.deadline();
@@ -241,7 +242,7 @@ impl World {
         self.take_said(said);
     }
 
-    /// A home's process ends, and another one starts.
+    /// Restarts a home's process.
     pub(crate) fn restart(&mut self, home: usize) {
         if let Some(conn) = self.homes[home].conn {
             self.whose.remove(&conn);
@@ -295,7 +296,7 @@ impl World {
         });
     }
 
-    /// Takes a step of a home, and lets leave what it wishes for.
+    /// Runs a step of a home and performs its effects.
     pub(crate) fn step<T>(
         &mut self,
         home: usize,
@@ -325,7 +326,7 @@ impl World {
         done
     }
 
-    /// Gives a home the connection that it wants.
+    /// Connects or disconnects a home, as its client requests.
     fn connect(&mut self, home: usize) {
         let at = &mut self.homes[home];
         match (at.client.wants(), at.conn) {

@@ -1,9 +1,10 @@
-//! What a message costs the relay's brain, in CPU time, beside a bare signature check: from its text to its delivery and its
-//! recipient's ack, over a store in a file.
+//! Measures the relay engine's CPU time per message, compared with a bare signature check. It
+//! covers parsing, delivery and the recipient's ack, with a file-backed database.
 //! Spec: §7 "Group commit"
 //!
-//! `prepare` is what connection tasks do, on every core; the rest is the owner's thread. CPU time, not wall time: it says the
-//! same on a busy machine. Sockets are not in it.
+//! `prepare` runs in connection tasks, on every core; the rest runs on the owner's thread. CPU time
+//! is used instead of wall time so that results are stable on a busy machine. Socket I/O is not
+//! included.
 #![allow(clippy::unwrap_used, reason = "a bench that cannot be set up should stop")]
 
 use std::io::Write as _;
@@ -25,9 +26,10 @@ use serde_json::{Value, json};
 
 const RELAY: &str = "ws://127.0.0.1:8080";
 const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(0) };
-/// The sealed body of a text of 1 KiB.
+/// The size of the sealed body for 1 KiB of text.
 const BODY: usize = 1_060;
-/// What follows a `hello` to a backlog: the welcome, a window of deliveries, and word to the other machine.
+/// The frames that follow a `hello` when there is a backlog: the welcome, a window of deliveries,
+/// and a notification to the other device.
 const FIRST: usize = 66;
 /// Messages in each row of the table.
 const MESSAGES: usize = 12_800;
@@ -79,7 +81,7 @@ struct Relay {
 }
 
 impl Relay {
-    /// A team of `n` machines, all connected.
+    /// Creates a team of `n` devices, all connected.
     fn new(store: Store, n: usize) -> Self {
         let mut config = Config::new(RELAY);
         config.genesis = GenesisPolicy::Any;
@@ -122,7 +124,7 @@ impl Relay {
         Self { turns, rng, realm, head: roster.head().unwrap(), machines, sent: 0 }
     }
 
-    /// A `send` of one machine to the next, and the ack of its recipient.
+    /// Builds a `send` from one device to the next, and the recipient's ack.
     fn message(&mut self) -> (usize, usize, String, String) {
         let from = usize::try_from(self.sent).unwrap() % self.machines.len();
         let to = (from + 1) % self.machines.len();
@@ -148,7 +150,7 @@ impl Relay {
         (from, to, json!({"t": "send", "env": env}).to_string(), ack.to_string())
     }
 
-    /// Sends, delivers and acks `messages`, so many in a turn.
+    /// Sends, delivers and acks `messages`, `in_a_turn` per turn.
     fn run(mut self, in_a_turn: usize, messages: usize) -> Cost {
         let mut cost = Cost::default();
         for _ in 0..messages / in_a_turn {
@@ -170,7 +172,8 @@ impl Relay {
         Cost { check: check / n, prepare: prepare / n, send: send / n, ack: ack / n }
     }
 
-    /// The second machine comes back to `n` envelopes. µs of CPU for each to be delivered and acked.
+    /// Reconnects the second device to a backlog of `n` envelopes. Returns the µs of CPU to deliver
+    /// and ack each.
     fn backlog(mut self, n: u32) -> f64 {
         drop(self.turns.turn(START, [In::Closed { conn: self.machines[1].conn }]));
         let mut acks = Vec::new();
@@ -200,7 +203,7 @@ impl Relay {
         spent / f64::from(n)
     }
 
-    /// Checks the signature of one frame's envelope, so many times.
+    /// Checks the signature of one frame's envelope `times` times.
     fn check(&self, frame: &str, times: usize) {
         let frame: Value = serde_json::from_str(frame).unwrap();
         let env = &frame["env"];
@@ -213,7 +216,7 @@ impl Relay {
         }
     }
 
-    /// Takes one turn, after which every socket has drained; µs of CPU.
+    /// Runs one turn and drains every socket. Returns the µs of CPU used.
     fn turn(&mut self, inputs: Vec<In>, expected: usize) -> f64 {
         let (released, mut spent) = cpu(|| self.turns.turn(START, inputs));
         let mut sent = 0;
@@ -271,7 +274,7 @@ fn append(entry: &Value) -> Value {
     json!({"t": "roster.append", "req": "a", "entry": entry})
 }
 
-/// What `work` gives, and its CPU time on this thread, µs.
+/// Returns the result of `work` and its CPU time on this thread, in µs.
 fn cpu<T>(work: impl FnOnce() -> T) -> (T, f64) {
     #[expect(clippy::cast_precision_loss, reason = "ns of a bench fit")]
     let now = || {

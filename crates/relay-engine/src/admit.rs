@@ -1,4 +1,4 @@
-//! Connections until they are links: the challenge, what may be said before `hello`, and `hello` itself.
+//! Connection authentication: the challenge, the frames allowed before `hello`, and `hello` itself.
 //! Spec: §7 "Connecting", "Pre-auth frames"
 
 use std::collections::VecDeque;
@@ -40,7 +40,7 @@ impl RelayEngine {
         self.send(conn, "challenge", challenge, out);
     }
 
-    /// Takes a frame of a connection that has not said a valid `hello` yet.
+    /// Handles a frame from a connection that has not sent a valid `hello` yet.
     pub(crate) fn greet(
         &mut self,
         turn: &mut Turn<'_>,
@@ -114,14 +114,14 @@ impl RelayEngine {
         self.close_with(conn, failure, CloseCode::Protocol, out);
     }
 
-    /// Closes the connections that did not say a valid `hello` in time.
+    /// Closes the connections that did not send a valid `hello` in time.
     pub(crate) fn close_late(&mut self, now: Now, out: &mut Effects<Out>) {
         for conn in self.conns.late(now.mono) {
             self.turn_away(conn, Failure::new(Code::Expired, "hello"), out);
         }
     }
 
-    /// Refuses a `hello`. A full relay is to be tried again; anything else is not.
+    /// Refuses a `hello`. The client should retry only if the relay is full.
     fn turn_away(&mut self, conn: ConnId, failure: Failure, out: &mut Effects<Out>) {
         let full = failure.code == Code::RateLimited;
         if full {
@@ -133,7 +133,7 @@ impl RelayEngine {
         self.close_with(conn, failure, code, out);
     }
 
-    /// Judges a `hello`, in the order of §7, and links the machine.
+    /// Validates a `hello` in the order of §7, and links the device.
     fn hello(
         &mut self,
         turn: &mut Turn<'_>,
@@ -164,7 +164,7 @@ impl RelayEngine {
         }
     }
 
-    /// Links a machine that is a current member of its team.
+    /// Links a device that is a current member of its team.
     fn admit_member(
         &mut self,
         turn: &mut Turn<'_>,
@@ -216,7 +216,7 @@ impl RelayEngine {
         }
         let lapse = directory.lapse(&turn.tx, &hello.person, &hello.device)?;
         let welcome = directory::text::welcome(directory.sth_text());
-        // Written later: whoever is back fetches their mail also while the disk is full.
+        // Written later, so that a returning person can fetch mail even while the disk is full.
         directory.came.insert(hello.person.clone());
         let party = Party { realm: hello.realm, machine: hello.device };
         self.link(turn, conn, &party, VecDeque::new(), out)?;
@@ -225,7 +225,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Makes a connection the link of a party; says whether it took an older one's place.
+    /// Makes a connection the link of a party. Returns whether it replaced an older link.
     fn link(
         &mut self,
         turn: &Turn<'_>,
@@ -234,7 +234,7 @@ impl RelayEngine {
         presences: VecDeque<MachineId>,
         out: &mut Effects<Out>,
     ) -> Result<bool, Halt> {
-        // A newer connection takes the place of an older one, so it is let in at the cap.
+        // A connection that replaces an older one is admitted even at the connection limit.
         let replaces = self.conns.online(party).is_some();
         if !replaces && self.conns.linked() >= self.config.limits.connections {
             return refuse(Code::RateLimited, "connections");

@@ -1,4 +1,5 @@
-//! Sockets that fall behind are dropped: one that has too much waiting, or the furthest behind when all together have.
+//! Drops slow sockets: any that exceeds its own buffer limit, and the slowest ones when the total
+//! limit is exceeded.
 //! Spec: §7 "Limits"
 
 use messaging_store::Effects;
@@ -9,7 +10,7 @@ use crate::input::{ConnId, Out};
 use crate::metrics;
 
 impl RelayEngine {
-    /// Drops whoever has fallen behind.
+    /// Drops the connections that have fallen behind.
     pub(crate) fn drop_slow(&mut self, out: &mut Effects<Out>) {
         while let Some(conn) = self.conns.next_over() {
             self.terminate(conn, Slow::Socket, out);
@@ -17,7 +18,7 @@ impl RelayEngine {
         self.keep_to_budget(out);
     }
 
-    /// Drops whoever is furthest behind while all sockets together have too much waiting.
+    /// Drops the connections with the largest buffers while the total exceeds the budget.
     pub(crate) fn keep_to_budget(&mut self, out: &mut Effects<Out>) {
         let budget = self.config.limits.buffered_bytes;
         if self.conns.buffered() <= budget {

@@ -1,4 +1,4 @@
-//! What an operator decides for the relay's brain.
+//! Operator configuration for the relay engine.
 //! Spec: §7 "Limits"
 
 use std::collections::BTreeSet;
@@ -6,19 +6,19 @@ use std::collections::BTreeSet;
 use messaging_core::ids::MachineId;
 use messaging_core::limits;
 
-/// Everything the brain is told at start.
+/// The engine's startup configuration.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// The relay's public origin, exactly as clients dial it: the `relay` of every challenge.
+    /// The relay's public origin, exactly as clients connect to it: the `relay` of every challenge.
     pub relay: String,
-    /// Who may found a team here.
+    /// Who may create a team here.
     pub genesis: GenesisPolicy,
-    /// The bounds on what one process holds.
+    /// The resource limits of one process.
     pub limits: RelayLimits,
 }
 
 impl Config {
-    /// A relay that founds no team, with the default limits.
+    /// Returns a configuration with the default limits that allows no team creation.
     #[must_use]
     pub fn new(relay: impl Into<String>) -> Self {
         Self {
@@ -29,17 +29,17 @@ impl Config {
     }
 }
 
-/// Who may found a team.
+/// Who may create a team.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GenesisPolicy {
-    /// Whoever asks.
+    /// Anyone.
     Any,
-    /// These machines; with none of them, nobody.
+    /// Only these devices. An empty set allows no one.
     Machines(BTreeSet<MachineId>),
 }
 
 impl GenesisPolicy {
-    /// Whether `machine` may found a team.
+    /// Whether `machine` may create a team.
     #[must_use]
     pub fn allows(&self, machine: &MachineId) -> bool {
         match self {
@@ -49,7 +49,7 @@ impl GenesisPolicy {
     }
 }
 
-/// The bounds on what one relay process holds. Every value is at least 1.
+/// The resource limits of one relay process. Every value is at least 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayLimits {
     /// Authenticated connections.
@@ -60,35 +60,36 @@ pub struct RelayLimits {
     pub socket_bytes: usize,
     /// Frames before `hello`, `hello` included.
     pub pre_auth_frames: u32,
-    /// From connecting to a valid `hello`, ms.
+    /// Time allowed from connecting to a valid `hello`, in ms.
     pub hello_timeout_ms: u64,
-    /// Frames a minute of one machine.
+    /// Frames per minute from one device.
     pub frames_per_minute: u64,
-    /// Bytes a minute of one machine.
+    /// Bytes per minute from one device.
     pub bytes_per_minute: u64,
-    /// Unexpired envelopes from one machine to another.
+    /// Unexpired envelopes from one device to another.
     pub queue_per_sender: u64,
-    /// Envelopes for one machine.
+    /// Envelopes queued for one device.
     pub queue_per_machine: u64,
-    /// Bytes of envelopes for one machine; one sender may fill a quarter.
+    /// Bytes of envelopes queued for one device. One sender may fill a quarter.
     pub queue_bytes_per_machine: u64,
     /// Envelopes in the whole queue.
     pub queue_rows: u64,
     /// Bytes in the whole queue.
     pub queue_bytes: u64,
-    /// Remembered envelope ids of one machine.
+    /// Remembered envelope IDs per sending device.
     pub seen_per_sender: u64,
-    /// Remembered envelope ids.
+    /// Remembered envelope IDs in total.
     pub seen_total: u64,
     /// Unacknowledged deliveries from one sender on one link.
     pub delivery_window: usize,
-    /// Until an unacknowledged delivery is sent again, ms; doubling.
+    /// Initial delay before an unacknowledged delivery is resent, in ms. It doubles with each
+    /// attempt.
     pub redeliver_min_ms: u64,
-    /// The longest such wait, ms.
+    /// Maximum redelivery delay, in ms.
     pub redeliver_max_ms: u64,
     /// Teams stored.
     pub max_teams: u64,
-    /// Teams founded an hour from one client address.
+    /// Teams created per hour from one client address.
     pub team_creates_per_hour: u64,
 }
 

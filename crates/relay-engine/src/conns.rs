@@ -1,4 +1,4 @@
-//! The connections: what each one is, what waits on its socket, and who is online.
+//! Connection tracking: each connection's state and send buffer, and which devices are online.
 //! Spec: §7
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,19 +16,20 @@ use crate::store::Party;
 #[derive(Debug)]
 pub(crate) struct Conns {
     all: BTreeMap<ConnId, Conn>,
-    /// The link of each machine that is online, by realm.
+    /// The link of each online device, by realm.
     online: BTreeMap<Hash, BTreeMap<MachineId, ConnId>>,
-    /// Machines online.
+    /// The number of devices online.
     linked: usize,
-    /// When each connection that has not said `hello` is given up.
+    /// The `hello` deadline of each unauthenticated connection.
     waiting: BTreeSet<(Mono, ConnId)>,
-    /// When each link next sends something again.
+    /// The next redelivery time of each link.
     redeliver: BTreeSet<(Mono, ConnId)>,
     /// Bytes waiting on all sockets.
     buffered: usize,
-    /// The most that may wait on one.
+    /// Maximum bytes waiting on one socket.
     socket_bytes: usize,
-    /// Connections that had more: they are dropped when the batch ends, and given nothing until then.
+    /// Connections that exceeded that limit. They are dropped when the batch ends, and are sent
+    /// nothing until then.
     over: BTreeSet<ConnId>,
 }
 
@@ -42,14 +43,15 @@ pub(crate) struct Conn {
     buffered: usize,
 }
 
-/// How far a connection has come.
+/// The state of a connection.
 #[derive(Debug)]
 pub(crate) enum State {
     /// No valid `hello` yet.
     Greeting { frames: u32, until: Mono },
-    /// A machine's link.
+    /// Authenticated as a device.
     Linked(Box<Link>),
-    /// It was told to go, behind what is queued: that still waits on its socket, and nothing is added.
+    /// Closing after the frames already queued. Those still count as buffered, and no more are
+    /// added.
     Leaving,
 }
 
@@ -58,9 +60,9 @@ pub(crate) enum State {
 pub(crate) struct Link {
     pub(crate) party: Party,
     pub(crate) deliveries: Deliveries,
-    /// Machines whose presence this link has yet to be told, before any delivery.
+    /// Devices whose presence must still be sent on this link, before any delivery.
     pub(crate) presences: VecDeque<MachineId>,
-    /// Too much waits on the socket: nothing is pumped until it drains.
+    /// The socket's buffer is too full, so deliveries pause until it drains.
     pub(crate) paused: bool,
     /// When its sign-in lapses, in a directory with such a limit.
     pub(crate) lapse: Option<Lapse>,
@@ -75,7 +77,7 @@ impl Link {
 }
 
 impl Conns {
-    /// None yet; at most `socket_bytes` may wait on one.
+    /// Creates an empty set with a limit of `socket_bytes` buffered per socket.
     pub(crate) fn new(socket_bytes: usize) -> Self {
         Self {
             all: BTreeMap::new(),
@@ -117,12 +119,13 @@ impl Conns {
         }
     }
 
-    /// Whether a connection stands and was not told to go.
+    /// Whether a connection exists and is not closing.
     pub(crate) fn is_open(&self, id: ConnId) -> bool {
         self.all.get(&id).is_some_and(|conn| !matches!(conn.state, State::Leaving))
     }
 
-    /// Makes a connection the link of a machine. An earlier link of it is no longer online, and returned to be closed.
+    /// Makes a connection the link of a device. Returns the device's previous link, which the
+    /// caller must close.
     pub(crate) fn admit(
         &mut self,
         id: ConnId,
@@ -148,15 +151,15 @@ impl Conns {
         before
     }
 
-    /// A connection is told to go: it is nobody's link any more, but what waits on its socket counts until it is gone. The
-    /// party that went offline with it, if it was that party's link.
+    /// Marks a connection as closing. It stops being a link, but its buffered bytes count until it
+    /// is gone. Returns the party that went offline, if this was its link.
     pub(crate) fn leave(&mut self, id: ConnId) -> Option<Party> {
         let conn = self.all.get_mut(&id)?;
         let state = std::mem::replace(&mut conn.state, State::Leaving);
         self.unlink(id, state)
     }
 
-    /// A connection is gone. The party that went offline with it, if it was that party's link.
+    /// Removes a closed connection. Returns the party that went offline, if this was its link.
     pub(crate) fn forget(&mut self, id: ConnId) -> Option<Party> {
         self.over.remove(&id);
         let conn = self.all.remove(&id)?;
@@ -174,7 +177,7 @@ impl Conns {
                 if let Some(at) = link.redeliver {
                     self.redeliver.remove(&(at, id));
                 }
-                // A replaced link is not its party's any more: the party stays online.
+                // This link was already replaced, so the party stays online.
                 if self.online(&link.party) != Some(id) {
                     return None;
                 }
@@ -191,23 +194,23 @@ impl Conns {
         }
     }
 
-    /// The link of a machine, if it is online.
+    /// Returns a device's link, if it is online.
     pub(crate) fn online(&self, party: &Party) -> Option<ConnId> {
         self.online.get(&party.realm)?.get(&party.machine).copied()
     }
 
-    /// Everybody of a realm who is online, in the order of their ids.
+    /// Returns a realm's online devices, ordered by ID.
     pub(crate) fn of_realm(&self, realm: &Hash) -> impl Iterator<Item = (MachineId, ConnId)> {
         let machines = self.online.get(realm).into_iter().flatten();
         machines.map(|(machine, conn)| (*machine, *conn))
     }
 
-    /// Connections without a valid `hello`.
+    /// Returns the number of connections without a valid `hello`.
     pub(crate) fn greeting(&self) -> usize {
         self.waiting.len()
     }
 
-    /// Machines online.
+    /// Returns the number of devices online.
     pub(crate) fn linked(&self) -> usize {
         self.linked
     }
@@ -216,9 +219,10 @@ impl Conns {
         self.all.keys().copied().collect()
     }
 
-    /// Bytes are queued on a socket; `false` when it takes nothing more: it is gone, told to go, or about to be dropped.
+    /// Counts bytes as queued on a socket. Returns `false` if the socket accepts no more because it
+    /// is gone, closing, or about to be dropped.
     ///
-    /// So a socket holds one frame over its bound at the most, however much is asked for in one batch.
+    /// So a socket exceeds its limit by at most one frame, however much one batch sends.
     pub(crate) fn queue(&mut self, id: ConnId, bytes: usize) -> bool {
         if self.is_over(id) {
             return false;
@@ -235,12 +239,13 @@ impl Conns {
         true
     }
 
-    /// Whether a connection had more waiting than one may have.
+    /// Whether a connection exceeded its buffer limit.
     pub(crate) fn is_over(&self, id: ConnId) -> bool {
         self.over.contains(&id)
     }
 
-    /// Bytes left a socket's queue, or were never queued; how many wait there now.
+    /// Subtracts bytes that left a socket's queue or were never queued. Returns the bytes still
+    /// buffered.
     pub(crate) fn drained(&mut self, id: ConnId, bytes: usize) -> usize {
         let Some(conn) = self.all.get_mut(&id) else { return 0 };
         let bytes = bytes.min(conn.buffered);
@@ -258,12 +263,12 @@ impl Conns {
         self.buffered
     }
 
-    /// A connection that had more waiting than one may have.
+    /// Returns a connection that exceeded its buffer limit.
     pub(crate) fn next_over(&self) -> Option<ConnId> {
         self.over.first().copied()
     }
 
-    /// Ends the deliveries whose time has passed; the links that have room for others now.
+    /// Drops expired deliveries. Returns the links that now have room for more.
     pub(crate) fn expire(&mut self, now: Ms) -> Vec<ConnId> {
         let mut freed = Vec::new();
         for (id, conn) in &mut self.all {
@@ -276,14 +281,15 @@ impl Conns {
         freed
     }
 
-    /// The connection with the most waiting, first among those that were told to go and have something waiting.
+    /// Returns the connection with the most buffered bytes, preferring closing connections with a
+    /// non-empty buffer.
     pub(crate) fn furthest_behind(&self) -> Option<ConnId> {
         let leaving = |conn: &Conn| matches!(conn.state, State::Leaving) && conn.buffered > 0;
         let behind = |(_, conn): &(&ConnId, &Conn)| (leaving(conn), conn.buffered);
         self.all.iter().max_by_key(behind).map(|(id, _)| *id)
     }
 
-    /// Notes when a link next sends something again; never, while it is paused or lapsed.
+    /// Schedules a link's next redelivery. A paused or lapsed link has none.
     pub(crate) fn schedule(&mut self, id: ConnId, now: Ms) {
         let Some(Conn { state: State::Linked(link), .. }) = self.all.get_mut(&id) else { return };
         let next =
@@ -300,17 +306,17 @@ impl Conns {
         link.redeliver = next;
     }
 
-    /// Connections whose time for a `hello` is over.
+    /// Returns the connections whose `hello` deadline has passed.
     pub(crate) fn late(&self, now: Mono) -> Vec<ConnId> {
         due(&self.waiting, now)
     }
 
-    /// Links that have something to send again.
+    /// Returns the links with a redelivery due.
     pub(crate) fn redelivering(&self, now: Mono) -> Vec<ConnId> {
         due(&self.redeliver, now)
     }
 
-    /// The earlier of the next late `hello` and the next redelivery.
+    /// Returns the earlier of the next `hello` deadline and the next redelivery.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         let first = |set: &BTreeSet<(Mono, ConnId)>| set.first().map(|(at, _)| *at);
         [first(&self.waiting), first(&self.redeliver)].into_iter().flatten().min()

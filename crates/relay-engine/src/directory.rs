@@ -84,45 +84,45 @@ pub(crate) struct Directory {
     epoch_key: SigningKey,
     /// Every key that ever signed one.
     epoch_keys: Vec<MachineId>,
-    /// Every change of that key, oldest first.
+    /// Every rotation of the epoch key, oldest first.
     rotations: Vec<KeyRotation>,
     pub(crate) keyring: Keyring,
     persons: Persons,
     pub(crate) epochs: Epochs,
     /// Connected devices whose removal no served epoch commits yet.
     leaving: BTreeMap<MachineId, Leaving>,
-    /// Whose persons are of one organisation.
+    /// The email domains whose persons form an organisation.
     org_domains: Vec<String>,
     pub(crate) budgets: DirBudgets,
-    /// Of whose changes each connection is told.
+    /// The persons that each connection watches for changes.
     pub(crate) watches: Watches,
-    /// Of whose presence.
+    /// The persons that each connection watches for presence.
     pub(crate) presence_watches: Watches,
     pub(crate) pacing: Pacing,
     pub(crate) calls: Calls,
     service_keys: Vec<ServiceKey>,
-    /// None when the operator has it off.
+    /// The deletion feed, or `None` if the operator disabled it.
     pub(crate) feed: Option<Feed>,
-    /// Who connected, and is not remembered in the store to have been here.
+    /// Persons who connected, and whose activity is not yet recorded in the database.
     pub(crate) came: BTreeSet<HostedPerson>,
-    /// The last connected device whose person was remembered to be here.
+    /// The last connected device whose person was recorded as active.
     pub(crate) greeted: Option<MachineId>,
     /// How long a sign-in lasts; `None` for ever.
     max_sign_in_ms: Option<u64>,
 }
 
-/// A removal that its device is still to be told.
+/// A removal that has not been reported to its device yet.
 #[derive(Clone, Debug)]
 pub(crate) struct Leaving {
     pub(crate) person: HostedPerson,
     /// The number of the removal in the person's log.
     pub(crate) seq: u64,
-    /// Its text.
+    /// The removal entry's text.
     pub(crate) entry: String,
 }
 
 impl Directory {
-    /// What stands now.
+    /// Returns the current gauge values.
     pub(crate) fn gauges(&self) -> Option<DirectoryGauges> {
         let latest = self.epochs.latest()?;
         Some(DirectoryGauges {
@@ -134,7 +134,7 @@ impl Directory {
         })
     }
 
-    /// Which conditions of `/readyz` fail, in their order. Spec: §15.10
+    /// Returns the failing `/readyz` conditions, in order. Spec: §15.10
     pub(crate) fn unready(&self, now: Ms) -> Vec<Unready> {
         let mut why = Vec::new();
         let signed = self.epochs.latest().map(|latest| latest.sth.ts);
@@ -155,7 +155,7 @@ impl Directory {
         self.persons.verified()
     }
 
-    /// What entries are judged with.
+    /// Returns the rules for verifying entries.
     pub(crate) fn rules(&self) -> LogRules<'_> {
         LogRules { realm: &self.realm, keys: self.keyring.keys(), epoch_keys: &self.epoch_keys }
     }

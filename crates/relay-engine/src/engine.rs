@@ -1,4 +1,4 @@
-//! The relay's brain: one state machine over one store, and the order in which a turn is settled.
+//! The relay engine: one state machine over one database, and the order in which a turn is settled.
 //! Spec: §7
 //!
 //! ```text
@@ -33,7 +33,7 @@ use crate::store::prefetch::Prefetched;
 use crate::store::queue::Pos;
 use crate::store::{self, Party};
 
-/// The brain. Drive it with a [`Loop`](messaging_store::Loop).
+/// The relay engine. Drive it with a [`Loop`](messaging_store::Loop).
 #[derive(Debug)]
 pub struct RelayEngine {
     pub(crate) config: Config,
@@ -46,7 +46,7 @@ pub struct RelayEngine {
     mark: usize,
     /// Whether the effects of the present input are undone with its writes.
     pub(crate) staging: bool,
-    /// The place of the next envelope in the queue.
+    /// The queue position of the next envelope.
     pub(crate) next_pos: Pos,
     pub(crate) prefetched: Prefetched,
     /// Frames that wait for a window.
@@ -56,7 +56,7 @@ pub struct RelayEngine {
     /// When to pump again after a failed read.
     pub(crate) pump_again: Option<Mono>,
     pub(crate) purge_at: Mono,
-    /// The whole queue was full when an envelope last asked for room.
+    /// The whole queue was full at the last attempt to add an envelope.
     pub(crate) queue_full: bool,
     pub(crate) health: Health,
     pub(crate) stopping: bool,
@@ -64,12 +64,12 @@ pub struct RelayEngine {
     overwriting: bool,
     /// What the last tick was for.
     ticked: Place,
-    /// What `/readyz` was last told.
+    /// The conditions last reported to `/readyz`.
     pub(crate) unready: Vec<Unready>,
     pub(crate) metrics: Metrics,
 }
 
-/// What is kept of an input, to answer it when its writes fail.
+/// The part of an input that is kept in order to answer it if its writes fail.
 #[derive(Debug)]
 pub struct Ticket(Asked);
 
@@ -87,9 +87,9 @@ enum Asked {
 }
 
 impl RelayEngine {
-    /// A brain over an open store.
+    /// Loads the engine from an open database.
     ///
-    /// Cost: the queue and the remembered ids are counted once; teams are read when they are first met.
+    /// Cost: counts the queue and the remembered IDs once. Teams are loaded on first use.
     pub fn load(config: Config, rows: View<'_>, now: Now) -> Result<Self, StoreError> {
         Ok(Self {
             conns: Conns::new(config.limits.socket_bytes),
@@ -122,7 +122,7 @@ impl RelayEngine {
         &self.metrics
     }
 
-    /// What stands now.
+    /// Returns the current gauge values.
     #[must_use]
     pub fn gauges(&self) -> Gauges {
         Gauges {
@@ -137,12 +137,13 @@ impl RelayEngine {
         }
     }
 
-    /// The store was opened on a disk without room: it counts as failing until a probe says otherwise.
+    /// Marks the database as failing until a probe succeeds. Call this if it was opened on a full
+    /// disk.
     pub fn suspect_store(&mut self, now: Now) {
         self.health.suspect(now.mono);
     }
 
-    /// Whether the next tick probes a failing store: what can mend it is to be tried before.
+    /// Whether the next tick probes a failing database. Any repair should be attempted before that.
     #[must_use]
     pub fn probe_is_due(&self, now: Now) -> bool {
         self.health.probe_is_due(now.mono)
@@ -153,7 +154,8 @@ impl RelayEngine {
         Ok(store::queue::oldest(rows)?.map_or(0, |at| now.wall.since(at)))
     }
 
-    /// Which conditions of `/readyz` fail; whether the store answers a read is the caller's to ask.
+    /// Returns the failing `/readyz` conditions. The caller must check separately that the database
+    /// answers reads.
     #[must_use]
     pub fn unready(&self, now: Ms) -> Vec<Unready> {
         let mut why = Vec::new();
@@ -176,7 +178,7 @@ impl RelayEngine {
         frame: Prepared,
         out: &mut Effects<Out>,
     ) -> Result<(), StoreError> {
-        // A connection that was closed, or is about to be dropped, may have frames under way.
+        // A connection that was closed, or is about to be dropped, may still have frames in flight.
         if self.conns.get(conn).is_none() || self.conns.is_over(conn) {
             return Ok(());
         }
@@ -184,8 +186,8 @@ impl RelayEngine {
         if let Some(directory) = self.realms.directory.as_deref_mut()
             && directory.keyring.holds(conn)
         {
-            // An earlier frame waits for a key, and answers keep their order. Those before `hello` are counted when their turn has
-            // come: no more wait than may still come.
+            // An earlier frame is waiting for a key, and answers must stay in order. Frames before
+            // `hello` are counted when processed, so queue only as many as the limit still allows.
             let left = match self.conns.get(conn).map(|conn| &conn.state) {
                 Some(State::Greeting { frames, .. }) => {
                     let left = self.config.limits.pre_auth_frames.saturating_sub(*frames);
@@ -206,7 +208,8 @@ impl RelayEngine {
         self.frame_now(turn, conn, bytes, frame, out)
     }
 
-    /// Takes a frame whose turn it is, if every key that it needs was looked up.
+    /// Handles a connection's next frame if every key that it needs has been looked up. Otherwise
+    /// the frame waits.
     fn frame_now(
         &mut self,
         turn: &mut Turn<'_>,
@@ -245,7 +248,8 @@ impl RelayEngine {
         }
     }
 
-    /// Takes a frame of an authenticated machine. Every frame is charged, but for the acks that deliveries have paid for.
+    /// Handles a frame from an authenticated device. Every frame counts against the rate limit,
+    /// except the free acks that deliveries have earned.
     fn take(
         &mut self,
         turn: &mut Turn<'_>,
@@ -294,7 +298,7 @@ impl RelayEngine {
         }
     }
 
-    /// An errand of the directory came back.
+    /// Handles the result of a directory errand.
     fn answered(
         &mut self,
         turn: &mut Turn<'_>,
@@ -324,7 +328,7 @@ impl RelayEngine {
         }
     }
 
-    /// What a tick is for: the first thing that is due. Its failure is told by that name.
+    /// Returns the first task that is due. A failure of the tick is logged under that name.
     fn due(&self, now: Mono) -> Place {
         let Some(directory) = self.realms.directory.as_deref() else { return Place::Purge };
         if directory.epochs.writes_at().is_some_and(|at| at <= now) {
@@ -365,7 +369,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// What a directory deletes of a person is overwritten. Envelopes are sealed and many: what they leave in the file is not.
+    /// Makes a directory overwrite deleted personal data. Deleted envelopes are not overwritten,
+    /// because they are encrypted and numerous.
     fn overwrite_persons(&mut self, turn: &mut Turn<'_>, input: &In) -> Result<(), StoreError> {
         if self.realms.directory.is_none() || !self.staging {
             return Ok(());
@@ -416,7 +421,7 @@ impl Machine for RelayEngine {
     }
 
     fn guarded(input: &In) -> bool {
-        // A frame writes once, takes back what it wrote, or is alone in its batch.
+        // A frame writes once, undoes its own writes, or is alone in its batch.
         matches!(input, In::Tick)
     }
 
@@ -431,7 +436,7 @@ impl Machine for RelayEngine {
                 _ => {}
             }
         }
-        // After a failure each frame asks for itself, and is refused if that fails too.
+        // If the prefetch fails, each frame does its own read, and is refused if that fails too.
         self.prefetched = Prefetched::read(&rows, ids, &places).unwrap_or_default();
     }
 
@@ -477,10 +482,11 @@ impl Machine for RelayEngine {
             In::Tick => self.tick(turn, out)?,
             In::Stop => self.stop(out),
         }
-        // What it staged stands until the batch ends.
+        // The input's staged changes are kept until the batch ends.
         self.mark = self.staged.len();
         if !self.staging {
-            // Pages are the largest answers, and a batch may ask for many: the budget does not wait for its end.
+            // Pages are the largest answers, and a batch may request many, so enforce the budget
+            // without waiting for the batch to end.
             self.keep_to_budget(out);
         }
         Ok(())
@@ -499,7 +505,7 @@ impl Machine for RelayEngine {
                 self.undo(&change);
             }
         }
-        // A failing store is told once, not for each frame, and neither is each frame of a batch that is lost.
+        // Log a failing database once, not for every frame or for every frame of a lost batch.
         let is_news = !self.health.is_known();
         self.failed(error);
         let place = match asked {

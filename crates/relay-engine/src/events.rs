@@ -1,4 +1,5 @@
-//! Everything the relay's brain tells the log: fixed words and numbers, never text that a peer chose.
+//! The relay engine's log events. They contain fixed words and numbers, never text that a peer
+//! chose.
 //! Spec: §7 "Store failures", "Limits"
 
 use messaging_core::code::Code;
@@ -11,9 +12,9 @@ use crate::directory::Why;
 /// One line of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Something failed inside, and was caught.
+    /// An internal failure was caught.
     Internal {
-        /// Where.
+        /// Where the failure happened.
         place: Place,
         /// The error's name.
         error: StoreError,
@@ -22,14 +23,14 @@ pub enum Event {
     StoreFailing {
         /// The error's name.
         error: StoreError,
-        /// Until the next probe, ms.
+        /// The delay until the next probe, in ms.
         retry_ms: u64,
     },
     /// A write was committed again.
     StoreRecovered,
     /// A socket was dropped for falling behind.
     ConnSlow {
-        /// Which bound it, or all together, had passed.
+        /// The limit that was exceeded: the socket's own, or the total.
         reason: Slow,
     },
     /// The whole queue is at its cap.
@@ -38,52 +39,53 @@ pub enum Event {
     ConnAuth,
     /// The relay closed a connection.
     ConnClosed {
-        /// With this code.
+        /// The close code.
         code: CloseCode,
     },
     /// A `hello` was refused.
     AuthRefused {
-        /// With this code.
+        /// The error code.
         code: Code,
     },
     /// The directory signs with another key.
     Rotated {
-        /// From the tree head of this size on.
+        /// The size of the first tree head that the new key signs.
         from_size: u64,
     },
     /// A stored device log does not verify: its person is not served.
     PersonRefused {
         /// The person.
         person: HostedPerson,
-        /// What the log was refused with.
+        /// The error code from verifying the log.
         code: Code,
     },
-    /// Entries were dropped that waited too long for an epoch. Their devices ask again.
+    /// Entries that waited too long for an epoch were dropped. Their devices submit them again.
     TailDropped {
         /// The person.
         person: HostedPerson,
-        /// The number of the first one.
+        /// The number of the first dropped entry.
         seq: u64,
     },
     /// A wake ticket was presented.
     WakePresented {
-        /// Whose host sleeps.
+        /// The device whose host is asleep.
         device: MachineId,
-        /// What for.
+        /// Why the ticket was presented.
         why: Why,
         /// The answer's status; 0 for none.
         status: u16,
     },
     /// The account service does not know this relay: no deletions are read.
     FeedUnauthorized,
-    /// The wall clock ran ahead of the other one: no tree head is signed until they agree, or the relay is started again.
+    /// The wall clock jumped ahead of the monotonic clock. No tree head is signed until they agree
+    /// or the relay is restarted.
     ClockLeapt {
-        /// How far, ms.
+        /// The size of the jump, in ms.
         ahead_ms: u64,
     },
 }
 
-/// Where something failed inside. The vocabulary of `relay_internal_errors_total{where}`.
+/// Where an internal failure happened, as labelled in `relay_internal_errors_total{where}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Place {
     /// Handling a frame.
@@ -111,13 +113,13 @@ pub enum Place {
 /// Why a socket was dropped. The vocabulary of `relay_slow_terminations_total{reason}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Slow {
-    /// Too much waited for this socket.
+    /// This socket's buffer exceeded its limit.
     Socket,
-    /// Too much waited for all sockets together.
+    /// The buffers of all sockets together exceeded their limit.
     Budget,
 }
 
-/// How loudly an event is told.
+/// An event's log level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// A bug, or a failing store.
@@ -126,11 +128,11 @@ pub enum Level {
     Warn,
     /// Rare and normal.
     Info,
-    /// Each connection's comings and goings.
+    /// Individual connects and disconnects.
     Debug,
 }
 
-/// A value of an event: it cannot hold text from outside.
+/// A field value of an event. It cannot contain untrusted text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Field {
     /// A person of the directory, who is named by a hash.
@@ -158,7 +160,7 @@ impl Place {
         Self::Feed,
     ];
 
-    /// The word that logs and metrics show.
+    /// Returns the name used in logs and metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -180,7 +182,7 @@ impl Slow {
     /// Every reason.
     pub const ALL: [Self; 2] = [Self::Socket, Self::Budget];
 
-    /// The word that logs and metrics show.
+    /// Returns the name used in logs and metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -212,7 +214,7 @@ impl Event {
         }
     }
 
-    /// How loudly it is told.
+    /// Returns the event's log level.
     #[must_use]
     pub const fn level(&self) -> Level {
         match self {
@@ -232,7 +234,7 @@ impl Event {
         }
     }
 
-    /// Its values, in order.
+    /// Returns the event's fields, in order.
     #[must_use]
     pub fn fields(&self) -> Vec<(&'static str, Field)> {
         match self {

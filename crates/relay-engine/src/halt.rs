@@ -4,7 +4,7 @@
 use messaging_core::code::{Code, Failure};
 use messaging_store::StoreError;
 
-/// A refusal, as it is answered.
+/// A refusal to send to the client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Refusal {
     pub(crate) failure: Failure,
@@ -12,7 +12,7 @@ pub(crate) struct Refusal {
 }
 
 impl Refusal {
-    /// Over a budget that will have room again after this many ms.
+    /// Creates a `rate_limited` refusal that may be retried after this many ms.
     pub(crate) fn after(retry_after_ms: u64, at: &'static str) -> Self {
         let failure = Failure::new(Code::RateLimited, at);
         Self { failure, retry_after_ms: Some(retry_after_ms) }
@@ -52,8 +52,8 @@ impl From<StoreError> for Halt {
     }
 }
 
-/// The outcome of work that nobody asked for. There is nobody to refuse: a rule that does not hold there means that the store
-/// is not as we wrote it.
+/// Converts the outcome of background work. There is no client to refuse, so a rule violation means
+/// that the database is corrupt.
 pub(crate) fn unasked(done: Result<(), Halt>) -> Result<(), StoreError> {
     done.map_err(|halt| match halt {
         Halt::Refused(_) => StoreError::Corrupt,

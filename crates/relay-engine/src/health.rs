@@ -8,7 +8,7 @@ use messaging_store::StoreError;
 
 use crate::events::Event;
 
-/// A condition under which `/readyz` says 503, in the order in which they are named.
+/// A condition that makes `/readyz` return 503. Conditions are reported in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Unready {
     /// The database is not open, or does not answer a read.
@@ -19,9 +19,10 @@ pub enum Unready {
     Stopping,
     /// The directory's last tree head is older than two heartbeats.
     DirectoryStale,
-    /// The directory has no key of the account service, which has not answered either: it cannot admit anybody.
+    /// The directory has no account service key, and the service has not answered yet, so no device
+    /// can be admitted.
     JellyKeysMissing,
-    /// The account service refuses to tell the directory of deletions.
+    /// The account service denies the directory access to the deletion feed.
     FeedUnauthorized,
 }
 
@@ -36,7 +37,7 @@ impl Unready {
         Self::FeedUnauthorized,
     ];
 
-    /// The word that `/readyz` and metrics show.
+    /// Returns the name used by `/readyz` and in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -50,11 +51,11 @@ impl Unready {
     }
 }
 
-/// What is known of the store's writes.
+/// The health of database writes.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
     failing: Option<Failing>,
-    /// A write failed in the batch that is open.
+    /// A write failed in the current batch.
     failed: Option<StoreError>,
 }
 
@@ -65,17 +66,17 @@ struct Failing {
 }
 
 impl Health {
-    /// A write failed.
+    /// Records a failed write.
     pub(crate) fn failed(&mut self, error: StoreError) {
         self.failed = Some(error);
     }
 
-    /// Nothing was written yet, but it may well fail: the store is probed at once, and counts as failing until then.
+    /// Marks the database as failing before any write was tried, and schedules an immediate probe.
     pub(crate) fn suspect(&mut self, now: Mono) {
         self.failing = Some(Failing { retry_ms: PROBE.first_ms(), probe_at: now });
     }
 
-    /// Whether a failure was told already: of an earlier batch, or of the open one.
+    /// Whether a failure was already reported, in an earlier batch or the current one.
     pub(crate) fn is_known(&self) -> bool {
         self.failing.is_some() || self.failed.is_some()
     }
@@ -93,7 +94,8 @@ impl Health {
         self.failing.as_ref().map(|failing| failing.probe_at)
     }
 
-    /// A batch is over. `changed`: it committed a write that changed a row, which alone proves that the store works.
+    /// Updates the state at the end of a batch. `changed` means that a write changed a row and was
+    /// committed, which is the only proof that the database works.
     pub(crate) fn settle(
         &mut self,
         changed: bool,
@@ -108,7 +110,7 @@ impl Health {
         let retry_ms = match &self.failing {
             None => PROBE.first_ms(),
             Some(failing) if failing.probe_at <= now => PROBE.after(failing.retry_ms),
-            // Between two probes, further failures say nothing new.
+            // Further failures between two probes are not reported.
             Some(_) => return None,
         };
         let wait = retry_ms - random::below(rng, retry_ms / 4);

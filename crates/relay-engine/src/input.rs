@@ -1,4 +1,4 @@
-//! What can happen to the relay's brain, and what it can wish for.
+//! The relay engine's inputs and outputs.
 //! Spec: §7
 
 use std::net::IpAddr;
@@ -12,14 +12,15 @@ use crate::events::Event;
 use crate::health::Unready;
 use crate::prepare::Prepared;
 
-/// One connection, for its whole life. A number is never used again, so a late goodbye cannot meet a successor.
+/// Identifies a connection for its whole life. IDs are never reused, so a late close cannot affect
+/// a newer connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnId(pub u64);
 
-/// What happens.
+/// An input to the engine.
 #[derive(Debug)]
 pub enum In {
-    /// A WebSocket stands. The answer is its challenge.
+    /// A WebSocket was opened. The engine answers with a challenge.
     Opened {
         /// The connection.
         conn: ConnId,
@@ -28,71 +29,75 @@ pub enum In {
         /// 32 fresh random bytes, the same that its [`Preparer`](crate::Preparer) was given.
         nonce: Nonce32,
     },
-    /// A text message came, in the order of its connection.
+    /// A text message arrived. A connection's messages are passed in order.
     Frame {
         /// The connection.
         conn: ConnId,
         /// Its size, bytes.
         bytes: usize,
-        /// What it says.
+        /// The prepared frame.
         frame: Prepared,
     },
     /// Bytes of [`Out::Send`] left the connection's queue for the kernel.
     ///
-    /// Reported when 256 KiB went unreported, or 16 KiB and the queue is empty: the brain counts what it sends itself, and
-    /// needs no report of each frame.
+    /// Reported once 256 KiB are unreported, or 16 KiB if the queue is empty. The engine counts
+    /// what it sends, so it needs no report per frame.
     Drained {
         /// The connection.
         conn: ConnId,
         /// Bytes since the last report.
         bytes: usize,
     },
-    /// The connection is gone, whoever ended it, and with it what waited on its socket.
+    /// The connection was closed by either side, and its buffered output is gone.
     Closed {
         /// The connection.
         conn: ConnId,
     },
-    /// What became of an [`Out::Errand`]. Each errand has one answer, however it ended.
+    /// The result of an [`Out::Errand`]. Each errand gets exactly one answer, however it ended.
     Answer(Answer),
     /// The time of [`deadline`](messaging_store::Machine::deadline) has come; harmless at any other time.
     Tick,
-    /// The relay stops: every connection is closed, and nothing is taken any more.
+    /// The relay is stopping: every connection is closed, and no more input is accepted.
     Stop,
 }
 
-/// What is wished for, in order.
+/// An output of the engine. Outputs must be carried out in order.
 #[derive(Clone, Debug)]
 pub enum Out {
-    /// Queue a text message. The brain bounds what it queues ([`In::Drained`]).
+    /// Queue a text message. The engine limits how much it queues ([`In::Drained`]).
     Send {
         /// The connection.
         conn: ConnId,
         /// The message.
         text: Arc<str>,
     },
-    /// The connection said a valid `hello`: its messages may be as large as `LIMITS.frameBytes` from now on, and it gives its
-    /// place at the gate back. Comes before its `welcome`.
+    /// The connection sent a valid `hello`. Its messages may now be as large as
+    /// `LIMITS.frameBytes`, and it releases its slot among the unauthenticated connections. Emitted
+    /// before its `welcome`.
     Admitted {
         /// The connection.
         conn: ConnId,
     },
-    /// Close with a code, after what is queued. No text follows, but the close may take too long for the budget of all sockets
-    /// and become a [`Out::Terminate`]. [`In::Closed`] tells when it is through.
+    /// Close with a code after the queued messages. No more text follows, but a close that takes
+    /// too long for the total buffer budget may become an [`Out::Terminate`]. [`In::Closed`]
+    /// reports completion.
     Close {
         /// The connection.
         conn: ConnId,
-        /// Why.
+        /// The close code.
         code: CloseCode,
     },
-    /// Drop the socket at once, with what is queued. Nothing more is said of the connection.
+    /// Drop the socket immediately, discarding queued messages. No further output refers to the
+    /// connection.
     Terminate {
         /// The connection.
         conn: ConnId,
     },
-    /// A directory needs something from outside. It is done beside the brain, which goes on; the result is an [`In::Answer`].
+    /// Run a directory errand concurrently with the engine. The result comes back as an
+    /// [`In::Answer`].
     Errand(Errand),
-    /// What `/readyz` says changed: the conditions that fail now.
+    /// The `/readyz` status changed. These conditions now fail.
     Ready(Vec<Unready>),
-    /// Something for the log.
+    /// An event to log.
     Log(Event),
 }

@@ -1,4 +1,5 @@
-//! The relay's brain: a synchronous state machine over one store, without sockets, clocks or randomness of its own.
+//! The relay engine: a synchronous state machine over one database, without sockets, clocks or
+//! randomness of its own.
 //! Spec: §7
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
@@ -8,13 +9,17 @@
 //! commit.
 //!
 //! # Frames and links
-//! `prepare` the work that needs no state, `admit` until `hello`, `route` an envelope in, `deliver` it out, `presence`.
+//! `prepare` does the stateless work, `admit` handles connections until `hello`, `route` accepts
+//! envelopes, `deliver` sends them, and `presence` handles presence.
 //! # Realms
-//! `realms` what routing sees; `teams` chains, appends, pages, removals; `directory` the other kind of relay.
+//! `realms` is routing's view of a realm. `teams` handles chains, appends, pages and removals.
+//! `directory` implements the other kind of relay.
 //! # Bounds
-//! `limits` budgets, `quota` the queue's caps, `buffers` slow sockets, `purge` expiry, [`Config`] what an operator sets.
+//! `limits` has the rate limits, `quota` the queue's caps, `buffers` drops slow sockets, `purge`
+//! deletes expired rows, and [`Config`] has the operator's settings.
 //! # Store and watch
-//! `store` the only SQL, `staged` what waits for a commit, `health`, [`Event`], [`Metrics`].
+//! `store` contains all SQL, and `staged` the changes that wait for a commit. `health`, [`Event`]
+//! and [`Metrics`] are for monitoring.
 #![forbid(unsafe_code)]
 
 mod admit;

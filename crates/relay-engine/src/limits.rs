@@ -1,4 +1,4 @@
-//! Budgets: frames and bytes of a machine, presence, teams founded from an address.
+//! Rate limits: frames, bytes and presences per device, and teams created per address.
 //! Spec: §7 "Rate limits"
 //!
 //! They live in memory, across connections, and are forgotten when they are full again.
@@ -31,7 +31,7 @@ struct Machine {
 }
 
 impl Budgets {
-    /// Takes one frame of `bytes` from a machine's budgets, or says how long until it fits, ms.
+    /// Charges one frame of `bytes` to a device's budgets, or returns the ms until it fits.
     fn frame(
         &mut self,
         party: &Party,
@@ -45,16 +45,16 @@ impl Budgets {
         if wait > 0 {
             return Err(wait);
         }
-        // Both have room: a frame that is refused is charged to neither.
+        // Both budgets were checked first, so that a refused frame is charged to neither.
         machine.frames.take(1, now).and_then(|()| machine.bytes.take(bytes, now))
     }
 
-    /// Takes one presence from a machine's budget.
+    /// Charges one presence to a device's budget.
     fn presence(&mut self, party: &Party, limits: &RelayLimits, now: Mono) -> Result<(), u64> {
         self.machine(party, limits, now).presence.take(1, now)
     }
 
-    /// Takes one team from an address's budget.
+    /// Charges one team creation to an address's budget.
     pub(crate) fn founding(
         &mut self,
         address: IpAddr,
@@ -93,7 +93,7 @@ impl Budgets {
 }
 
 impl RelayEngine {
-    /// Charges one frame to its machine.
+    /// Charges one frame to its device.
     pub(crate) fn charge(&mut self, party: &Party, bytes: usize, now: Now) -> Result<(), Refusal> {
         let charged = self.budgets.frame(party, bytes, &self.config.limits, now.mono);
         charged.map_err(|wait| {
@@ -102,7 +102,7 @@ impl RelayEngine {
         })
     }
 
-    /// Charges one presence to its machine.
+    /// Charges one presence to its device.
     pub(crate) fn charge_presence(&mut self, party: &Party, now: Now) -> Result<(), Refusal> {
         let charged = self.budgets.presence(party, &self.config.limits, now.mono);
         charged.map_err(|wait| Refusal::after(wait, "presence of this machine"))

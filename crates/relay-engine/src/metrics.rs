@@ -1,4 +1,4 @@
-//! What the relay's brain counts. Every label comes from a fixed vocabulary.
+//! The relay engine's metrics. Every label comes from a fixed vocabulary.
 //! Spec: §7 "Metrics"
 
 use std::collections::BTreeMap;
@@ -13,9 +13,9 @@ use crate::events::{Place, Slow};
 /// Counters since the start of the process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Metrics {
-    /// Frames by type; unknown types are `other`.
+    /// Frames received, by type. Unknown types are `other`.
     pub frames_in: BTreeMap<&'static str, u64>,
-    /// Frames by type.
+    /// Frames sent, by type.
     pub frames_out: BTreeMap<&'static str, u64>,
     /// Refusals with an id, by code.
     pub nacks: BTreeMap<Code, u64>,
@@ -23,7 +23,7 @@ pub struct Metrics {
     pub auth_failures: BTreeMap<Code, u64>,
     /// `hello`s refused because the relay was full.
     pub refused_full: u64,
-    /// Frames over a machine's budget.
+    /// Frames over a device's budget.
     pub rate_limited: u64,
     /// Sends refused for a full queue.
     pub queue_full: u64,
@@ -33,7 +33,8 @@ pub struct Metrics {
     pub purged: BTreeMap<&'static str, u64>,
     /// Sockets dropped for falling behind.
     pub slow_terminations: BTreeMap<Slow, u64>,
-    /// Commits by duration: counts of those at most [`COMMIT_BUCKETS_NS`] long, each bucket apart, the last one for longer ones.
+    /// Commit counts by duration, with the upper bounds in [`COMMIT_BUCKETS_NS`]. The buckets are
+    /// not cumulative, and the last one counts longer commits.
     pub commit_buckets: [u64; COMMIT_BUCKETS_NS.len() + 1],
     /// Commits.
     pub commits: u64,
@@ -47,24 +48,24 @@ pub struct Metrics {
     pub erasures: BTreeMap<ErasedBy, u64>,
     /// Answers of the deletion feed.
     pub feed_polls: BTreeMap<Polled, u64>,
-    /// Wake tickets presented, and those that no budget was left for.
+    /// Wake tickets presented, or skipped for lack of budget, by outcome.
     pub wakes: BTreeMap<WakeOutcome, u64>,
-    /// Entries that device logs took in, by operation.
+    /// Entries appended to device logs, by operation.
     pub log_appends: BTreeMap<&'static str, u64>,
     /// Failures that were caught, by place.
     pub internal_errors: BTreeMap<Place, u64>,
 }
 
-/// What stands now.
+/// The current gauge values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Gauges {
     /// Connections before `hello`.
     pub connections_preauth: u64,
-    /// Links.
+    /// Authenticated connections.
     pub connections_auth: u64,
-    /// Rows of the queue, expired ones not purged yet included.
+    /// Rows in the queue, including expired ones that are not purged yet.
     pub queue_rows: u64,
-    /// Their bytes.
+    /// Bytes in the queue.
     pub queue_bytes: u64,
     /// Remembered ids.
     pub seen_rows: u64,
@@ -72,22 +73,23 @@ pub struct Gauges {
     pub buffered_bytes: u64,
     /// Whether writes fail.
     pub store_failing: bool,
-    /// What stands in the directory; none on a relay of teams.
+    /// The directory's gauges, or `None` on a team relay.
     pub directory: Option<DirectoryGauges>,
 }
 
-/// What stands in a directory now.
+/// A directory's current gauge values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DirectoryGauges {
     /// Epochs made: the size of the latest tree head.
     pub epochs: u64,
-    /// When that was signed.
+    /// When the latest tree head was signed.
     pub signed_at: Ms,
-    /// Persons held, erased ones included.
+    /// Persons stored, including erased ones.
     pub persons: u64,
-    /// Stored logs that did not verify when they were met, since the start.
+    /// Stored logs that failed verification since startup.
     pub refused: u64,
-    /// When a page of the deletion feed was last read since the start, 0 before; none with the feed off.
+    /// When a page of the deletion feed was last read since startup, or 0 if none was. `None` if
+    /// the feed is off.
     pub feed_read_at: Option<Ms>,
 }
 
@@ -130,7 +132,7 @@ impl Metrics {
     }
 }
 
-/// Counts one more.
+/// Increments the counter for `key`.
 pub(crate) fn count<K: Ord>(counts: &mut BTreeMap<K, u64>, key: K) {
     *counts.entry(key).or_default() += 1;
 }

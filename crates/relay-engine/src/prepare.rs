@@ -1,8 +1,10 @@
-//! What a connection's own task does with a text before the brain sees it: parse, shape, canonical text, signature.
+//! The work that a connection's task does on a message before the engine sees it: parsing, shape
+//! checks, canonicalization and signature verification.
 //! Spec: §2, §7
 //!
-//! It is pure and costs nearly all of a frame's CPU, so it runs on as many cores as there are connections. It judges
-//! nothing: the verdict of a signature travels with the frame, and the brain gives it its place in the order of checks.
+//! This work is pure and takes nearly all of a frame's CPU time, so it runs in parallel across
+//! connections. It refuses nothing: the signature result is attached to the frame, and the engine
+//! applies it in the specified order of checks.
 
 use std::sync::Arc;
 
@@ -24,10 +26,10 @@ use serde_json::{Value, json};
 use crate::directory::AskedOf;
 use crate::signer::Signer;
 
-/// A frame, ready for the brain. Its parts are private: only a [`Preparer`] makes one.
+/// A frame, ready for the engine. Its fields are private, so only a [`Preparer`] can create one.
 #[derive(Debug)]
 pub struct Prepared {
-    /// What a nack of it is called; none for a frame that is refused by an `error`.
+    /// The ID to use in a nack, or `None` for a frame that is refused with an `error`.
     pub(crate) id: Option<Req>,
     pub(crate) kind: Kind,
 }
@@ -56,17 +58,18 @@ pub(crate) enum Kind {
     Presence(Result<Box<Ready>, Failure>),
     RecvAck(RecvAck),
     Ping(Option<String>),
-    /// A known frame of another shape.
+    /// A malformed frame of a known type.
     Misshapen(&'static str),
-    /// A frame of a later release.
+    /// A frame type from a later version.
     Unknown,
-    /// No frame at all.
+    /// A message that is not a frame.
     NoFrame,
     /// Over the size limit, and not read.
     TooLarge,
 }
 
-/// An envelope of the right shape: what the brain judges of it, and its text. The parsed value stayed behind.
+/// A well-formed envelope: the fields that the engine checks, and its text. The parsed JSON is not
+/// kept.
 #[derive(Debug)]
 pub(crate) struct Ready {
     pub(crate) id: Ulid,
@@ -78,7 +81,7 @@ pub(crate) struct Ready {
     pub(crate) exp: Ms,
     pub(crate) anchor: Anchor,
     pub(crate) payload: Payload,
-    /// What pacing and waking look at: of envelopes between hosted persons only.
+    /// The fields used for pacing and waking. Set only for envelopes between hosted persons.
     pub(crate) mail: Option<Mail>,
     /// Bytes of JCS without the body.
     pub(crate) header_bytes: usize,
@@ -86,8 +89,9 @@ pub(crate) struct Ready {
     pub(crate) body_len: usize,
     /// SHA-256 of its canonical text.
     pub(crate) digest: [u8; 32],
-    /// Whether its signature verifies under the machine that said `hello` here. Meaningless for another sender, which is
-    /// refused before signatures are looked at.
+    /// Whether the signature verifies under the key of the device that sent `hello` on this
+    /// connection. Meaningless for any other sender, which is refused before signatures are
+    /// checked.
     pub(crate) signed: bool,
     pub(crate) deliver: DeliverText,
 }
@@ -104,11 +108,11 @@ pub(crate) struct Mail {
 /// What is in an envelope, as far as a relay sees it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Payload {
-    /// Something sealed.
+    /// An encrypted body.
     Sealed,
-    /// A presence of this number.
+    /// A presence with this sequence number.
     Presence(PresenceSeq),
-    /// Something that should be a presence.
+    /// An invalid presence body.
     NoPresence,
 }
 
@@ -155,7 +159,7 @@ impl Ready {
                 }),
                 _ => None,
             },
-            // What the bound is on is the header and the signature, which has one size.
+            // The size limit covers the header and the signature, which has a fixed size.
             header_bytes: header_bytes.saturating_add(SIG_MEMBER_BYTES),
             body_len,
             digest,
@@ -165,8 +169,8 @@ impl Ready {
     }
 }
 
-/// An entry of the right shape and size. A value that is neither is not kept while its frame waits: parsed, it can be a
-/// hundred times as large as its text.
+/// An entry with a valid shape and size. An invalid value is not kept while its frame waits,
+/// because the parsed form can be a hundred times larger than the text.
 #[derive(Debug)]
 pub(crate) struct Submitted {
     pub(crate) raw: Value,
@@ -183,7 +187,8 @@ impl Submitted {
 /// `"sig":"…"` and its comma.
 const SIG_MEMBER_BYTES: usize = r#","sig":"""#.len() + 86;
 
-/// A `deliver` frame, which holds the envelope's canonical text: written once, stored and sent from here.
+/// A `deliver` frame containing the envelope's canonical text. It is built once, and used both to
+/// store and to send the envelope.
 #[derive(Clone, Debug)]
 pub(crate) struct DeliverText {
     frame: Arc<str>,
@@ -208,7 +213,7 @@ impl DeliverText {
 }
 
 impl Prepared {
-    /// The frame's name, `other` for an unknown one and for what is no frame.
+    /// Returns the frame's type, or `other` for an unknown type or a message that is not a frame.
     #[must_use]
     pub fn t(&self) -> &'static str {
         match &self.kind {
@@ -227,7 +232,7 @@ impl Prepared {
         }
     }
 
-    /// The names of the account service's keys that it needs.
+    /// Returns the IDs of the account service keys that the frame needs.
     pub(crate) fn kids(&self) -> &[String] {
         match &self.kind {
             Kind::Directory(asked) => &asked.kids,
@@ -235,13 +240,13 @@ impl Prepared {
         }
     }
 
-    /// What is said of a binary message: it is no frame.
+    /// Represents a binary message, which is never a valid frame.
     #[must_use]
     pub fn binary() -> Self {
         Self { id: None, kind: Kind::NoFrame }
     }
 
-    /// What is said of a message over the size limit, which the socket did not read.
+    /// Represents a message over the size limit, which the socket did not read.
     #[must_use]
     pub fn too_large() -> Self {
         Self { id: None, kind: Kind::TooLarge }
@@ -252,18 +257,20 @@ impl Prepared {
 #[derive(Clone, Debug)]
 pub struct Preparer {
     challenge: Challenge,
-    /// The machine that signed a `hello` here.
+    /// The device that signed a `hello` on this connection.
     signer: Option<Signer>,
 }
 
 impl Preparer {
-    /// For a connection that was challenged with the relay's origin and this nonce.
+    /// Creates a preparer for a connection that was challenged with the relay's origin and this
+    /// nonce.
     #[must_use]
     pub fn new(relay: impl Into<String>, nonce: Nonce32) -> Self {
         Self { challenge: Challenge { relay: relay.into(), nonce }, signer: None }
     }
 
-    /// Gives back the memory that made a busy machine's checks cheap. Call it now and then: one that is still busy soon has it again.
+    /// Frees the memory that speeds up a busy device's signature checks. Call it periodically; a
+    /// device that is still busy soon gets it back.
     pub fn rest(&mut self) {
         if let Some(signer) = &mut self.signer {
             signer.rest();
@@ -308,7 +315,8 @@ impl Preparer {
         Prepared { id, kind }
     }
 
-    /// A `send` as this stack writes it, of an envelope as its sender signed it: nearly every frame that costs anything.
+    /// The fast path for a `send` in this implementation's own serialization, with the envelope
+    /// exactly as signed. It covers nearly every expensive frame.
     fn written(&mut self, text: &[u8]) -> Option<Box<Ready>> {
         let text = str::from_utf8(text).ok().filter(|text| text.len() <= FRAME_BYTES)?;
         let env = text.strip_prefix(r#"{"t":"send","env":"#)?.strip_suffix('}')?;
@@ -324,8 +332,8 @@ impl Preparer {
     fn hello(&mut self, hello: Hello) -> Kind {
         let machine = *hello.machine();
         let signed = hello.check_signature(&self.challenge).is_ok();
-        // A later envelope of this connection names this machine or is refused. Should the brain refuse the `hello`, it
-        // refuses whatever comes after it too.
+        // Later envelopes on this connection must name this device or are refused. If the engine
+        // refuses the `hello`, it also refuses everything after it.
         self.signer = if signed { Signer::of(machine) } else { None };
         Kind::Hello { hello, signed }
     }
@@ -340,8 +348,8 @@ impl Preparer {
         Box::new(Ready::of(checked, signed))
     }
 
-    /// The payload of a presence has its place in the order of checks, behind the signature. What has none is judged by its
-    /// header until then, with a payload that stands in for it.
+    /// Prepares a presence. Its payload is checked after the signature, so an envelope with an
+    /// invalid payload gets a placeholder until its header has been checked.
     fn presence(&self, env: Value) -> Result<Box<Ready>, Failure> {
         let fault = match Checked::read(env.clone()) {
             Ok(checked) => return Ok(self.ready(&checked)),
@@ -359,7 +367,7 @@ impl Preparer {
         Ok(Box::new(Ready { payload: Payload::NoPresence, body_len, ..ready }))
     }
 
-    /// The key of this connection's machine, if it is the sender.
+    /// Returns the key of this connection's device, if that device is the sender.
     fn key_of(&self, envelope: &Envelope) -> Option<&PublicKey> {
         let Signer { machine, key, .. } = self.signer.as_ref()?;
         (envelope.from.device == *machine).then_some(key)

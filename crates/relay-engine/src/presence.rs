@@ -1,4 +1,4 @@
-//! Presence: the latest of each machine is kept, and told to the other members.
+//! Presence: stores each device's latest presence and forwards it to the other members.
 //! Spec: §6.5, §7 "presence"
 
 use messaging_core::code::Code;
@@ -13,7 +13,7 @@ use crate::staged::Staged;
 use crate::store::{self, Party};
 
 impl RelayEngine {
-    /// Judges a presence in the order of §7, and keeps it. An outdated one is dropped without a word.
+    /// Validates a presence in the order of §7, and stores it. An outdated one is dropped silently.
     pub(crate) fn presence(
         &mut self,
         turn: &mut Turn<'_>,

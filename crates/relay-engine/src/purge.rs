@@ -1,4 +1,4 @@
-//! The purge: what has expired leaves the store, a bounded piece at a time.
+//! The purge: deletes expired rows from the database in bounded batches.
 //! Spec: §7 "Queue size and fairness", "Dedupe"
 
 use messaging_core::ids::{HostedPerson, MachineId};
@@ -13,13 +13,14 @@ use crate::store::{Party, devices, pairs, persons, presence, seen, wakes};
 
 /// How often it runs, ms. Nothing expired is ever delivered or counted against a cap, so this is housekeeping.
 pub(crate) const PERIOD_MS: u64 = 60_000;
-/// Rows of a table in one turn: a few ms.
+/// Rows deleted per table per turn, which takes a few ms.
 const PIECE: usize = 1_000;
-/// Connected devices of a directory in one turn: all of them within two hours.
+/// Connected directory devices recorded as active per turn. This covers all of them within two
+/// hours.
 const GREETED: usize = 100;
 
 impl RelayEngine {
-    /// Deletes a piece of what has expired.
+    /// Deletes a batch of expired rows.
     pub(crate) fn purge(&mut self, turn: &mut Turn<'_>) -> Result<(), StoreError> {
         let now = turn.now.wall;
         let rows = queue::expired(&turn.tx, now, PIECE)?;
@@ -39,7 +40,7 @@ impl RelayEngine {
         if self.realms.directory.is_some() {
             pairs::purge(&mut turn.tx, now.minus(MEMORY_MS), PIECE)?;
             wakes::purge(&mut turn.tx, now)?;
-            more = self.greet_again(turn)?;
+            more = self.record_activity(turn)?;
         }
         self.staged.push(Staged::Purged(Purged {
             queue: rows.len() as u64,
@@ -50,9 +51,10 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Remembers that a piece of those who connected were here, and that the persons of a piece of the connected devices are: some
-    /// stay for months. Says whether more have connected.
-    fn greet_again(&mut self, turn: &mut Turn<'_>) -> Result<bool, StoreError> {
+    /// Records activity for a batch of newly connected persons, and for the persons of a batch of
+    /// connected devices, since some stay connected for months. Returns whether more newly
+    /// connected persons remain.
+    fn record_activity(&mut self, turn: &mut Turn<'_>) -> Result<bool, StoreError> {
         let Some(directory) = self.realms.directory.as_deref() else { return Ok(false) };
         let came: Vec<HostedPerson> = directory.came.iter().take(PIECE).cloned().collect();
         let more = directory.came.len() > came.len();
@@ -74,7 +76,7 @@ impl RelayEngine {
         Ok(more)
     }
 
-    /// Deletes what has expired of one recipient: it is not to stand in the way of an envelope that is still good.
+    /// Deletes one recipient's expired envelopes, so that they do not block a valid one.
     pub(crate) fn make_room(
         &mut self,
         turn: &mut Turn<'_>,
@@ -84,19 +86,19 @@ impl RelayEngine {
             queue::delete_known(&mut turn.tx, place.pos)?;
             self.leave(*recipient, &place);
         }
-        // Counted anew, with the time of the next expiry.
+        // The inbox will be recounted, along with its next expiry time.
         self.quotas.forget_inbox(recipient);
         Ok(())
     }
 
-    /// Counts an envelope that was deleted.
+    /// Updates the quotas for a deleted envelope.
     pub(crate) fn leave(&mut self, recipient: Party, place: &QueueEntry) {
         self.prefetched.queued.remove(&place.pos);
         self.quotas.take(&recipient, &place.sender, place.bytes);
         self.staged.push(Staged::Left { recipient, place: *place });
     }
 
-    /// A purge was committed.
+    /// Updates in-memory state after a purge is committed.
     pub(crate) fn purged(&mut self, purged: &Purged, now: Now) {
         self.metrics.purged("queue", purged.queue);
         self.metrics.purged("seen", purged.seen);

@@ -1,8 +1,8 @@
-//! How much waits in the queue and how much is remembered, and whether one more fits.
+//! Quotas: counts queued envelopes and remembered IDs, and checks whether another envelope fits.
 //! Spec: §7 "Queue size and fairness"
 //!
-//! A cache of counts over the rows: what is remembered is counted at the start, a recipient's queue when it is first met. It
-//! counts the open batch in; what is undone is taken back.
+//! The counts are a cache of the database. Remembered IDs are counted at startup, and a recipient's
+//! queue on first use. They include the current batch, and are reverted when it is rolled back.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::store::{Party, queue, seen};
 #[derive(Debug, Default)]
 pub(crate) struct Quotas {
     inboxes: BTreeMap<Party, Inbox>,
-    /// Senders of whom anything is remembered.
+    /// The number of remembered IDs of each sender that has any.
     seen: BTreeMap<Party, u64>,
     pub(crate) total: Held,
     pub(crate) seen_total: u64,
@@ -26,7 +26,7 @@ pub(crate) struct Quotas {
     stale: bool,
 }
 
-/// What waits for one machine.
+/// The counts of one device's queue.
 #[derive(Debug, Default)]
 struct Inbox {
     total: Held,
@@ -57,11 +57,11 @@ impl Held {
 /// Why an envelope does not fit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Full {
-    /// The sender has enough waiting for this recipient.
+    /// The sender has reached its limit for this recipient.
     Sender,
-    /// The recipient's queue.
+    /// The recipient's queue is full.
     Recipient,
-    /// The whole queue.
+    /// The whole queue is full.
     Queue,
     /// Too many ids are remembered.
     Seen,
@@ -87,7 +87,7 @@ impl Quotas {
         Ok(quotas)
     }
 
-    /// Whether an envelope of `bytes` fits into every bound.
+    /// Checks that an envelope of `bytes` fits within every limit.
     pub(crate) fn fits(
         &mut self,
         rows: &View<'_>,
@@ -123,14 +123,14 @@ impl Quotas {
         Ok(fits)
     }
 
-    /// Whether some of what waits for `recipient` may have expired.
+    /// Whether any envelope queued for `recipient` may have expired.
     pub(crate) fn may_have_expired(&self, recipient: &Party, now: Ms) -> bool {
         self.inboxes
             .get(recipient)
             .is_some_and(|inbox| inbox.total.rows > 0 && inbox.first_exp <= now)
     }
 
-    /// The senders that have something waiting for `recipient`.
+    /// Returns the senders that have envelopes queued for `recipient`.
     pub(crate) fn senders(
         &mut self,
         rows: &View<'_>,
@@ -140,7 +140,7 @@ impl Quotas {
         Ok(inbox.senders.keys().copied().collect())
     }
 
-    /// An envelope joined the queue.
+    /// Counts an envelope added to the queue.
     pub(crate) fn add(&mut self, recipient: &Party, sender: &MachineId, bytes: u64, exp: Ms) {
         self.total.add(bytes);
         if let Some(inbox) = self.inboxes.get_mut(recipient) {
@@ -150,7 +150,7 @@ impl Quotas {
         }
     }
 
-    /// An envelope left the queue.
+    /// Counts an envelope removed from the queue.
     pub(crate) fn take(&mut self, recipient: &Party, sender: &MachineId, bytes: u64) {
         self.total.take(bytes);
         if let Some(inbox) = self.inboxes.get_mut(recipient) {
@@ -164,14 +164,14 @@ impl Quotas {
         }
     }
 
-    /// An id is remembered.
+    /// Counts a newly remembered ID.
     pub(crate) fn remember(&mut self, sender: &Party) {
         self.seen_total = self.seen_total.saturating_add(1);
         let seen = self.seen.entry(*sender).or_default();
         *seen = seen.saturating_add(1);
     }
 
-    /// An id is forgotten.
+    /// Counts a forgotten ID.
     pub(crate) fn unremember(&mut self, sender: &Party) {
         self.seen_total = self.seen_total.saturating_sub(1);
         if let Some(seen) = self.seen.get_mut(sender) {
@@ -182,7 +182,8 @@ impl Quotas {
         }
     }
 
-    /// Everything to and from a machine left the queue: the inboxes where something of it was are counted again.
+    /// Accounts for the deletion of all envelopes to and from a device. The affected inboxes will
+    /// be recounted.
     pub(crate) fn empty(&mut self, recipients: &[Party], rows: u64, bytes: u64) {
         self.total.rows = self.total.rows.saturating_sub(rows);
         self.total.bytes = self.total.bytes.saturating_sub(bytes);
@@ -191,12 +192,12 @@ impl Quotas {
         }
     }
 
-    /// Counts a recipient's rows again when it is next met.
+    /// Drops a recipient's cached counts, so that they are recounted on next use.
     pub(crate) fn forget_inbox(&mut self, recipient: &Party) {
         self.inboxes.remove(recipient);
     }
 
-    /// Forgets the empty inboxes: they are counted at no cost.
+    /// Drops empty inboxes, which are cheap to recount.
     pub(crate) fn sweep(&mut self) {
         self.inboxes.retain(|_, inbox| inbox.total.rows > 0);
     }
@@ -206,12 +207,12 @@ impl Quotas {
         self.inboxes.len()
     }
 
-    /// Nothing in memory is certain any more.
+    /// Marks the totals as stale.
     pub(crate) fn doubt(&mut self) {
         self.stale = true;
     }
 
-    /// Counts the totals again, if they are in doubt.
+    /// Recounts the totals if they are stale.
     pub(crate) fn recount(&mut self, rows: &View<'_>) -> Result<(), StoreError> {
         if self.stale { self.count(rows) } else { Ok(()) }
     }

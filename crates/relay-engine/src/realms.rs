@@ -1,7 +1,7 @@
-//! The realms that this relay serves, as whoever routes sees them.
+//! The realms that this relay serves, as routing sees them.
 //! Spec: §5 "Realm and anchor", §7, §15.10 "Routing in a directory realm"
 //!
-//! A relay serves teams, or one directory realm. Whoever routes does not see the difference.
+//! A relay serves either teams or one directory realm. Routing treats both alike.
 
 use messaging_core::ids::{Hash, MachineId, PersonId};
 use messaging_core::keys::PublicKey;
@@ -13,11 +13,11 @@ use crate::directory::Directory;
 use crate::store::devices;
 use crate::teams::Teams;
 
-/// Every realm that was met.
+/// The realms loaded so far.
 #[derive(Debug, Default)]
 pub(crate) struct Realms {
     pub(crate) teams: Teams,
-    /// The directory; then there are no teams.
+    /// The directory. A relay with a directory has no teams.
     pub(crate) directory: Option<Box<Directory>>,
 }
 
@@ -27,14 +27,15 @@ pub(crate) enum Realm<'a> {
     Directory(Seated<'a>),
 }
 
-/// A directory realm, as far as one envelope needs it: the devices that it names.
+/// A view of a directory realm limited to the devices that one envelope names.
 pub(crate) struct Seated<'a> {
     directory: &'a Directory,
     devices: Vec<(MachineId, DeviceView)>,
 }
 
 impl Realms {
-    /// A realm's view, which knows of a directory's devices only those named; none for a realm that this relay does not serve.
+    /// Returns a realm's view, or `None` if this relay does not serve it. A directory's view
+    /// contains only the `named` devices.
     pub(crate) fn view<'a>(
         &'a mut self,
         rows: &View<'_>,
@@ -60,7 +61,7 @@ impl Realms {
         Ok(Some(Realm::Directory(Seated { directory, devices: found })))
     }
 
-    /// Reads a realm again when it is next met.
+    /// Drops a cached realm, so that it is reloaded on next use.
     pub(crate) fn forget(&mut self, realm: &Hash) {
         self.teams.forget(realm);
     }

@@ -1,4 +1,4 @@
-//! What the brain says: texts to connections, refusals, and goodbyes.
+//! The engine's output to connections: frames, refusals and closes.
 //! Spec: §7
 
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl RelayEngine {
         out.push(Out::Send { conn, text });
     }
 
-    /// Answers a frame that is not carried out.
+    /// Sends a refusal: a `nack` if the frame has an ID, otherwise an `error`.
     pub(crate) fn refuse(
         &mut self,
         conn: ConnId,
@@ -54,7 +54,7 @@ impl RelayEngine {
         }
     }
 
-    /// Says why, and closes.
+    /// Sends an error and closes the connection.
     pub(crate) fn close_with(
         &mut self,
         conn: ConnId,
@@ -66,7 +66,7 @@ impl RelayEngine {
         self.close(conn, code, out);
     }
 
-    /// Tells a connection to go.
+    /// Closes a connection after its queued frames.
     pub(crate) fn close(&mut self, conn: ConnId, code: CloseCode, out: &mut Effects<Out>) {
         if !self.conns.is_open(conn) {
             return;
@@ -98,10 +98,10 @@ impl RelayEngine {
         }
     }
 
-    /// Tells the other members of a realm that a machine came or went.
+    /// Notifies the other members of a realm that a device connected or disconnected.
     pub(crate) fn tell_peers(&mut self, party: &Party, online: bool, out: &mut Effects<Out>) {
         if self.realms.directory.is_some() {
-            // Whoever is not in a person's audience learns nothing of them.
+            // In a directory, only a person's audience may learn anything about them.
             return;
         }
         let frame: Arc<str> = text::peer(&party.machine, online).into();

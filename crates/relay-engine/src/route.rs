@@ -1,4 +1,5 @@
-//! `send`: an envelope is judged, remembered and queued, and acknowledged once that is durable.
+//! `send`: validates, deduplicates and queues an envelope, and acknowledges it once that is
+//! durable.
 //! Spec: §7 "`send`", "Dedupe"
 
 use messaging_core::code::{Code, Failure};
@@ -48,7 +49,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Queues an envelope that was not taken before. One that was is fine, if it is the same.
+    /// Queues an envelope unless it was accepted before. An identical resend succeeds without
+    /// effect.
     fn store_once(
         &mut self,
         turn: &mut Turn<'_>,
@@ -60,7 +62,7 @@ impl RelayEngine {
         let Ready { id, exp, .. } = env;
         let text = env.deliver.env();
         let bytes = text.len() as u64;
-        // An envelope is paced once: a resend of one that is held is acknowledged again.
+        // An envelope is paced only once. A resend of an accepted one is acknowledged again.
         let passed = match &env.mail {
             Some(_) if self.seen_before(turn, sender, id, &env.digest)? => return Ok(()),
             Some(mail) => Some(self.pace_mail(turn, recipient, env, mail)?),
@@ -68,7 +70,7 @@ impl RelayEngine {
         };
         let staged_before = self.staged.len();
         if let Err(full) = self.fits(turn, sender, recipient, bytes)? {
-            // A resend takes no room: it is known before it is refused.
+            // A resend needs no space, so check for one before refusing.
             if self.seen_before(turn, sender, id, &env.digest)? {
                 return Ok(());
             }
@@ -86,7 +88,7 @@ impl RelayEngine {
             if self.seen_before(turn, sender, id, &env.digest)? {
                 return Ok(());
             }
-            // What was remembered is over: the id is free again.
+            // The remembered entry has expired, so the ID is free again.
             seen::replace(&mut turn.tx, sender, id, &remembered)?;
         }
         let pos = self.next_pos;
@@ -102,7 +104,8 @@ impl RelayEngine {
         };
         if let Err(error) = queue::insert(&mut turn.tx, &row) {
             if is_new && !made_room {
-                // It is refused alone: the id is not remembered either. What else it wrote takes the batch with it.
+                // Undo the remembered ID so that only this frame fails. If the frame wrote anything
+                // else, the whole batch fails.
                 seen::delete(&mut turn.tx, sender, id)?;
                 turn.tx.undone();
             }
@@ -120,7 +123,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Whether this very envelope was taken before. Errors: `invalid_request` for another one under its id.
+    /// Whether this exact envelope was accepted before. Errors: `invalid_request` if a different
+    /// envelope used its ID.
     fn seen_before(
         &self,
         turn: &Turn<'_>,
@@ -171,7 +175,7 @@ impl RelayEngine {
 
 /// The checks that `send` and `presence` share, in the order of §7.
 pub(crate) struct Checks<'a> {
-    /// The machine of this link.
+    /// The device of this link.
     pub(crate) party: &'a Party,
     pub(crate) env: &'a Ready,
     pub(crate) now: Now,
@@ -220,7 +224,8 @@ impl Checks<'_> {
         match view.relate(anchor) {
             Relation::Consistent => Ok(()),
             Relation::OtherKind => refuse(Code::InvalidRequest, "anchor.kind"),
-            // Every entry reaches members through this relay, so an anchor it does not hold is a false claim.
+            // Every entry reaches members through this relay, so an anchor that the relay does not
+            // know must be false.
             Relation::Ahead | Relation::Unsettled | Relation::Diverged { .. } => {
                 refuse(fork, "anchor")
             }

@@ -1,4 +1,4 @@
-//! The end of a batch: staged changes are applied or taken back, and what the time asks for is done.
+//! The end of a batch: applies or reverts staged changes, and runs timed work.
 //! Spec: §7 "Group commit", "Store failures"
 
 use std::sync::Arc;
@@ -14,7 +14,8 @@ use crate::staged::Staged;
 use crate::store::{devices, logs, queue, seen};
 
 impl RelayEngine {
-    /// Applies what was committed, or takes back what was not; then looks at the clock, the links and the sockets.
+    /// Applies the committed changes or reverts the failed ones, then services timers, links and
+    /// sockets.
     pub(crate) fn settle_batch(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
         let now = settled.now;
         let staged = std::mem::take(&mut self.staged);
@@ -28,7 +29,7 @@ impl RelayEngine {
                 for change in staged.iter().rev() {
                     self.undo(change);
                 }
-                // A commit that reports failure may have been applied: the rows say what is so.
+                // A commit that reports failure may have been applied, so check the database.
                 if staged
                     .iter()
                     .try_for_each(|change| self.reconcile(&settled.rows, change, out))
@@ -55,14 +56,14 @@ impl RelayEngine {
         self.drop_slow(out);
     }
 
-    /// Takes back what an undone input changed in memory.
+    /// Reverts an in-memory change of an input that was rolled back.
     pub(crate) fn undo(&mut self, change: &Staged) {
         match change {
             Staged::Queued { recipient, row, .. } => {
                 self.quotas.take(recipient, &row.sender, row.bytes);
             }
             Staged::Left { recipient, place } => {
-                // When it expires is not known any more: asked again when it matters.
+                // Its expiry is no longer known, so it is looked up again when needed.
                 self.quotas.add(recipient, &place.sender, place.bytes, Ms(0));
             }
             Staged::Remembered { sender, .. } => self.quotas.unremember(sender),
@@ -86,7 +87,8 @@ impl RelayEngine {
                     directory.pacing.undo(counts);
                 }
             }
-            // Should the change be there all the same, the next epoch has it; else it changes nothing.
+            // If the change was stored after all, the next epoch commits it. Otherwise the mark has
+            // no effect.
             Staged::Marked { person, .. } => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
                     directory.epochs.mark(person);
@@ -109,7 +111,7 @@ impl RelayEngine {
         }
     }
 
-    /// Takes in a change that was undone, where the rows hold it all the same.
+    /// Reapplies a reverted change if the database contains it after all.
     fn reconcile(
         &mut self,
         rows: &View<'_>,
@@ -147,19 +149,19 @@ impl RelayEngine {
                 recipients.iter().for_each(|recipient| self.quotas.forget_inbox(recipient));
                 self.quotas.doubt();
             }
-            // A removed device is to learn nothing more.
+            // A removed device must receive nothing more.
             Staged::Unbound { device, leaving } => {
                 if devices::get(rows, device)?.is_some_and(|known| !known.current) {
                     self.removed(*device, leaving.clone());
                 }
             }
-            // Nor are those whose bindings are gone.
+            // The same applies to devices whose bindings were dropped.
             Staged::Dropped { person, from, freed } => {
                 if logs::head(rows, person, None)?.is_none_or(|head| head.seq.0 < *from) {
                     self.tail_dropped(person.clone(), *from, freed.clone(), out);
                 }
             }
-            // Its chain is read again; what else it would have told is not told.
+            // The chain is reloaded. Other notifications for these changes are not sent.
             Staged::Chain { .. }
             | Staged::Appended(_)
             | Staged::Ended { .. }
@@ -241,7 +243,7 @@ impl RelayEngine {
             Staged::Unbound { device, leaving } => self.removed(device, leaving),
             Staged::Spent(budget, who) => {
                 if let Some(directory) = self.realms.directory.as_deref_mut() {
-                    // It was asked in the same turn.
+                    // The budget was checked in the same turn.
                     let _ = directory.budgets.take(budget, who, now.mono);
                 }
             }
@@ -268,7 +270,7 @@ impl RelayEngine {
         }
     }
 
-    /// Whether writes work, and what `/readyz` is to be told.
+    /// Updates the database's health and the `/readyz` status.
     fn settle_health(&mut self, settled: &mut Settled<'_>, out: &mut Effects<Out>) {
         let now = settled.now.mono;
         let changed = match settled.outcome {

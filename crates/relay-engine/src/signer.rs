@@ -1,4 +1,4 @@
-//! The key of a connection's machine, held in the form that its traffic is worth.
+//! The key of a connection's device, with precomputed tables while the device is busy.
 //! Spec: §3, §7
 
 use std::sync::LazyLock;
@@ -6,17 +6,18 @@ use std::sync::LazyLock;
 use messaging_core::ids::{MachineId, Sig};
 use messaging_core::keys::{BaseTable, PrecomputedKey, PublicKey};
 
-/// Good signatures between two rests that make a machine busy. By then its multiples would have paid for themselves.
+/// The number of valid signatures between two `rest` calls that makes a device busy. By then,
+/// precomputing the key's multiples would have paid off.
 const BUSY: u32 = 4;
 
 static BASE: LazyLock<BaseTable> = LazyLock::new(BaseTable::default);
 
-/// The machine that signed a `hello`.
+/// The device that signed a `hello`.
 #[derive(Clone, Debug)]
 pub(crate) struct Signer {
     pub(crate) machine: MachineId,
     pub(crate) key: PublicKey,
-    /// While it is busy: 20 KiB, five times what an idle connection takes.
+    /// Set while the device is busy. It takes 20 KiB, five times as much as an idle connection.
     precomputed: Option<PrecomputedKey<'static>>,
     good: u32,
 }
@@ -27,7 +28,8 @@ impl Signer {
         Some(Self { machine, key: PublicKey::of(&machine)?, precomputed: None, good: 0 })
     }
 
-    /// Whether it signed `pieces`, one behind the other. The verdict does not depend on what was asked before; the cost does.
+    /// Verifies a signature over the concatenated `pieces`. Earlier calls affect only the cost, not
+    /// the result.
     pub(crate) fn signed(&mut self, pieces: &[&[u8]], sig: &Sig) -> bool {
         if self.good >= BUSY {
             self.precomputed.get_or_insert_with(|| PrecomputedKey::new(&self.key, &BASE));
@@ -40,7 +42,7 @@ impl Signer {
         signed
     }
 
-    /// Gives the memory back, until the machine is busy again.
+    /// Frees the precomputed tables until the device is busy again.
     pub(crate) fn rest(&mut self) {
         self.precomputed = None;
         self.good = 0;

@@ -1,8 +1,8 @@
 //! What a batch has changed in memory, or will change once it is committed.
 //! Spec: §7 "Group commit"
 //!
-//! Counts change at once, since the next frame of the batch must see them, and are taken back when the write is undone.
-//! Everything that others can see waits for the commit.
+//! Counts change immediately, because the batch's next frame must see them, and are reverted if the
+//! write is rolled back. Externally visible changes wait for the commit.
 
 use std::sync::Arc;
 
@@ -27,21 +27,23 @@ pub(crate) enum Staged {
     Forgotten { sender: Party, id: Ulid },
     /// A delivery is over.
     Ended { conn: ConnId, pos: Pos },
-    /// An ack was paid for.
+    /// A free ack was used.
     Paid { conn: ConnId },
-    /// Bytes were queued on a socket by an effect that goes with its input.
+    /// Bytes were queued on a socket by an effect that is discarded if its input fails.
     Sent { conn: ConnId, bytes: usize },
-    /// A presence is kept, to be told to the others; in a directory, to the person's audience.
+    /// A presence was stored, and is to be sent to the other members or, in a directory, to the
+    /// person's audience.
     Presence { party: Party, deliver: Arc<str>, audience: Option<Vec<ConnId>> },
     /// A team's chain in memory was changed in place.
     Chain { team: Hash },
     /// An entry joined a team's chain.
     Appended(Box<Appended>),
-    /// Everything to and from a machine left the queue.
+    /// All envelopes to and from a device were deleted.
     Emptied { machine: MachineId, recipients: Vec<Party>, rows: u64, bytes: u64 },
-    /// What has expired was deleted.
+    /// Expired rows were deleted.
     Purged(Purged),
-    /// It is stored that these persons, who had connected, were here, and those of the connected devices up to `last`.
+    /// Activity was recorded for these newly connected persons, and for the persons of the
+    /// connected devices up to `last`.
     Greeted { came: Vec<HostedPerson>, last: Option<MachineId> },
     /// A person of the directory changed: by an entry of this operation, or by a statement.
     Marked { person: HostedPerson, op: Option<&'static str> },
@@ -49,7 +51,7 @@ pub(crate) enum Staged {
     Unbound { device: MachineId, leaving: Leaving },
     /// A device or its person was suspended.
     Blocked(MachineId),
-    /// An accepted request is to be paid for.
+    /// An accepted request is to be charged to this budget.
     Spent(Budget, Who),
     /// An envelope was paced; counted already.
     Paced(Counts),
@@ -57,7 +59,7 @@ pub(crate) enum Staged {
     Erased(ErasedBy),
     /// A step of the deletion feed was stored.
     Read(Box<Step>),
-    /// A piece of the sweep was stored, up to this person; the last piece has nobody.
+    /// A sweep batch was stored, up to this person. `None` for the final, empty batch.
     Swept(Option<HostedPerson>),
     /// Keys of the account service were stored.
     Keys,
@@ -73,20 +75,20 @@ pub(crate) struct Purged {
     pub(crate) queue: u64,
     pub(crate) seen: u64,
     pub(crate) presence: u64,
-    /// There was more than one turn should delete.
+    /// More remains than one turn should delete.
     pub(crate) again: bool,
 }
 
-/// An entry that joined a chain, and whom to tell.
+/// An entry appended to a chain, and the notifications to send.
 #[derive(Debug)]
 pub(crate) struct Appended {
     pub(crate) team: Hash,
-    /// The connection that handed it in: told by `roster.ok`, not by the broadcast.
+    /// The connection that submitted the entry. It gets `roster.ok` instead of the broadcast.
     pub(crate) author: ConnId,
     /// The answer to the author.
     pub(crate) ok: Arc<str>,
-    /// The `roster` frame for everybody else; none of an entry that is no news.
+    /// The `roster` frame for all other members, or `None` if the entry is too old to broadcast.
     pub(crate) broadcast: Option<Arc<str>>,
-    /// The machine that the entry removed.
+    /// The device that the entry removed.
     pub(crate) removed: Option<MachineId>,
 }

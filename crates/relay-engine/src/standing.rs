@@ -9,7 +9,7 @@ use messaging_store::{StoreError, View};
 use crate::engine::RelayEngine;
 use crate::store::{blocks, devices};
 
-/// How a device stands to a realm.
+/// A device's membership status in a realm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
     /// It is a member.
@@ -42,7 +42,7 @@ impl RelayEngine {
         Ok(if is_erased { Standing::Erased } else { Standing::Outside })
     }
 
-    /// As [`standing`](Self::standing), but also tells a member who may not act now.
+    /// Like [`standing`](Self::standing), but also detects a member that may not act now.
     pub fn standing_at(
         &mut self,
         rows: &View<'_>,

@@ -24,9 +24,10 @@ use messaging_core::ids::{Hash, MachineId};
 use messaging_store::types::{FromSql, FromSqlError};
 use messaging_store::{Layout, Pages, Row, SchemaAt, StoreError, Tx};
 
-/// What every relay keeps: its records, and the envelopes that pass.
+/// The tables that every relay has: its records, and the envelopes in transit.
 ///
-/// Envelopes stand last in their rows: what is counted before them is read without walking through their pages.
+/// The envelope is the last column, so that the columns before it can be counted without reading
+/// its pages.
 macro_rules! passing {
     () => {
         "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
@@ -57,7 +58,7 @@ pub const TEAM_RELAY: Layout = Layout {
 
 /// The store of a relay that serves a directory realm.
 ///
-/// `dir_terms` is an index: what each person of an organisation is found by.
+/// `dir_terms` is the search index: the terms that find each person of an organisation.
 pub const DIRECTORY_RELAY: Layout = Layout {
     marks: &[("kind", "directory")],
     baseline: concat!(
@@ -113,18 +114,19 @@ const RELAY: Layout = Layout {
     baseline: "",
     growth: &[],
     ignored: &["_litestream_"],
-    // A sealed text of 1 KiB makes a row of 2.4 KiB: three to a page instead of one to a page of half the size.
-    // A busy relay writes half a MiB a commit, and should not checkpoint every few of them.
+    // A sealed text of 1 KiB makes a 2.4 KiB row: three fit in a page of this size, but only one in
+    // a page of half the size. A busy relay writes half a MiB per commit, and should not checkpoint
+    // every few commits.
     pages: Pages { bytes: 8_192, kept: 512, log_bytes: 16 << 20 },
 };
 
-/// The records of a new store beside the layout's own.
+/// Returns the records to store in a new database alongside the layout's own.
 #[must_use]
 pub fn first_records(relay: &str) -> [(&str, &str); 2] {
     [("write_probe", "0"), ("relay_id", relay)]
 }
 
-/// Writes the probe. Its value differs each time, so a commit of it changed a row.
+/// Writes the probe row. Its value differs each time, so committing it always changes a row.
 pub(crate) fn probe(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO meta(key, value) VALUES ('write_probe', '1')
@@ -134,14 +136,14 @@ pub(crate) fn probe(tx: &mut Tx<'_>) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// A machine in a realm: who queues, remembers and is told things.
+/// A device in a realm: the sender or recipient of envelopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Party {
     pub(crate) realm: Hash,
     pub(crate) machine: MachineId,
 }
 
-/// An id from a column. One that does not read was not written by us: the store is corrupt.
+/// An ID read from a column. A value that does not parse means that the database is corrupt.
 pub(crate) struct Id<T>(pub(crate) T);
 
 impl<T: core::str::FromStr> FromSql for Id<T> {
@@ -150,12 +152,12 @@ impl<T: core::str::FromStr> FromSql for Id<T> {
     }
 }
 
-/// A counting column; a negative number counts as 0.
+/// Reads a count column. A negative number counts as 0.
 pub(crate) fn count(row: &Row<'_>, index: usize) -> Result<u64, rusqlite::Error> {
     row.get::<_, i64>(index).map(|n| u64::try_from(n).unwrap_or(0))
 }
 
-/// A number as a column holds it.
+/// Converts a number for an integer column, saturating.
 pub(crate) fn int(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)
 }
@@ -165,7 +167,8 @@ mod tests {
     use super::*;
     use messaging_store::Store;
 
-    /// A change of the baseline is seen in review; once stores are out, it needs a step of growth instead.
+    /// Makes a baseline change visible in review. Once databases have been released, a change needs
+    /// a growth step instead.
     #[test]
     fn the_baseline_is_the_one_on_record() {
         let store = Store::memory(&TEAM_RELAY, &first_records("ws://127.0.0.1:8080")).unwrap();

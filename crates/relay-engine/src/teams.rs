@@ -1,4 +1,4 @@
-//! Teams: their chains as this relay holds them, appends, pages and removals.
+//! Teams: their stored chains, appends, pages and removals.
 //! Spec: §4, §7 "Paging", "roster.append", "Removal"
 
 mod append;
@@ -15,14 +15,15 @@ use messaging_store::{StoreError, View};
 
 use crate::store;
 
-/// The teams that were met since the start.
+/// The teams loaded since startup.
 #[derive(Debug, Default)]
 pub(crate) struct Teams {
     held: BTreeMap<Hash, Roster>,
 }
 
 impl Teams {
-    /// A team's chain; none for a team that is not here. It is read and verified when it is first met.
+    /// Returns a team's chain, or `None` for an unknown team. The chain is loaded and verified on
+    /// first use.
     pub(crate) fn roster(
         &mut self,
         rows: &View<'_>,
@@ -48,18 +49,19 @@ impl Teams {
         Ok(roster.and_then(|roster| RosterView::new(roster)))
     }
 
-    /// Takes in a team that was just founded.
+    /// Caches a newly created team.
     fn found(&mut self, team: Hash, roster: Roster) {
         self.held.insert(team, roster);
     }
 
-    /// Reads a team again when it is next met.
+    /// Drops a cached team, so that it is reloaded on next use.
     pub(crate) fn forget(&mut self, team: &Hash) {
         self.held.remove(team);
     }
 }
 
-/// Folds stored entries. What does not verify was not stored by us: the store is corrupt.
+/// Rebuilds a roster from stored entries. An entry that does not verify means that the database is
+/// corrupt.
 fn replay(texts: &[String], team: &Hash) -> Result<Roster, StoreError> {
     let mut roster = Roster::new();
     for text in texts {

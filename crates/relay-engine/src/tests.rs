@@ -33,7 +33,7 @@ use crate::{
 const RELAY: &str = "ws://127.0.0.1:8080";
 const START: Now = Now { wall: Ms(1_800_000_000_000), mono: Mono(1_000) };
 
-/// What a client sees of its connection.
+/// An event that a client sees on its connection.
 #[derive(Clone, Debug, PartialEq)]
 enum Seen {
     Frame(Value),
@@ -41,7 +41,7 @@ enum Seen {
     Terminated,
 }
 
-/// A relay, its clock, and what each connection saw and has not looked at.
+/// A relay, its clock, and each connection's unread events.
 struct Rig {
     relay: Loop<RelayEngine>,
     now: Now,
@@ -53,11 +53,11 @@ struct Rig {
     ready: Vec<Vec<Unready>>,
     /// Sockets that report nothing as drained.
     stuck: Vec<ConnId>,
-    /// What a directory's errands meet.
+    /// The fake services that answer a directory's errands.
     outside: Option<directory::Outside>,
 }
 
-/// A member's machine.
+/// A member's device.
 #[derive(Clone)]
 struct Peer {
     keys: Identity,
@@ -86,7 +86,7 @@ impl Peer {
     }
 }
 
-/// A team as its members hold it.
+/// A team as its members see it.
 struct Team {
     id: Hash,
     roster: Roster,
@@ -157,7 +157,7 @@ impl Rig {
         }
     }
 
-    /// The process dies and another starts over the same store. Connections are gone.
+    /// Simulates a crash and restart on the same database. All connections are lost.
     fn restart(self) -> Self {
         let config = self.relay.machine().config.clone();
         let now = self.now;
@@ -231,12 +231,13 @@ impl Rig {
         conn
     }
 
-    /// A text, as the connection's task would hand it in.
+    /// Prepares a text as the connection's task would.
     fn input(&mut self, conn: ConnId, text: &str) -> In {
         let (preparer, _) = self.preparers.get_mut(&conn).unwrap();
         let frame = preparer.prepare(text.as_bytes());
         if frame.t() == "send" {
-            // An envelope that comes as its sender signed it has a way of its own, and nothing may depend on which it took.
+            // An envelope in its signed form takes the fast path, and the result must not depend on
+            // the path.
             let value: Value = serde_json::from_str(text).unwrap();
             if let Ok(env) = messaging_core::jcs::canonical(&value["env"]) {
                 let usual = messaging_wire::text::send(env.as_str());
@@ -264,12 +265,12 @@ impl Rig {
         self.frames(conn)
     }
 
-    /// Everything since the last look.
+    /// Takes a connection's unread events.
     fn look(&mut self, conn: ConnId) -> Vec<Seen> {
         self.seen.remove(&conn).unwrap_or_default()
     }
 
-    /// The frames since the last look; the connection is still open.
+    /// Takes a connection's unread frames. The connection must still be open.
     fn frames(&mut self, conn: ConnId) -> Vec<Value> {
         self.look(conn)
             .into_iter()
@@ -287,7 +288,7 @@ impl Rig {
         named("hello", json!(hello))
     }
 
-    /// Connects a machine, and returns after its welcome.
+    /// Connects a device, and returns after its welcome.
     fn connect(&mut self, peer: &Peer, team: &Hash) -> ConnId {
         let conn = self.open();
         let hello = self.hello(conn, peer, team);
@@ -300,7 +301,7 @@ impl Rig {
         conn
     }
 
-    /// Connects; what came after the welcome is left to be looked at.
+    /// Connects a device, leaving the frames after the welcome unread.
     fn connect_and_keep(&mut self, peer: &Peer, team: &Hash) -> ConnId {
         let conn = self.open();
         let hello = self.hello(conn, peer, team);
@@ -316,7 +317,7 @@ impl Rig {
         self.ask(conn, &json!({"t": "roster.append", "req": req, "entry": entry}))
     }
 
-    /// Alice founds a team; Bob and Carol are added.
+    /// Alice creates a team, and adds Bob and Carol.
     fn team(&mut self) -> Team {
         let alice = alice();
         let bob = bob();
@@ -345,7 +346,7 @@ impl Rig {
         random::ulid(self.now.wall, &mut self.rng)
     }
 
-    /// A sealed envelope, signed. The body is not for the relay to open.
+    /// Builds a signed, sealed envelope. The relay never opens the body.
     fn mail(&mut self, team: &Team, from: &Peer, to: &Peer) -> Value {
         let id = self.ulid();
         self.mail_with(team, from, to, |env| env["id"] = json!(id))
@@ -406,7 +407,7 @@ impl Rig {
 }
 
 impl Team {
-    /// An entry that the members take in, too.
+    /// Signs an entry and applies it to the members' roster.
     fn entry(&mut self, op: &Op, now: Now, by: &Peer) -> Value {
         let entry = self.roster.sign_next(op, now.wall, by.key()).unwrap();
         self.roster.apply(&entry, None).unwrap();
@@ -481,7 +482,7 @@ fn errored(frames: &[Value], code: &str) {
     assert_eq!(frames[0]["code"], code, "{frames:?}");
 }
 
-/// Said why, and closed.
+/// Asserts that the relay sent this error and closed with this code.
 #[track_caller]
 fn closed(seen: &[Seen], error: &str, code: u16) {
     match seen {

@@ -1,4 +1,4 @@
-//! `recv.ack`: a delivery is stored or dropped by its recipient, and leaves the queue.
+//! `recv.ack`: removes a delivery from the queue once its recipient has stored or dropped it.
 //! Spec: §7 "recv.ack"
 
 use messaging_core::limits::RECV_ACK_FREE_BYTES;
@@ -15,9 +15,11 @@ use crate::staged::Staged;
 use crate::store::{Party, queue};
 
 impl RelayEngine {
-    /// Whether the commit of `input` may wait for another's: it is an ack, and no delivery waits for the room that it makes.
+    /// Whether committing `input` may be deferred to a later commit: it is an ack, and no delivery
+    /// is waiting for the window slot that it frees.
     ///
-    /// Nobody hears of an ack's commit. If a crash loses it, the envelope is sent again, and its recipient knows it.
+    /// An ack's commit is never confirmed to anyone. If a crash loses it, the envelope is sent
+    /// again and the recipient recognizes the duplicate.
     #[must_use]
     pub fn can_wait(&self, input: &In) -> bool {
         let In::Frame { conn, frame, .. } = input else { return false };
@@ -25,7 +27,7 @@ impl RelayEngine {
             && self.conns.link(*conn).is_some_and(|link| !link.deliveries.has_rows())
     }
 
-    /// Returns the place of the delivery that `ack` names, if it is in flight.
+    /// Returns the queue position of the delivery that `ack` names, if it is in flight.
     pub(crate) fn in_flight(&self, conn: ConnId, ack: &RecvAck) -> Option<queue::Pos> {
         match self.conns.link(conn)?.deliveries.named(&ack.id, ack.from.as_ref()) {
             Named::One(pos) => Some(pos),
@@ -33,7 +35,7 @@ impl RelayEngine {
         }
     }
 
-    /// Deletes what is acknowledged. An unknown id is ignored.
+    /// Deletes the acknowledged envelope. An unknown ID is ignored.
     pub(crate) fn recv_ack(
         &mut self,
         turn: &mut Turn<'_>,
@@ -52,7 +54,7 @@ impl RelayEngine {
             (Named::None, None) | (Named::Several, _) => None,
         };
         if let Named::One(pos) = named {
-            // Its row may be gone, but the delivery is over all the same.
+            // The delivery ends even if its row is already gone.
             self.staged.push(Staged::Ended { conn, pos });
         }
         let Some(place) = place else { return Ok(()) };
@@ -70,7 +72,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Each delivery pays for one small ack; any other is charged like a frame.
+    /// Charges an ack to the rate limit. Each delivery earns one free small ack; any other ack is
+    /// charged like a frame.
     fn charge_ack(
         &mut self,
         conn: ConnId,

@@ -1,22 +1,23 @@
-//! Frames that were committed while their sender's window was full. They wait at hand: under load nearly every delivery waits,
-//! and would else be read back from the store.
+//! Caches frames that were committed while their sender's window was full. Under load nearly every
+//! delivery waits, and would otherwise be read back from the database.
 //! Spec: §7
 
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Bytes that the frames at hand may hold, over all links. What does not fit is read when its turn comes.
+/// Maximum bytes of cached frames across all links. A frame that does not fit is read from the
+/// database when its turn comes.
 const ROOM: usize = 4 * 1_048_576;
 
-/// Where they stand. Clones share their room.
+/// The cache's capacity and usage. Clones share both.
 #[derive(Clone, Debug)]
 pub(crate) struct FrameCache {
     room: usize,
     held: Arc<AtomicUsize>,
 }
 
-/// A frame on the shelf. It gives its room back when it is dropped.
+/// A cached frame. Dropping it frees its space in the cache.
 #[derive(Debug)]
 pub(crate) struct Shelved {
     frame: Arc<str>,
@@ -28,9 +29,9 @@ impl FrameCache {
         Self { room, held: Arc::default() }
     }
 
-    /// Takes a frame, if there is room.
+    /// Caches a frame, if there is room.
     pub(crate) fn take(&self, frame: &Arc<str>) -> Option<Shelved> {
-        // Only the engine's own thread adds to it.
+        // Only the engine's own thread adds frames.
         if self.held.load(Ordering::Relaxed).saturating_add(frame.len()) > self.room {
             return None;
         }

@@ -16,12 +16,12 @@ use crate::events::{Event, Place};
 use crate::input::{ConnId, Out};
 use crate::store::{Party, presence, queue};
 
-/// A socket with this much waiting is given nothing more, and again at a quarter of it.
+/// Deliveries to a socket pause at this many buffered bytes, and resume at a quarter of it.
 const HIGH_WATER: usize = 4 * 1_048_576;
-/// The same while the sockets together hold half of what they may: many links with a backlog must not be dropped for what
-/// the pump itself put there.
+/// The high-water mark while the sockets together use half of their budget, so that the pump's own
+/// output cannot get many links with a backlog dropped.
 const HIGH_WATER_WHEN_TIGHT: usize = 65_536;
-/// After a failed read, ms.
+/// Retry delay after a failed read, in ms.
 const RETRY_MS: u64 = 1_000;
 
 impl RelayEngine {
@@ -53,7 +53,7 @@ impl RelayEngine {
         }
     }
 
-    /// A link with room on its socket goes on.
+    /// Records drained bytes, and resumes a paused link once its socket has room.
     pub(crate) fn drained(&mut self, conn: ConnId, bytes: usize) {
         let waiting = self.conns.drained(conn, bytes);
         let low = self.high_water() / 4;
@@ -100,7 +100,7 @@ impl RelayEngine {
         }
     }
 
-    /// With this much waiting, a socket is given nothing more.
+    /// Returns the buffered size at which deliveries to a socket pause.
     pub(crate) fn high_water(&self) -> usize {
         if self.conns.buffered() >= self.config.limits.buffered_bytes / 2 {
             HIGH_WATER_WHEN_TIGHT
@@ -110,7 +110,7 @@ impl RelayEngine {
     }
 }
 
-/// Frames for one socket, until it is full.
+/// A batch of frames for one socket, limited by its free buffer space.
 struct Load {
     room: usize,
     frames: Vec<Arc<str>>,
@@ -131,9 +131,9 @@ impl Load {
     }
 }
 
-/// Loads the next thing that a link has to send; `false` when there is nothing.
+/// Loads a link's next frames. Returns `false` if it has nothing to send.
 ///
-/// First the presences that it has yet to be told, then what is to be sent again, then what is next of a lane.
+/// Pending presences come first, then redeliveries, then the next rows of a lane.
 fn step(
     link: &mut Link,
     pace: Pace,

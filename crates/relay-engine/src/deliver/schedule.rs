@@ -1,9 +1,10 @@
-//! The delivery scheduler of one link: what goes out next, what is unacknowledged, what is sent again and when.
+//! The delivery scheduler of one link: tracks what to send next, what is unacknowledged, and when
+//! to resend it.
 //! Spec: §7 "Delivery"
 //!
-//! Pure: it is told of committed rows, acks and the time, and answers with places in the queue. For each sender it keeps a
-//! *lane*: first deliveries go out in queue order, at most a window of them unacknowledged. Lanes do not wait for each
-//! other.
+//! The scheduler does no I/O: it takes committed rows, acks and the time, and returns queue
+//! positions. It keeps one *lane* per sender, which sends first deliveries in queue order with at
+//! most one window of them unacknowledged. Lanes do not block each other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -27,12 +28,12 @@ pub(crate) struct Pace {
 pub(crate) struct Deliveries {
     lanes: BTreeMap<MachineId, Lane>,
     flights: BTreeMap<Pos, Flight>,
-    /// Ids are unique per sender only, so one may stand here more than once.
+    /// IDs are unique only per sender, so an ID may appear more than once.
     by_id: BTreeSet<(Ulid, Pos)>,
     due: BTreeSet<(Mono, Pos)>,
-    /// Lanes with room and perhaps rows to read, in turn.
+    /// Lanes with room and possibly rows to read, in round-robin order.
     ready: VecDeque<MachineId>,
-    /// First deliveries that have not paid for an ack yet.
+    /// The number of free acks that first deliveries have earned and that are still unused.
     unpaid: u64,
 }
 
@@ -42,11 +43,11 @@ struct Lane {
     /// Everything up to here has been sent once.
     sent: Pos,
     in_flight: usize,
-    /// The rows after `sent`, in order, as far as they are at hand.
+    /// The cached rows after `sent`, in order.
     at_hand: VecDeque<(First, Shelved)>,
-    /// Rows after those may wait in the queue.
+    /// The queue may have more rows after the cached ones.
     more: bool,
-    /// It stands in `ready`.
+    /// The lane is in `ready`.
     ready: bool,
 }
 
@@ -57,7 +58,7 @@ struct Flight {
     id: Ulid,
     exp: Ms,
     bytes: u64,
-    /// Until it is sent again after the next time, ms.
+    /// The delay between the next redelivery and the one after it, in ms.
     wait_ms: u64,
     due: Mono,
 }
@@ -72,47 +73,49 @@ pub(crate) struct First {
     pub(crate) bytes: u64,
 }
 
-/// What a link sends next for the first time.
+/// A link's next first-time delivery.
 #[derive(Debug)]
 pub(crate) enum Next {
-    /// This row, whose frame is at hand.
+    /// This row, whose frame is cached.
     Frame(First, Shelved),
-    /// What is read of a lane.
+    /// Rows to read from the database for a lane.
     Lane {
         sender: MachineId,
-        /// The place after which to read.
+        /// The queue position after which to read.
         after: Pos,
-        /// Rows that fit its window.
+        /// The number of rows that fit in the lane's window.
         most: usize,
     },
 }
 
-/// What an ack names.
+/// The deliveries that an ack matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Named {
     /// This delivery.
     One(Pos),
     /// None that is in flight on this link.
     None,
-    /// Several of different senders.
+    /// Several deliveries from different senders.
     Several,
 }
 
 impl Deliveries {
-    /// Rows of `sender` may wait in the queue: a link starts from the oldest.
+    /// Notes that the queue may have rows from `sender`. The link starts with the oldest.
     pub(crate) fn expect(&mut self, sender: MachineId) {
         self.lanes.entry(sender).or_default().more = true;
         self.make_ready(sender);
     }
 
-    /// A row of `sender` may stand after `after`: its commit failed, and may have been applied all the same.
+    /// Notes that there may be a row from `sender` after `after`: its commit reported failure, but
+    /// may have been applied.
     pub(crate) fn expect_after(&mut self, sender: MachineId, after: Pos) {
         let new = || Lane { sent: after, ..Lane::default() };
         self.lanes.entry(sender).or_insert_with(new).more = true;
         self.make_ready(sender);
     }
 
-    /// A row was committed, with this frame. `true`: send it now. `false`: its turn comes.
+    /// Offers a newly committed row and its frame. Returns `true` to send it now, or `false` if it
+    /// must wait its turn.
     pub(crate) fn offer(
         &mut self,
         row: First,
@@ -136,7 +139,7 @@ impl Deliveries {
         false
     }
 
-    /// What goes out next of the lanes with room.
+    /// Returns the next delivery from the lanes that have room.
     pub(crate) fn next(&mut self, pace: Pace, now: Ms) -> Option<Next> {
         while let Some(sender) = self.ready.front().copied() {
             let lane = self.lanes.get_mut(&sender);
@@ -158,7 +161,7 @@ impl Deliveries {
         None
     }
 
-    /// A lane was read. It has no more rows, or goes on after the other lanes.
+    /// Records that a lane was read. Unless it is exhausted, it continues after the other lanes.
     pub(crate) fn lane_read(&mut self, sender: &MachineId, exhausted: bool) {
         self.unready(sender);
         if let Some(lane) = self.lanes.get_mut(sender) {
@@ -168,7 +171,7 @@ impl Deliveries {
         }
     }
 
-    /// A row is sent for the first time.
+    /// Records a row's first delivery.
     pub(crate) fn sent(&mut self, row: First, pace: Pace, now: Mono) {
         let lane = self.lanes.entry(row.sender).or_default();
         lane.sent = row.pos;
@@ -188,14 +191,14 @@ impl Deliveries {
         self.unpaid += 1;
     }
 
-    /// A row is passed over: its time has passed.
+    /// Records that an expired row was skipped.
     pub(crate) fn skipped(&mut self, sender: &MachineId, pos: Pos) {
         if let Some(lane) = self.lanes.get_mut(sender) {
             lane.sent = pos;
         }
     }
 
-    /// Which delivery an ack means.
+    /// Returns the delivery that an ack refers to.
     pub(crate) fn named(&self, id: &Ulid, from: Option<&MachineId>) -> Named {
         let of = |pos: &Pos| self.flights.get(pos).map(|flight| &flight.sender);
         let mut found = self
@@ -219,10 +222,10 @@ impl Deliveries {
         })
     }
 
-    /// A delivery ended: acknowledged, expired or deleted. Its lane has room for one more.
+    /// Ends a delivery that was acknowledged, expired or deleted, freeing a slot in its lane.
     pub(crate) fn ended(&mut self, pos: Pos) {
         let Some(flight) = self.flights.remove(&pos) else {
-            // It was delivered on an earlier link, and waits here to be sent again.
+            // The row was delivered on an earlier link, and is cached here to be sent again.
             for lane in self.lanes.values_mut() {
                 lane.at_hand.retain(|(row, _)| row.pos != pos);
             }
@@ -237,7 +240,7 @@ impl Deliveries {
         }
     }
 
-    /// Whatever came from `sender` is gone from the queue.
+    /// Forgets all deliveries from `sender`, whose rows were removed from the queue.
     pub(crate) fn forget_sender(&mut self, sender: &MachineId) {
         let theirs: Vec<Pos> = self
             .flights
@@ -252,7 +255,7 @@ impl Deliveries {
         self.ready.retain(|ready| ready != sender);
     }
 
-    /// Deliveries whose time has passed end here: their rows are deleted. `true` when there were any.
+    /// Ends expired deliveries, whose rows are being deleted. Returns `true` if there were any.
     pub(crate) fn expire(&mut self, now: Ms) -> bool {
         let over: Vec<Pos> = self
             .flights
@@ -266,7 +269,7 @@ impl Deliveries {
         !over.is_empty()
     }
 
-    /// The next delivery that is to be sent again now.
+    /// Returns the next delivery that is due to be resent.
     pub(crate) fn next_due(&mut self, now: Now) -> Option<Pos> {
         loop {
             let (due, pos) = *self.due.first()?;
@@ -280,7 +283,7 @@ impl Deliveries {
         }
     }
 
-    /// A delivery was sent again.
+    /// Records a redelivery and schedules the next one.
     pub(crate) fn sent_again(&mut self, pos: Pos, pace: Pace, now: Mono) {
         let Some(flight) = self.flights.get_mut(&pos) else { return };
         self.due.remove(&(flight.due, pos));
@@ -289,24 +292,24 @@ impl Deliveries {
         self.due.insert((flight.due, pos));
     }
 
-    /// When the next delivery is to be sent again.
+    /// Returns when the next redelivery is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.due.first().map(|(due, _)| *due)
     }
 
-    /// Whether rows may wait for their turn.
+    /// Whether any rows may be waiting to be sent.
     pub(crate) fn has_rows(&self) -> bool {
         self.lanes.values().any(Lane::has_rows)
     }
 
-    /// Takes the payment for one free ack, if a delivery has made it.
+    /// Uses up one free ack. Returns whether a delivery had earned one.
     pub(crate) fn pay(&mut self) -> bool {
         let paid = self.unpaid > 0;
         self.unpaid = self.unpaid.saturating_sub(1);
         paid
     }
 
-    /// Gives a payment back: the ack did not count.
+    /// Restores a free ack, because the ack that used it was rolled back.
     pub(crate) fn unpay(&mut self) {
         self.unpaid += 1;
     }
@@ -316,7 +319,8 @@ impl Deliveries {
         self.flights.values().filter(|flight| flight.sender == *sender).count()
     }
 
-    /// Puts a lane that may have rows in turn. Whether it has room is asked when its turn comes.
+    /// Adds a lane that may have rows to the ready queue. Its window is checked when its turn
+    /// comes.
     fn make_ready(&mut self, sender: MachineId) {
         if let Some(lane) = self.lanes.get_mut(&sender)
             && lane.has_rows()
@@ -336,8 +340,8 @@ impl Deliveries {
         }
     }
 
-    /// A lane with nothing in flight and nothing to send says no more than its absence: the next row offered is the next
-    /// one to send.
+    /// Removes a lane with nothing in flight and nothing to send. It is equivalent to no lane: the
+    /// next row offered is the next to send.
     fn forget_idle(&mut self, sender: &MachineId) {
         if self.lanes.get(sender).is_some_and(|lane| lane.in_flight == 0 && !lane.has_rows()) {
             self.lanes.remove(sender);
@@ -346,7 +350,7 @@ impl Deliveries {
 }
 
 impl Lane {
-    /// Whether rows may wait for their turn.
+    /// Whether any rows may be waiting to be sent.
     fn has_rows(&self) -> bool {
         self.more || !self.at_hand.is_empty()
     }

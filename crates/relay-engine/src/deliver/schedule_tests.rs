@@ -1,4 +1,4 @@
-//! The scheduler against a model of the queue: windows, order, completeness, times.
+//! Tests the scheduler against a model of the queue: windows, order, completeness and timing.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use super::*;
 
 const PACE: Pace = Pace { window: 4, redelivery: Backoff::new(10_000, 60_000) };
 
-/// The queue of one recipient, and what went out on one link.
+/// One recipient's queue, and the rows sent on one link.
 #[derive(Default)]
 struct Model {
     link: Deliveries,
@@ -17,7 +17,7 @@ struct Model {
     paused: bool,
     /// First deliveries on this link, by sender.
     first: BTreeMap<MachineId, Vec<Pos>>,
-    /// Every time a row went out on this link.
+    /// The times at which each row was sent on this link.
     times: BTreeMap<Pos, Vec<u64>>,
 }
 
@@ -32,11 +32,11 @@ enum Step {
         sender: u8,
     },
     Ack(usize),
-    /// What was delivered on an earlier link is acked on this one, before its turn.
+    /// A row delivered on an earlier link is acked on this one, before it is resent.
     AckWaiting(usize),
     Pass(u64),
     Pause(bool),
-    /// Rows that fit before the socket is full.
+    /// Runs the pump with room for this many rows on the socket.
     Pump(usize),
     Relink,
     Remove(u8),
@@ -59,7 +59,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The frame of a row: twelve bytes that name it.
+/// Builds a row's frame: twelve bytes that identify it.
 fn frame_of(row: &First) -> Arc<str> {
     format!("{:012}", row.pos).into()
 }
@@ -99,7 +99,7 @@ impl Model {
         self.times.entry(row.pos).or_default().push(self.now);
     }
 
-    /// What the pump does, with a socket that takes `room` frames.
+    /// Imitates the pump, with a socket that accepts `room` frames.
     fn pump(&mut self, mut room: usize) {
         if self.paused {
             return;
@@ -218,7 +218,8 @@ impl Model {
         }
     }
 
-    /// With an empty socket and every ack, everything goes out, and the link ends with nothing to say.
+    /// Checks that, with an empty socket and every delivery acked, all rows are sent and the link
+    /// ends up empty.
     fn drain(mut self) {
         self.paused = false;
         for _ in 0..1_000 {
@@ -259,7 +260,7 @@ proptest! {
             steps in prop::collection::vec(step(), 1..120),
             room in prop_oneof![Just(0usize), 1usize..6, Just(1_000)],
         ) {
-        // Room for none, for a few, for all.
+        // The cache has room for no frames, a few, or all.
         let mut model = Model { shelf: FrameCache::with_room(12 * room), ..Model::default() };
         for step in steps {
             model.step(step);
@@ -267,7 +268,8 @@ proptest! {
         model.drain();
     }
 
-    /// With a pump at each millisecond that it asks for, a row goes out 0, 10, 30, 70, 130, 190… s after its first time.
+    /// With the pump run at every deadline, a row is sent 0, 10, 30, 70, 130, 190… s after its
+    /// first delivery.
     #[test]
     fn redeliveries_keep_their_times(starts in prop::collection::vec(0u64..40_000, 1..8)) {
         let mut model = Model::default();

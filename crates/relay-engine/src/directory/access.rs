@@ -1,7 +1,9 @@
-//! Who may use the directory: a suspension refuses the hello, and an old sign-in holds mail back.
+//! Directory access control: a suspension refuses the `hello`, and a lapsed sign-in holds mail
+//! back.
 //! Spec: §15.10 "Admission"
 //!
-//! A device whose sign-in has lapsed is still linked, because it renews the sign-in over its link. Its mail waits on both sides.
+//! A device whose sign-in has lapsed stays linked, because it renews the sign-in over its link. Its
+//! incoming and outgoing mail waits.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, MachineId};
@@ -27,7 +29,7 @@ const WARNING_MS: u64 = 7 * DAY_MS;
 pub(crate) struct Lapse {
     warns_at: Ms,
     at: Ms,
-    /// What the device was told last.
+    /// The last warning sent to the device.
     told: Option<Code>,
 }
 
@@ -37,7 +39,8 @@ impl Lapse {
     }
 }
 
-/// Returns a device's last sign-in. One that was only linked counts as its person's latest.
+/// Returns a device's last sign-in time. For a device that was only linked, returns its person's
+/// latest.
 pub(super) fn signed_in(
     rows: &View<'_>,
     person: &HostedPerson,
@@ -77,7 +80,7 @@ impl RelayEngine {
         }
     }
 
-    /// Blocks a person or a device, or lets them in again. Their mail stays queued.
+    /// Blocks or unblocks a person or a device. Their mail stays queued.
     pub(super) fn block(
         &mut self,
         turn: &mut Turn<'_>,
@@ -91,7 +94,7 @@ impl RelayEngine {
             Subject::Device(device) => vec![*device],
         };
         for device in devices {
-            // An erased device is told of its removal instead.
+            // An erased device is notified of its removal instead.
             if devices::get(&turn.tx, &device)?.is_some_and(|known| known.current) {
                 wakes::delete(&mut turn.tx, &device)?;
                 self.staged.push(Staged::Blocked(device));
@@ -113,7 +116,7 @@ impl RelayEngine {
         }
     }
 
-    /// Sets when a link's sign-in lapses, and tells the device if that is near or past.
+    /// Sets when a link's sign-in lapses, and warns the device if that is near or past.
     pub(crate) fn set_lapse(
         &mut self,
         conn: ConnId,
@@ -127,7 +130,7 @@ impl RelayEngine {
         self.warn(conn, now, out);
     }
 
-    /// Tells each linked device, once each, that its sign-in will lapse, and that it has.
+    /// Warns each linked device once before its sign-in lapses, and once after.
     pub(crate) fn warn_all(&mut self, now: Ms, out: &mut Effects<Out>) {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {

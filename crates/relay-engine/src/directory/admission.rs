@@ -55,7 +55,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// `dir.append`: an entry by a device of the person. Spec: §15.10
+    /// `dir.append`: appends an entry by one of the person's devices. Spec: §15.10
     pub(crate) fn append_entry(
         &mut self,
         turn: &mut Turn<'_>,
@@ -98,7 +98,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// `dir.keys`: a device's own statement.
+    /// `dir.keys`: stores a device's own keys statement.
     pub(crate) fn publish(
         &mut self,
         turn: &mut Turn<'_>,
@@ -112,7 +112,7 @@ impl RelayEngine {
         if statement.device != own.device {
             return refuse(Code::BindingInvalid, "statement.device");
         }
-        // That the device is a current one of its person, the rows have said.
+        // The caller has already checked in the database that the device is current.
         statement.verify_own(&directory.realm.realm, &own.person)?;
         let held = statements::latest(&turn.tx, &own.device, None)?;
         if held.is_some_and(|held| statement.seq <= held.seq) {
@@ -128,7 +128,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Asks a budget that accepted requests alone spend: it is spent with the commit.
+    /// Checks a budget that only accepted requests spend. It is spent on commit.
     fn spends(&mut self, budget: Budget, who: impl Into<Who>, now: Mono) -> Result<(), Halt> {
         let who = who.into();
         if let Some(directory) = self.realms.directory.as_deref() {
@@ -138,7 +138,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Judges an entry that is handed in, by the rules of the log and those of the directory. The log it extends, with it.
+    /// Validates a submitted entry against the log's rules and the directory's. Returns the log
+    /// with the entry appended.
     fn judge(
         &mut self,
         turn: &Turn<'_>,
@@ -158,7 +159,7 @@ impl RelayEngine {
         if binds && devices::get(&turn.tx, entry.device())?.is_some() {
             return refuse(Code::BindingInvalid, "entry.device");
         }
-        // No epoch would commit it in time. An accepted removal holds all the same.
+        // No epoch would commit the entry in time. An accepted removal takes effect regardless.
         if directory.epochs.is_leapt() && !matches!(entry.op(), LogOp::Unbind { .. }) {
             return refuse(Code::Internal, "clock");
         }
@@ -167,7 +168,7 @@ impl RelayEngine {
         let full = match entry.op() {
             LogOp::Bind { .. } => ROSTER_FRAME_BYTES / 4 * 3,
             LogOp::Attest { .. } => ROSTER_FRAME_BYTES / 2,
-            // Whoever was robbed can always act.
+            // Removals have no size limit, so that a person can always remove a stolen device.
             LogOp::Unbind { .. } => usize::MAX,
         };
         log.append_entry(entry, &directory.rules(), Some(turn.now.wall))?;
@@ -177,7 +178,7 @@ impl RelayEngine {
         Ok(log)
     }
 
-    /// Stores the newest entry of a log, with what follows from it. Its number.
+    /// Stores the newest entry of a log and applies its effects. Returns its sequence number.
     fn keep_entry(
         &mut self,
         turn: &mut Turn<'_>,
@@ -189,7 +190,7 @@ impl RelayEngine {
         };
         let Some(logged) = log.entries().last() else { return refuse(Code::Internal, "log") };
         let Logged { entry, claims } = logged.as_ref();
-        // Staged first: should the second key fail, the first one is not stored either.
+        // Stage this first: if storing the second key fails, the first is not stored either.
         self.staged.push(Staged::Keys);
         if directory.keyring.store(&mut turn.tx)? {
             directory.persons.doubt();
@@ -221,8 +222,8 @@ impl RelayEngine {
         Ok(entry.seq().0)
     }
 
-    /// A device is removed, at once: nothing to or from it waits any more, and it is refused from now on. It is told with the
-    /// epoch that commits it.
+    /// Removes a device immediately: drops all mail to or from it, and refuses it from now on. The
+    /// device is notified with the epoch that commits the removal.
     pub(super) fn remove(
         &mut self,
         turn: &mut Turn<'_>,
@@ -246,14 +247,15 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// A removal is stored: its device watches nobody any more, and is told with the next epoch.
+    /// Handles a stored removal: clears the device's watches, and queues its notification for the
+    /// next epoch.
     pub(crate) fn removed(&mut self, device: MachineId, leaving: Leaving) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let party = Party { realm: directory.realm.realm, machine: device };
         if let Some(conn) = self.conns.online(&party) {
             directory.watches.gone(conn);
             directory.presence_watches.gone(conn);
-            // Nor is it told of those that wait for its socket.
+            // Also drop the presences that are waiting to be sent to it.
             if let Some(link) = self.conns.link_mut(conn) {
                 link.presences.clear();
             }
@@ -262,7 +264,7 @@ impl RelayEngine {
     }
 }
 
-/// The device that speaks on a link, and its person.
+/// A link's authenticated device and its person.
 #[derive(Clone, Debug)]
 pub(crate) struct Own {
     pub(crate) device: MachineId,
@@ -270,7 +272,8 @@ pub(crate) struct Own {
 }
 
 impl Directory {
-    /// Whether a token is the account service's word, live now, that `device` is `person`'s.
+    /// Checks that a token is currently valid and is the account service's statement that `device`
+    /// belongs to `person`.
     ///
     /// Errors: `binding_invalid`, `jelly_unavailable`.
     pub(crate) fn admits(
@@ -290,7 +293,7 @@ impl Directory {
     }
 }
 
-/// How large a person's view is at most, bytes.
+/// Returns an upper estimate of a person's view size, in bytes.
 fn view_bytes(log: &DeviceLog) -> usize {
     let entries = log.entries().iter().map(|logged| {
         let witness = if logged.claims.is_some() { WITNESS_BYTES } else { 0 };

@@ -1,4 +1,5 @@
-//! A directory request as a connection's task prepares it: its objects are read, and the keys are named that it needs.
+//! A directory request as prepared by a connection's task: its objects are parsed, and the keys
+//! that it needs are listed.
 //! Spec: §15.10
 
 use messaging_core::code::Failure;
@@ -7,16 +8,16 @@ use messaging_core::ids::Req;
 use messaging_wire::directory::{DirAsk, DirRequest};
 use serde_json::Value;
 
-/// A request, ready for the brain.
+/// A request, ready for the engine.
 #[derive(Debug)]
 pub(crate) struct AskedOf {
     pub(crate) req: Req,
     pub(crate) ask: Ask,
-    /// The names of the account service's keys that its tokens name.
+    /// The IDs of the account service keys that its tokens name.
     pub(crate) kids: Vec<String>,
 }
 
-/// What is asked. An object that does not read is refused in its place.
+/// The request's content. A parse error is kept, and reported at its place in the order of checks.
 #[derive(Debug)]
 pub(crate) enum Ask {
     Bind(Result<Box<LogEntry>, Failure>),

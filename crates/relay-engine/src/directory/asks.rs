@@ -1,4 +1,5 @@
-//! What a device asks about persons, and says of its own: search, watches, discoverability, wake tickets.
+//! Device requests about persons and its own settings: search, watches, discoverability and wake
+//! tickets.
 //! Spec: §7 "Directory frames", "Watching", "Wake tickets", §15.10 "Resolution", "Presence"
 
 use std::collections::{BTreeSet, VecDeque};
@@ -95,7 +96,8 @@ impl RelayEngine {
 }
 
 impl Directory {
-    /// The devices whose presence a new watch list is answered with: those of the watched persons who may be seen.
+    /// Returns the devices whose presence answers a new watch list: those of the watched persons
+    /// that the watcher may see.
     fn presences(
         &self,
         rows: &View<'_>,
@@ -114,7 +116,8 @@ impl Directory {
         Ok(known)
     }
 
-    /// The connections that are told of a presence: of those that watch the person, the ones that may, but for its `sender`.
+    /// Returns the connections to notify of a presence: those that watch the person and may see
+    /// them, except `sender`.
     pub(crate) fn audience(
         &self,
         rows: &View<'_>,
@@ -133,7 +136,7 @@ impl Directory {
         Ok(conns)
     }
 
-    /// Keeps a device's wake ticket.
+    /// Validates and stores a device's wake ticket.
     fn arm(&mut self, turn: &mut Turn<'_>, device: &MachineId, arm: &Arm) -> Result<(), Halt> {
         let host = devices::get(&turn.tx, device)?.and_then(|known| known.host);
         let armed = Armed {

@@ -8,7 +8,7 @@ use messaging_store::{StoreError, View};
 use super::pacing::MEMORY_MS;
 use crate::store::{pairs, persons};
 
-/// One end of the question who may see whom, with what is read once for all the others.
+/// One side of a visibility check, with its organisation read once for all checks.
 #[derive(Debug)]
 pub(crate) struct End<'a> {
     person: &'a HostedPerson,
@@ -21,8 +21,8 @@ impl<'a> End<'a> {
     }
 }
 
-/// Whether `other` and `end` are in each other's audience: one person, of the same organisation, or two who wrote back and forth
-/// within 30 days. A receipt is nothing that anybody wrote.
+/// Whether `other` and `end` may see each other: they are the same person, are in the same
+/// organisation, or wrote to each other within 30 days. Receipts do not count as writing.
 pub(crate) fn may_see(
     rows: &View<'_>,
     end: &End<'_>,

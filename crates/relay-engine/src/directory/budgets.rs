@@ -1,9 +1,9 @@
-//! The directory's own budgets: what a device, a person or an address may ask, and how often.
+//! The directory's rate limits per device, person or address.
 //! Spec: §15.10 "Rate limits"
 //!
-//! Most are spent when a request has the right shape. Those of entries and statements are spent by accepted ones alone: whoever
-//! is refused, or replays somebody's token, uses up nothing of theirs. They are asked last ([`DirBudgets::ask`]) and spent with the
-//! commit ([`DirBudgets::take`]).
+//! Most budgets are spent by any well-formed request. Those for entries and statements are spent
+//! only by accepted ones, so a refused request or a replayed token costs the person nothing. These
+//! are checked last ([`DirBudgets::ask`]) and spent on commit ([`DirBudgets::take`]).
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,20 +14,20 @@ use messaging_core::time::Mono;
 
 use crate::halt::Refusal;
 
-/// What is spent.
+/// A kind of rate-limited request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Budget {
     /// `dir.bind`, by address, before anything is verified.
     BindFrom,
-    /// `dir.bind`, by person; accepted ones.
+    /// Accepted `dir.bind` requests, by person.
     Bind,
-    /// An `attest`, by device; accepted ones.
+    /// Accepted `attest` entries, by device.
     Attest,
-    /// An `unbind`, by person; accepted ones.
+    /// Accepted `unbind` entries, by person.
     Unbind,
-    /// The approval of a link, by person; accepted ones.
+    /// Accepted link approvals, by person.
     Link,
-    /// `dir.keys`, by device; accepted ones.
+    /// Accepted `dir.keys` requests, by device.
     Keys,
     /// `dir.sth`, `dir.lookup` and `dir.heads`, by device.
     Read,
@@ -51,11 +51,11 @@ pub(crate) enum Budget {
     Discoverable,
     /// `wake.arm`, by device.
     Arm,
-    /// A log that is verified for a change, by device: refused changes pay too.
+    /// Log verifications for a change, by device. Refused changes count too.
     Verify,
 }
 
-/// Who spends it.
+/// The owner of a budget.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Who {
     Address(IpAddr),
@@ -85,14 +85,14 @@ impl From<&HostedPerson> for Who {
 #[derive(Debug, Default)]
 pub(crate) struct DirBudgets {
     buckets: BTreeMap<(Budget, Who), TokenBucket>,
-    /// The operator's number for [`Budget::BindFrom`].
+    /// The operator's limit for [`Budget::BindFrom`].
     pub(crate) sign_ins_per_hour: Option<u64>,
 }
 
 impl DirBudgets {
-    /// Whether there is something left. Nothing is spent.
+    /// Checks that the budget has capacity left, without spending any.
     ///
-    /// Errors: `rate_limited`, with the time until there is.
+    /// Errors: `rate_limited`, with the time until it has.
     pub(crate) fn ask(
         &self,
         budget: Budget,
@@ -103,7 +103,7 @@ impl DirBudgets {
         if wait == 0 { Ok(()) } else { Err(Refusal::after(wait, budget.name())) }
     }
 
-    /// Spends one.
+    /// Spends one unit of a budget.
     ///
     /// Errors: as [`ask`](Self::ask); then nothing is spent.
     pub(crate) fn take(
@@ -121,7 +121,7 @@ impl DirBudgets {
             .map_err(|wait| Refusal::after(wait, budget.name()))
     }
 
-    /// Spends one lookup of an address: of the device's budget and of the person's, or of neither.
+    /// Charges an address lookup to both the device's and the person's budget, or to neither.
     pub(crate) fn take_email(
         &mut self,
         device: &MachineId,
@@ -140,7 +140,7 @@ impl DirBudgets {
 }
 
 impl Budget {
-    /// How many, and the time over which they come back, ms.
+    /// Returns the budget's capacity and its refill period in ms.
     const fn rate(self) -> (u64, u64) {
         match self {
             Self::BindFrom => (20, HOUR_MS),
@@ -159,7 +159,7 @@ impl Budget {
         }
     }
 
-    /// What a refusal names.
+    /// Returns the budget's name for refusals.
     const fn name(self) -> &'static str {
         match self {
             Self::BindFrom => "dir.bind from this address",
@@ -194,7 +194,7 @@ mod tests {
     use crate::directory::testing::{device, person};
     use messaging_core::code::Code;
 
-    /// The rate limits of §15.10, one by one: how many at once, and how long until the next one.
+    /// Checks each rate limit of §15.10: the burst size, and the wait for the next request.
     #[test]
     fn every_bucket_of_the_table() {
         use Budget as B;
@@ -255,13 +255,13 @@ mod tests {
         for at in 0..200 {
             budgets.take_email(&device(at / 50), &ann, now).unwrap();
         }
-        // The person's are gone; a fresh device of theirs pays nothing for being refused.
+        // The person's budget is used up. A refusal costs their new device nothing.
         for _ in 0..100 {
             assert!(budgets.take_email(&device(9), &ann, now).is_err());
         }
         assert_eq!(budgets.ask(Budget::Email, &device(9), now), Ok(()));
         assert!(!budgets.buckets.contains_key(&(Budget::Email, Who::Device(device(9)))));
-        // A device's are gone: the person pays nothing.
+        // The device's budget is used up. A refusal costs the person nothing.
         let mut budgets = DirBudgets::default();
         for _ in 0..60 {
             budgets.take_email(&device(1), &ann, now).unwrap();

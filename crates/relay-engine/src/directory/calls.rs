@@ -1,4 +1,4 @@
-//! Waking hosts: which envelopes do, what the account service said, and when it is asked again.
+//! Waking hosts: which envelopes trigger a wake call, the account service's answers, and retries.
 //! Spec: §7 "When the relay presents it", "Presenting"
 
 use std::collections::BTreeMap;
@@ -15,24 +15,26 @@ use crate::input::Out;
 use crate::metrics;
 use crate::store::{Party, wakes};
 
-/// Tickets under way, and the next one that is to be presented again.
+/// Wake calls in flight, and the next retry.
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
-    /// Why each one was presented: told with the answer.
+    /// Why each ticket was presented, to be logged with the answer.
     under_way: BTreeMap<MachineId, Why>,
-    /// By its own timer, however the wall clock moves meanwhile.
+    /// The next retry. It uses the monotonic clock, so changes to the wall clock do not affect it.
     retry: Option<(Mono, MachineId)>,
-    /// A row was changed since that was read.
+    /// A row changed since `retry` was read.
     pub(super) moved: bool,
-    /// Nothing is presented again before this: a store that fails is not asked over and over.
+    /// No retry happens before this time, so that a failing database is not queried in a tight
+    /// loop.
     pause: Mono,
 }
 
-/// Between two tickets that are presented again, ms.
+/// Minimum interval between two retries, in ms.
 const PAUSE_MS: u64 = 100;
 
 impl Calls {
-    /// None under way. What an earlier process was not answered is read with the first turn.
+    /// Creates a state with no calls in flight. An earlier process's unanswered calls are loaded in
+    /// the first turn.
     pub(super) fn new() -> Self {
         Self { moved: true, ..Self::default() }
     }
@@ -41,7 +43,7 @@ impl Calls {
         self.retry.map(|(at, _)| at)
     }
 
-    /// Finds out who is next, if that may have changed.
+    /// Reloads the next retry, if it may have changed.
     pub(crate) fn look(&mut self, rows: &View<'_>, now: Now) -> Result<(), StoreError> {
         if self.moved {
             let next = wakes::next_retry(rows)?;
@@ -54,7 +56,7 @@ impl Calls {
 }
 
 impl RelayEngine {
-    /// An envelope was queued for the first time: whoever sleeps may be woken by it.
+    /// Wakes the recipient's host, if appropriate, for a newly queued envelope.
     pub(crate) fn wake_for(
         &mut self,
         turn: &mut Turn<'_>,
@@ -70,7 +72,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Presents again what had no answer.
+    /// Retries an unanswered wake call that is due.
     pub(crate) fn wake_again(
         &mut self,
         turn: &mut Turn<'_>,
@@ -81,7 +83,7 @@ impl RelayEngine {
         else {
             return Ok(());
         };
-        // Should this fail, the row still says so.
+        // If this fails, the row still records the retry.
         directory.calls.moved = true;
         directory.calls.pause = turn.now.mono.plus(PAUSE_MS);
         let online = self.conns.online(&Party { realm: directory.realm.realm, machine }).is_some();
@@ -90,7 +92,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// The account service answered, or did not.
+    /// Handles the account service's answer to a wake call, or the lack of one.
     pub(crate) fn wake_answered(
         &mut self,
         turn: &mut Turn<'_>,

@@ -1,4 +1,4 @@
-//! What an operator decides for a directory, and why one does not start.
+//! Operator configuration for a directory, and the reasons why startup can fail.
 //! Spec: §15.10 "The realm", "Restores", §7
 
 use std::fmt;
@@ -7,28 +7,29 @@ use messaging_core::keys::SigningKey;
 use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
-/// Everything a directory is told at start.
+/// A directory's startup configuration.
 #[derive(Clone, Debug)]
 pub struct DirectoryConfig {
     /// The URL that homes connect to, as `/.well-known/messaging.json` shows it. Its origin is the relay's.
     pub url: String,
     /// The account service, exactly as its tokens write `iss`.
     pub issuer: String,
-    /// What its tokens name in `aud`.
+    /// The `aud` value of the account service's tokens.
     pub resource: String,
     /// Domains of verified addresses whose persons are of one organisation.
     pub org_domains: Vec<String>,
     /// The key that signs tree heads from now on.
     pub epoch_key: SigningKey,
-    /// The key that signed the last one, when another one did.
+    /// The key that signed the last tree head, if it differs from the current key.
     pub previous_epoch_key: Option<SigningKey>,
-    /// What the relay speaks to the account service with, the first one first; none with the deletion feed off.
+    /// The keys that authenticate the relay to the account service; the first one is used. Empty if
+    /// the deletion feed is off.
     pub service_keys: Vec<ServiceKey>,
     /// Whether the account service's deletions are followed.
     pub deletion_feed: bool,
 }
 
-/// A key that the relay speaks to the account service with.
+/// A key that authenticates the relay to the account service.
 #[derive(Clone, Debug)]
 pub struct ServiceKey {
     /// Its name in the key set.
@@ -37,22 +38,22 @@ pub struct ServiceKey {
     pub key: SigningKey,
 }
 
-/// Why a directory did not start. The store is as it was.
+/// Why a directory did not start. The database is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DirectoryRefused {
-    /// The store could not be read, or a new directory's first tree head not be written.
+    /// The database could not be read, or a new directory's first tree head could not be written.
     Store(StoreError),
     /// The store belongs to a directory of another origin, issuer, resource or first key; names which record differs.
     OtherRealm(&'static str),
-    /// The rows do not give the last tree head.
+    /// The stored rows do not match the last tree head.
     Disagrees,
     /// Another key signed the last tree head, and that key was not given as the previous one.
     EpochKey,
-    /// The epoch key signed before, and was replaced since.
+    /// The epoch key was used earlier and has since been replaced.
     UsedKey,
-    /// The witness file is of another realm.
+    /// The witness file belongs to another realm.
     OtherWitness,
-    /// The store was restored from a copy older than a tree head that was published.
+    /// The database was restored from a backup older than a published tree head.
     BehindWitness {
         /// Epochs in the store.
         held: u64,
@@ -60,13 +61,13 @@ pub enum DirectoryRefused {
         witnessed: u64,
         /// When that head was signed.
         witnessed_at: Ms,
-        /// The store has as many, but others.
+        /// The database has enough epochs, but they differ from the published ones.
         fork: bool,
     },
 }
 
 impl DirectoryRefused {
-    /// The word that logs show.
+    /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -7,8 +7,9 @@
 //!               turn                      transaction  disk
 //! ```
 //!
-//! A change marks its person. What an epoch commits of them is read when it is gathered, and stands: what comes later waits for the
-//! next one. A write that fails is made again, as the same epoch, with the same tree head.
+//! A change marks its person. An epoch commits the person's state as read during gathering; later
+//! changes wait for the next epoch. A failed write is retried as the same epoch, with the same tree
+//! head.
 
 mod gather;
 mod plan;
@@ -34,7 +35,7 @@ use crate::store::{epochs, logs, statements};
 pub(crate) use gather::Gathered;
 pub use plan::{EpochPlan, PlannedEpoch};
 
-/// Tree heads at which persons are served. Spec: §7 "`dir.persons`"
+/// The number of recent tree heads at which persons are served. Spec: §7 "`dir.persons`"
 const SERVED: usize = 32;
 /// The wait before a failed write is retried.
 const RETRY: Backoff = Backoff::new(1_000, 60_000);
@@ -46,26 +47,28 @@ pub(crate) struct Epochs {
     log: MerkleLog,
     /// The newest tree heads that are served, the latest last.
     served: VecDeque<Served>,
-    /// Who changed since the last epoch was gathered.
+    /// The persons who changed since the last epoch was gathered.
     marked: BTreeSet<HostedPerson>,
     making: Making,
-    /// The change of key that the next epoch brings.
+    /// The key rotation that takes effect with the next epoch.
     rotation: Option<KeyRotation>,
-    /// When the last epoch was begun, or the directory, by both clocks.
+    /// When the last epoch began (or the directory started), on both clocks.
     last: Now,
-    /// Before this there is no further epoch.
+    /// The earliest time for the next epoch.
     earliest: Mono,
-    /// At this there is one, whoever is marked.
+    /// When the next epoch is due even if no person is marked.
     heartbeat: Mono,
     /// Lines that the witness file lacks.
     unwitnessed: Vec<WitnessLine>,
-    /// A person whose waiting entries cannot be witnessed in time any more, and the first of those.
+    /// A person whose pending entries can no longer be witnessed in time, and the number of the
+    /// first such entry.
     stale: Option<(HostedPerson, u64)>,
-    /// The wall clock ran ahead of the other one when the last epoch was due: none is made.
+    /// The wall clock had jumped ahead of the monotonic clock when the last epoch was due, so no
+    /// epoch is made.
     leapt: bool,
 }
 
-/// How far the next epoch is.
+/// The progress of the next epoch.
 #[derive(Debug)]
 enum Making {
     Idle,
@@ -75,7 +78,7 @@ enum Making {
     Witnessing(Box<Stored>),
 }
 
-/// An epoch with its tree head: what is stored, and then served.
+/// A signed epoch, to be stored and then served.
 #[derive(Debug)]
 pub(crate) struct Stored {
     changes: Vec<Gathered>,
@@ -94,7 +97,7 @@ pub(crate) struct Served {
 }
 
 impl Served {
-    /// The last head of a log.
+    /// Builds the served form of a log's last head.
     pub(super) fn new(
         log: &MerkleLog,
         leaf: EpochLeaf,
@@ -107,7 +110,7 @@ impl Served {
         Some(Self { sth, map, sth_text, head_text })
     }
 
-    /// The texts that stand before every proof.
+    /// Returns the serialized tree head and last leaf that precede every proof.
     pub(crate) fn at(&self) -> At<'_> {
         At { sth: &self.sth_text, head: &self.head_text }
     }
@@ -118,7 +121,7 @@ impl Served {
     }
 }
 
-/// A leaf with its path in the tree of a size.
+/// Returns a leaf with its inclusion proof in the tree of `size` epochs.
 fn proof(log: &MerkleLog, leaf: EpochLeaf, size: u64) -> Option<EpochProof> {
     let inclusion = path(&log.prove_inclusion(leaf.epoch, size)?)?;
     Some(EpochProof { index: leaf.epoch, leaf, inclusion })
@@ -159,12 +162,12 @@ impl Epochs {
         self.leapt
     }
 
-    /// The latest tree head that is served. There is one from the start on.
+    /// Returns the latest served tree head. One always exists after startup.
     pub(crate) fn latest(&self) -> Option<&Served> {
         self.served.back()
     }
 
-    /// A tree head at which persons are served.
+    /// Returns the served tree head of this size, or the latest one for `None`.
     pub(crate) fn at(&self, size: Option<u64>) -> Option<&Served> {
         match size {
             None => self.latest(),
@@ -182,17 +185,17 @@ impl Epochs {
         proof(&self.log, leaf, size)
     }
 
-    /// The proof that the log of one size is a start of that of another.
+    /// Returns the proof that the log at size `from` is a prefix of the log at `size`.
     pub(crate) fn consistency(&self, from: u64, size: u64) -> Option<Path> {
         path(&self.log.prove_consistency(from, size)?)
     }
 
-    /// A person changed: the next epoch commits them.
+    /// Marks a person as changed, so that the next epoch commits them.
     pub(crate) fn mark(&mut self, person: &HostedPerson) {
         self.marked.insert(person.clone());
     }
 
-    /// When the next step is due; none while it is done elsewhere.
+    /// Returns when the next step is due, or `None` while a step runs outside the engine.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         match &self.making {
             Making::Idle if self.marked.is_empty() => Some(self.heartbeat),
@@ -203,7 +206,7 @@ impl Epochs {
         }
     }
 
-    /// When something of an epoch is to be written by a tick: one that was not stored, or entries to be dropped.
+    /// Returns when a tick next has to write: to store a pending epoch, or to drop stale entries.
     pub(crate) fn writes_at(&self) -> Option<Mono> {
         match &self.making {
             Making::Storing { at, .. } => Some(*at),
@@ -216,8 +219,8 @@ impl Epochs {
         matches!(&self.making, Making::Storing { signed, .. } if signed.changes.is_empty())
     }
 
-    /// Writes an epoch: all of it, in the transaction of `tx`. One that is stored already changes nothing: a commit that
-    /// reports failure may have been applied.
+    /// Writes a whole epoch in `tx`. Does nothing if it is already stored, since a commit that
+    /// reported failure may have been applied.
     pub(super) fn write(&self, tx: &mut Tx<'_>, signed: &Stored) -> Result<(), StoreError> {
         let Stored { changes, planned, hash, sth } = signed;
         let epoch = planned.leaf.epoch;
@@ -245,7 +248,7 @@ impl Epochs {
         epochs::put(tx, &planned.leaf, hash, &text::json(sth))
     }
 
-    /// Takes in an epoch that is stored: the log holds it, and the witness is to.
+    /// Appends a stored epoch to the in-memory log, and queues its witness line.
     fn take(&mut self, signed: &Stored) -> Result<Option<KeyRotation>, StoreError> {
         self.log.push(signed.hash);
         let line = WitnessLine::of(&signed.sth, &signed.planned.leaf);
@@ -253,14 +256,14 @@ impl Epochs {
         Ok(self.rotation.take())
     }
 
-    /// The first epoch of a new directory is stored. Whoever starts it writes the witness.
+    /// Starts serving a new directory's stored first epoch. The caller writes the witness.
     pub(super) fn begin_with(&mut self, signed: Stored) -> Result<(), StoreError> {
         self.take(&signed)?;
         self.unwitnessed.clear();
         self.serve(signed).map(drop)
     }
 
-    /// Serves an epoch that was taken in.
+    /// Serves an epoch that was appended to the log.
     fn serve(&mut self, signed: Stored) -> Result<&Served, StoreError> {
         let Stored { planned: PlannedEpoch { leaf, map, .. }, sth, .. } = signed;
         let served = Served::new(&self.log, leaf, sth, map).ok_or(StoreError::Corrupt)?;
@@ -279,7 +282,7 @@ impl Directory {
         changes: Vec<Gathered>,
         planned: PlannedEpoch,
     ) -> Result<Stored, StoreError> {
-        // Numbers and times past 2^53 are not written by any clock.
+        // No real clock produces numbers or times above 2^53.
         let hash = planned.leaf.hash().map_err(|_| StoreError::Corrupt)?;
         let log = &self.epochs.log;
         let size = NonZeroU64::new(log.size().saturating_add(1)).ok_or(StoreError::Corrupt)?;

@@ -1,4 +1,4 @@
-//! Erasing a person: because they ask, because their account was deleted, or because nobody was heard of for too long.
+//! Erases a person on their request, after their account is deleted, or after long inactivity.
 //! Spec: §15.10 "Erasure"
 
 use messaging_core::code::Code;
@@ -30,12 +30,12 @@ pub enum ErasedBy {
     Person,
     /// The account service deleted the account.
     Feed,
-    /// Nobody was heard of for long, and deletions may have been missed.
+    /// The person was inactive for a long time, and deletions may have been missed.
     Dormant,
 }
 
 impl ErasedBy {
-    /// The word that metrics show.
+    /// Returns the label used in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -46,11 +46,11 @@ impl ErasedBy {
     }
 }
 
-/// Persons whom the sweep looks at in one turn.
+/// Persons that the sweep examines per turn.
 const PIECE: usize = 100;
 
 impl RelayEngine {
-    /// `dir.erase`: the person of this device is forgotten. Spec: §15.10
+    /// `dir.erase`: erases this device's person. Spec: §15.10
     pub(super) fn ask_erase(
         &mut self,
         turn: &mut Turn<'_>,
@@ -78,15 +78,15 @@ impl RelayEngine {
         if !log.current_devices().is_empty() {
             return refuse(Code::BindingInvalid, "entries");
         }
-        // Everything is judged: from here on, only the store can fail.
+        // Validation is complete: from here on, only the database can fail.
         let removals = log.entries().iter().skip(known).map(|logged| &**logged);
         self.forget(turn, &own.person, removals, ErasedBy::Person)?;
         self.send(conn, "dir.ok", text::ok(req, None, None, None), out);
         Ok(())
     }
 
-    /// Unbinds every device of a person by the directory's own word, and forgets the person. Nobody, or one who was erased
-    /// before, is nothing to do.
+    /// Unbinds all of a person's devices on the directory's own authority, and erases the person.
+    /// Does nothing for an unknown or already erased person.
     ///
     /// Cost: one signature a device; the log is not verified for it.
     fn erase_by_service(
@@ -135,7 +135,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Asks for the account service's deletions, when that is due.
+    /// Polls the account service's deletion feed when that is due.
     pub(crate) fn ask_feed(
         &mut self,
         now: Now,
@@ -152,7 +152,7 @@ impl RelayEngine {
         }
     }
 
-    /// The feed answered: whom it names is erased, and how far it was read is stored, in one transaction.
+    /// Handles a feed answer: erases the listed persons and stores the cursor, in one transaction.
     pub(crate) fn feed_answered(
         &mut self,
         turn: &mut Turn<'_>,
@@ -177,7 +177,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// A step of the feed is stored.
+    /// Handles a feed step once it is stored.
     pub(crate) fn feed_read(&mut self, step: &super::Step, now: Now, out: &mut Effects<Out>) {
         metrics::count(&mut self.metrics.feed_polls, step.outcome);
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
@@ -188,7 +188,7 @@ impl RelayEngine {
         feed.done(step, now.mono);
     }
 
-    /// After a long silence of the feed: erases a piece of those of whom nobody heard.
+    /// Erases a batch of dormant persons after a long feed outage.
     pub(crate) fn sweep(&mut self, turn: &mut Turn<'_>) -> Result<(), Halt> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let realm = directory.realm.realm;

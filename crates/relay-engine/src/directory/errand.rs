@@ -1,4 +1,4 @@
-//! What a directory needs from outside, and what it is told.
+//! Errands: work that a directory needs done outside the engine, and its results.
 //! Spec: §15.2, §15.10, §7
 //!
 //! | errand | done by | answer |
@@ -10,8 +10,8 @@
 //! | [`Errand::Epoch`] | [`EpochPlan::make`] on another thread | the epoch |
 //! | [`Errand::Resume`] | nothing: it is answered at once | the same |
 //!
-//! Requests follow no redirect, end after 10 s, those for keys after 4 s, and read at most 262,144 bytes. No errand waits for another: while one is
-//! under way, further ones may come.
+//! Requests follow no redirects, time out after 10 s (4 s for keys), and read at most 262,144
+//! bytes. Errands run concurrently: new ones may be issued while another is in progress.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ use messaging_core::ids::MachineId;
 use super::epochs::{EpochPlan, PlannedEpoch};
 use crate::input::ConnId;
 
-/// Something to be done outside.
+/// Work to do outside the engine.
 #[derive(Clone, Debug)]
 pub enum Errand {
     /// Fetch a document of the account service's keys.
@@ -34,23 +34,24 @@ pub enum Errand {
     Witness(Vec<WitnessLine>),
     /// Make an epoch. It costs CPU only: milliseconds, up to a second for 10,000 persons.
     Epoch(Box<EpochPlan>),
-    /// Tell the brain to go on with a connection's frames.
+    /// Resume processing a connection's waiting frames.
     Resume(ConnId),
 }
 
-/// What became of an errand.
+/// The result of an errand.
 #[derive(Debug)]
 pub enum Answer {
-    /// A document's text, or none: not reached, another status than 200, or too large.
+    /// A key document's text, or none if the service was unreachable, the status was not 200, or
+    /// the body was too large.
     Keys {
-        /// Which.
+        /// The document that was requested.
         document: KeyDocument,
         /// Its text.
         text: Option<Vec<u8>>,
     },
-    /// What the feed said.
+    /// The deletion feed's answer.
     Feed(FeedAnswer),
-    /// What the host's wake endpoint said.
+    /// The answer of the host's wake endpoint.
     Wake {
         /// The device.
         device: MachineId,
@@ -61,20 +62,20 @@ pub enum Answer {
     Witness(bool),
     /// The epoch.
     Epoch(Box<PlannedEpoch>),
-    /// Go on.
+    /// Resume this connection's waiting frames.
     Resume(ConnId),
 }
 
 /// A request to the deletion feed: `client_assertion_type`, `client_assertion` and `cursor` of its form (§15.2).
 #[derive(Clone, PartialEq, Eq)]
 pub struct FeedAsk {
-    /// Where to go on; none at first.
+    /// The cursor to resume from, or `None` for the first request.
     pub cursor: Option<String>,
-    /// The relay's word for itself, good for a minute. Never logged.
+    /// The relay's signed client assertion, valid for a minute. Never logged.
     pub assertion: String,
 }
 
-/// What the deletion feed said.
+/// The deletion feed's answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FeedAnswer {
     /// 200, with this body.
@@ -83,7 +84,7 @@ pub enum FeedAnswer {
     CursorExpired,
     /// 401.
     Unauthorized,
-    /// Anything else, or nothing; also when the metadata names no feed on the issuer's origin.
+    /// Any other answer, or none. Also used when the metadata names no feed on the issuer's origin.
     Failed,
 }
 
@@ -98,17 +99,17 @@ pub struct WakeAsk {
     pub ticket: String,
 }
 
-/// What a wake endpoint said.
+/// A wake endpoint's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WakeAnswer {
-    /// This status.
+    /// An HTTP response.
     Status {
         /// The status.
         status: u16,
-        /// Its `Retry-After`, in seconds or as a date, as ms from now.
+        /// The `Retry-After` header (seconds or a date), converted to ms from now.
         retry_after_ms: Option<u64>,
     },
-    /// Nothing.
+    /// No response.
     Silence,
 }
 

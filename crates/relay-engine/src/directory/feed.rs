@@ -1,4 +1,5 @@
-//! The account service's deletions and suspensions, and the sweep that stands in for them after a long silence.
+//! The account service's feed of deletions and suspensions, and the sweep that makes up for missed
+//! deletions after a long outage.
 //! Spec: §15.10 "Erasure", §15.2
 //!
 //! ```text
@@ -20,26 +21,26 @@ use super::errand::FeedAnswer;
 use crate::store::blocks::Subject;
 use crate::store::feed::FeedCursor;
 
-/// What is to be stored of an answer, in one transaction.
+/// The changes that an answer leads to, stored in one transaction.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Step {
-    /// Whom the account service deleted; unknown and erased ones are among them.
+    /// The persons that the account service deleted, including unknown and already erased ones.
     pub(crate) erase: Vec<HostedPerson>,
-    /// Who is blocked from now on, or no longer, in the order of the feed.
+    /// The subjects to block or unblock, in feed order.
     pub(crate) blocks: Vec<(Subject, bool)>,
-    /// How far the feed is read then.
+    /// The feed position after this step.
     pub(crate) place: FeedCursor,
-    /// What it was. The vocabulary of `directory_feed_polls_total{outcome}`.
+    /// The poll's outcome, as labelled in `directory_feed_polls_total{outcome}`.
     pub(crate) outcome: Polled,
     wait_ms: u64,
 }
 
-/// What a poll came to.
+/// The outcome of a poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Polled {
     /// A page.
     Page,
-    /// Nothing of use.
+    /// No usable answer.
     Failed,
     /// The cursor was too old: the feed is read from its start.
     CursorExpired,
@@ -48,7 +49,7 @@ pub enum Polled {
 }
 
 impl Polled {
-    /// The word that metrics show.
+    /// Returns the label used in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -60,25 +61,26 @@ impl Polled {
     }
 }
 
-/// When to ask, and whom a long silence leaves to be swept.
+/// The polling schedule, and the state of the sweep after a long outage.
 #[derive(Debug)]
 pub(crate) struct Feed {
-    /// As it is stored.
+    /// The stored feed position.
     place: FeedCursor,
-    /// When to ask next; none while an answer is awaited.
+    /// When to poll next, or `None` while an answer is awaited.
     due: Option<Mono>,
     /// The last wait after a failure, ms; 0 after a success.
     backoff_ms: u64,
-    /// Before this, nobody is taken for dormant: who was away may only have had no directory to come to.
+    /// No person counts as dormant before this time, because they may have been absent only while
+    /// the directory was down.
     sweep_from: Mono,
     /// The last person that the sweep has looked at.
     swept: String,
-    /// When a page was last read since the start; 0 before.
+    /// When a page was last read since startup, or 0 if none was.
     read_at: Ms,
 }
 
 impl Feed {
-    /// A feed that was read so far. It is asked at once.
+    /// Creates a feed that resumes at `place`. The first poll is due immediately.
     pub(crate) fn new(place: FeedCursor, now: Mono) -> Self {
         let sweep_from = now.plus(DAY_MS);
         let swept = String::new();
@@ -86,33 +88,34 @@ impl Feed {
         Self { place, due: Some(now), backoff_ms: 0, sweep_from, swept, read_at }
     }
 
-    /// When a page was last read since the start; 0 before the first.
+    /// Returns when a page was last read since startup, or 0 if none was.
     pub(crate) fn read_at(&self) -> Ms {
         self.read_at
     }
 
-    /// When something is to be done next.
+    /// Returns when the next poll or sweep is due.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         [self.due, self.sweeps_at()].into_iter().flatten().min()
     }
 
-    /// When the next piece is swept, if there is one.
+    /// Returns when the next sweep batch is due, if a sweep is active.
     pub(crate) fn sweeps_at(&self) -> Option<Mono> {
         self.is_sweeping().then_some(self.sweep_from)
     }
 
-    /// Whether the account service refuses to know this relay.
+    /// Whether the account service rejects this relay as unauthorized.
     pub(crate) fn is_unauthorized(&self) -> bool {
         self.place.unauthorized
     }
 
-    /// The cursor to ask with, once that is due. Then one answer is awaited.
+    /// Returns the cursor for a poll that is due, and starts waiting for its answer.
     pub(crate) fn ask(&mut self, now: Mono) -> Option<Option<String>> {
         self.due.take_if(|due| *due <= now)?;
         Some(self.place.cursor.clone())
     }
 
-    /// What follows from an answer. Nothing is changed before it is stored: [`done`](Self::done).
+    /// Computes the step for an answer. The feed's state changes only once the step is stored: see
+    /// [`done`](Self::done).
     pub(crate) fn judge(&self, answer: &FeedAnswer, issuer: &str, now: Ms) -> Step {
         let mut place = self.place.clone();
         let page = match answer {
@@ -128,7 +131,7 @@ impl Feed {
                 place.gap_from = since.filter(|since| now.since(*since) > GAP_MS);
                 place.last_ok = Some(now);
                 place.unauthorized = false;
-                // A feed that stands still has no more to say, whatever it claims.
+                // If the cursor did not move, ignore a claim that there are more pages.
                 let moves = place.cursor.as_ref() != Some(&page.cursor);
                 place.cursor = Some(page.cursor);
                 erase = page.deleted;
@@ -138,7 +141,7 @@ impl Feed {
             }
             (FeedAnswer::CursorExpired, _) => {
                 place.unauthorized = false;
-                // Without a cursor there is nothing to start over from.
+                // Without a cursor this was already a read from the start, so back off.
                 let wait_ms = if place.cursor.take().is_some() { 0 } else { later_ms };
                 (Polled::CursorExpired, wait_ms)
             }
@@ -155,7 +158,7 @@ impl Feed {
         Step { erase, blocks, place, outcome, wait_ms }
     }
 
-    /// A step was stored.
+    /// Applies a step that was stored.
     pub(crate) fn done(&mut self, step: &Step, now: Mono) {
         self.place = step.place.clone();
         self.backoff_ms = match step.outcome {
@@ -168,20 +171,21 @@ impl Feed {
         self.due = Some(now.plus(step.wait_ms));
     }
 
-    /// A step could not be stored: the same page is read again.
+    /// Schedules the same page to be read again, because its step could not be stored.
     pub(crate) fn lost(&mut self, now: Mono) {
         self.backoff_ms = RETRY.after(self.backoff_ms);
         self.due = Some(now.plus(self.backoff_ms.min(self.place.poll_ms.unwrap_or(u64::MAX))));
     }
 
-    /// Deletions may have been missed: the feed was silent for longer than it remembers, and speaks again.
+    /// Whether deletions may have been missed: the feed is back after an outage longer than its
+    /// retention.
     fn is_sweeping(&self) -> bool {
         let FeedCursor { gap_from, last_ok, .. } = &self.place;
         gap_from.zip(*last_ok).is_some_and(|(from, ok)| ok.since(from) > GAP_MS)
     }
 
-    /// Where the sweep goes on, and since when nobody was heard of whom it takes; none while there is nothing to sweep. The next
-    /// piece is a second later, whatever becomes of this one.
+    /// Returns where the sweep resumes and the inactivity cutoff, or `None` if no sweep is due.
+    /// Schedules the next batch for a second later, whatever the outcome of this one.
     pub(crate) fn sweep(&mut self, now: Now) -> Option<(String, Ms)> {
         if !self.is_sweeping() || now.mono < self.sweep_from {
             return None;
@@ -190,12 +194,12 @@ impl Feed {
         Some((self.swept.clone(), now.wall.minus(DORMANT_MS)))
     }
 
-    /// What is stored when a piece of the sweep found nobody: the gap is closed.
+    /// Returns the position to store when a sweep batch is empty, with the gap closed.
     pub(crate) fn closed(&self) -> FeedCursor {
         FeedCursor { gap_from: None, ..self.place.clone() }
     }
 
-    /// A piece of the sweep was stored, up to its `last` person; with nobody in it, the sweep is over.
+    /// Records a stored sweep batch that ended at `last`. An empty batch ends the sweep.
     pub(crate) fn swept(&mut self, last: Option<&HostedPerson>) {
         match last {
             Some(last) => last.as_str().clone_into(&mut self.swept),
@@ -256,15 +260,16 @@ impl Page {
 
 /// The wait before a failed poll is retried.
 const RETRY: Backoff = Backoff::new(MINUTE_MS, HOUR_MS);
-/// Most events and bytes of a page, and characters of a cursor. Spec: §2, §15.2
+/// Maximum events and bytes in a page, and characters in a cursor. Spec: §2, §15.2
 const PAGE_EVENTS: usize = 1_000;
 const PAGE_BYTES: usize = 262_144;
 const CURSOR_CHARS: usize = 512;
-/// How long the feed remembers, ms.
+/// The feed's retention period, in ms.
 const GAP_MS: u64 = 90 * DAY_MS;
-/// How long nobody was heard of whom the sweep takes, ms. That somebody was is written at most once a day, hence a day more.
+/// The inactivity after which the sweep erases a person, in ms. Activity is recorded at most once a
+/// day, hence the extra day.
 const DORMANT_MS: u64 = (DORMANT_DAYS + 1) * DAY_MS;
-/// Between two pieces of the sweep, ms.
+/// Delay between two sweep batches, in ms.
 const SWEEP_PAUSE_MS: u64 = 1_000;
 /// The shortest wait that a page may ask for, ms.
 const LEAST_POLL_MS: u64 = 5_000;

@@ -15,7 +15,8 @@ use crate::input::{ConnId, Out};
 use crate::store::{Party, devices};
 
 impl RelayEngine {
-    /// Answers a connection that has not said `hello`: it may bind its device, read heads, and its own person's log.
+    /// Handles a request before `hello`. The connection may bind its device, read heads, and read
+    /// its own person's log.
     pub(crate) fn ask_before_hello(
         &mut self,
         turn: &mut Turn<'_>,
@@ -56,7 +57,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Answers a device of the realm.
+    /// Handles a request from an authenticated device.
     pub(crate) fn ask(
         &mut self,
         turn: &mut Turn<'_>,
@@ -87,7 +88,7 @@ impl RelayEngine {
         }
     }
 
-    /// A request of another shape. A relay of teams knows none.
+    /// Refuses a malformed directory request. A team relay ignores it.
     pub(crate) fn misshapen_ask(&self, t: &'static str) -> Result<(), Halt> {
         if self.realms.directory.is_some() { refuse(Code::InvalidRequest, t) } else { Ok(()) }
     }

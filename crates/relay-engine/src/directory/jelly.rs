@@ -1,8 +1,9 @@
-//! The account service's keys as the directory finds them, and the frames that wait for one.
+//! Fetches the account service's keys for the directory, and holds the frames that wait for one.
 //! Spec: §15.2 "Finding the key", §15.10 "Admission", "Readiness"
 //!
-//! A frame whose token names a key that nobody looked up yet waits, and with it every later frame of its connection, so that
-//! answers keep their order. Keys that cannot be fetched are `jelly_unavailable`.
+//! A frame waits if its token names a key that has not been looked up yet. Every later frame of its
+//! connection waits too, so that answers stay in order. A key that cannot be fetched gives
+//! `jelly_unavailable`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -17,7 +18,7 @@ use crate::input::{ConnId, Out};
 use crate::prepare;
 use crate::store::jelly_keys;
 
-/// Keys, and who waits for them.
+/// The account service's keys, and the frames waiting for them.
 #[derive(Debug)]
 pub(crate) struct Keyring {
     ring: JellyKeyring,
@@ -25,10 +26,12 @@ pub(crate) struct Keyring {
     stored: BTreeMap<String, ArchivedKey>,
     fetching: BTreeSet<KeyDocument>,
     waiting: BTreeMap<ConnId, Line>,
-    /// What is to be fetched, and who is to go on, when the batch is over: an input that fails takes its own wishes with it.
+    /// The documents to fetch and connections to resume when the batch ends. They are kept here
+    /// because a failed input's effects are discarded.
     wanted: BTreeSet<KeyDocument>,
     going: BTreeSet<ConnId>,
-    /// A directory without a key asks for the key set again and again: when next, and how long it then waits.
+    /// While the directory has no key, it keeps requesting the key set. This is the next attempt's
+    /// time and the delay after it.
     first: Option<(Mono, u64)>,
     /// Whether the key set was read since the start.
     answered: bool,
@@ -39,13 +42,13 @@ pub(crate) struct Keyring {
 struct Line {
     frames: VecDeque<(usize, prepare::Prepared)>,
     bytes: usize,
-    /// It was told to go on.
+    /// A resume was issued for this connection.
     resumed: bool,
 }
 
-/// Most frames that wait on one connection.
+/// Maximum number of waiting frames per connection.
 const LINE_FRAMES: usize = 64;
-/// Most bytes of frames that wait on one connection, beside the first.
+/// Maximum bytes of waiting frames per connection, not counting the first.
 const LINE_BYTES: usize = 1_048_576;
 /// The wait before a directory that has no key of the issuer fetches the key set again.
 const RETRY: Backoff = Backoff::new(15_000, 300_000);
@@ -73,13 +76,14 @@ impl Keyring {
         self.answered || self.ring.archive().len() > 0
     }
 
-    /// Whether every key is looked up, as far as it can be. If not, what is missing will be fetched.
+    /// Whether every key has been looked up as far as possible. If not, schedules fetching the
+    /// missing ones.
     pub(crate) fn is_at_hand(&mut self, kids: &[String], now: Now) -> bool {
         let mut ready = true;
         for kid in kids {
             if let Prepared::Fetch(document) = self.ring.prepare_to_admit(kid, now) {
                 self.wanted.insert(document);
-                // The time for `hello` goes on meanwhile: what is needed next is fetched beside it.
+                // The `hello` timeout keeps running, so fetch the next document in parallel.
                 if document == KeyDocument::KeySet && self.ring.lacks_history(kid, now.mono) {
                     self.wanted.insert(KeyDocument::History);
                 }
@@ -89,12 +93,13 @@ impl Keyring {
         ready
     }
 
-    /// When the key set is asked for without anybody waiting.
+    /// Returns when the key set is next fetched without a frame waiting for it.
     pub(crate) fn deadline(&self) -> Option<Mono> {
         self.first.map(|(at, _)| at)
     }
 
-    /// At the end of a batch: asks for the key set while no key is known, and for whatever was missed; whoever can, goes on.
+    /// Runs at the end of a batch: requests the key set while no key is known, requests missing
+    /// documents, and resumes unblocked connections.
     pub(crate) fn look(&mut self, now: Now, out: &mut Effects<Out>) {
         if let Some((at, wait)) = self.first
             && at <= now.mono
@@ -111,7 +116,7 @@ impl Keyring {
         out.extend(going.into_iter().map(|conn| Out::Errand(Errand::Resume(conn))));
     }
 
-    /// Takes a document in, and sends on whoever waits for no other one.
+    /// Handles a fetched document, and resumes the connections that need no other.
     pub(crate) fn fetched(&mut self, document: KeyDocument, text: Option<&[u8]>, now: Now) {
         self.fetching.remove(&document);
         self.ring.fetched(document, text, now);
@@ -144,7 +149,8 @@ impl Keyring {
         self.waiting.contains_key(&conn)
     }
 
-    /// Makes a frame wait behind those before it, of which there are at most `most`; hands it back when too much waits there.
+    /// Queues a frame behind the connection's waiting frames. Returns it instead if `most` frames
+    /// or too many bytes are already waiting.
     pub(crate) fn hold(
         &mut self,
         conn: ConnId,
@@ -161,15 +167,16 @@ impl Keyring {
         None
     }
 
-    /// The id of the frame that [`next`](Self::next) will give.
+    /// Returns the ID of the frame that [`next`](Self::next) will return.
     pub(crate) fn next_id(&self, conn: ConnId) -> Option<Req> {
         self.waiting.get(&conn)?.frames.front()?.1.id.clone()
     }
 
-    /// The first frame that waits on a connection, if that was told to go on. The others are told to follow.
+    /// Takes a connection's first waiting frame, if the connection was resumed. Schedules another
+    /// resume for the remaining frames.
     pub(crate) fn next(&mut self, conn: ConnId) -> Option<(usize, prepare::Prepared)> {
         let line = self.waiting.get_mut(&conn)?;
-        // Another frame may have begun to wait since, at the head of the line.
+        // Another frame may have started waiting at the front of the queue since the resume.
         if !std::mem::take(&mut line.resumed) {
             return None;
         }
@@ -183,7 +190,7 @@ impl Keyring {
         Some((bytes, frame))
     }
 
-    /// A frame that was told to go on needs another document: it waits again, before the others.
+    /// Puts a resumed frame back at the front of the queue, because it needs another document.
     pub(crate) fn hold_first(&mut self, conn: ConnId, bytes: usize, frame: prepare::Prepared) {
         let line = self.waiting.entry(conn).or_default();
         line.bytes = line.bytes.saturating_add(bytes);
@@ -192,13 +199,13 @@ impl Keyring {
         self.going.remove(&conn);
     }
 
-    /// A connection is gone.
+    /// Drops a closed connection's waiting frames.
     pub(crate) fn forget(&mut self, conn: ConnId) {
         self.waiting.remove(&conn);
     }
 
-    /// Stores what was found and is not stored so: whoever restarts verifies every log without a network. Says whether a
-    /// stored key's window changed.
+    /// Stores new and changed keys, so that every log can be verified offline after a restart.
+    /// Returns whether a stored key's window changed.
     pub(crate) fn store(&mut self, tx: &mut Tx<'_>) -> Result<bool, StoreError> {
         let mut moved = false;
         for (kid, held) in self.ring.archive() {
@@ -213,7 +220,7 @@ impl Keyring {
         Ok(moved)
     }
 
-    /// What was stored may not be.
+    /// Forgets which keys are stored, because a write may have failed.
     pub(crate) fn doubt(&mut self) {
         self.stored.clear();
     }
@@ -230,7 +237,7 @@ mod tests {
     #[test]
     fn a_line_goes_on_when_it_is_told_to_and_never_by_itself() {
         let mut ring = Keyring::new(vec![], NOW.mono);
-        // How many words to go on leave with the end of a batch.
+        // Counts the resumes issued at the end of a batch.
         let told = |ring: &mut Keyring| {
             ring.first = None;
             let mut out = Effects::new();
@@ -247,7 +254,7 @@ mod tests {
         assert_eq!(told(&mut ring), 1);
         assert!(ring.next(CONN).is_some());
         assert_eq!(told(&mut ring), 1, "those behind it follow");
-        // A frame that came back to the head of the line needs another document, while that word is under way.
+        // A frame put back at the front needs another document while a resume is in flight.
         ring.hold_first(CONN, 1, frame());
         assert!(ring.next(CONN).is_none());
         assert_eq!(told(&mut ring), 0);

@@ -1,4 +1,4 @@
-//! Mail between hosted persons: paced before it is queued, and a reason to wake a host after.
+//! Mail between hosted persons: paced before it is queued, and may wake a host afterwards.
 //! Spec: §15.10 "Routing in a directory realm", §7
 
 use messaging_core::code::Code;
@@ -44,7 +44,7 @@ impl RelayEngine {
         }
     }
 
-    /// Whether an envelope that was never taken before may pass.
+    /// Checks a new envelope against the pacing limits.
     pub(crate) fn pace_mail(
         &mut self,
         turn: &Turn<'_>,
@@ -62,7 +62,7 @@ impl RelayEngine {
         directory.pacing.judge(&turn.tx, &letter, turn.now.wall)
     }
 
-    /// An envelope was queued that passed.
+    /// Counts a queued envelope for pacing, and wakes the recipient's host if needed.
     pub(crate) fn mail_queued(
         &mut self,
         turn: &mut Turn<'_>,

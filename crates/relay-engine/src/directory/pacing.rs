@@ -6,8 +6,9 @@
 //! | a message request | one until it is answered or a week is over, to 20 persons a day | the same |
 //! | anything else | free | 20 a day, to 50 persons a day |
 //!
-//! A receipt counts like any envelope, but it is no answer: a daemon writes it by itself. A person's own devices are
-//! never paced. What a day has seen lives in memory; who wrote to whom is kept.
+//! A receipt counts like any envelope, but not as an answer, because daemons send receipts
+//! automatically. Mail between a person's own devices is never paced. Daily counters are kept in
+//! memory; who wrote to whom is stored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,11 +24,11 @@ use crate::halt::{Halt, Refusal};
 use crate::store::pairs::{self, Pair};
 use crate::store::persons;
 
-/// How long it counts that somebody wrote, ms.
+/// How long a message counts as recent contact, in ms.
 pub(crate) const MEMORY_MS: u64 = 30 * DAY_MS;
-/// Within which the copies to a target's devices are one request, ms.
+/// The window within which copies to a target's devices count as one request, in ms.
 const COPIES_MS: u64 = 60_000;
-/// A pair that was written down less than this ago is not written again for saying the same, ms.
+/// A pair stored less than this long ago is not rewritten just to update its times, in ms.
 const COARSE_MS: u64 = 60_000;
 const DAY_MS: u64 = 86_400_000;
 
@@ -36,7 +37,7 @@ const DAY_MS: u64 = 86_400_000;
 pub(crate) struct Letter<'a> {
     pub(crate) sender: &'a HostedPerson,
     pub(crate) target: &'a HostedPerson,
-    /// The device that it is for.
+    /// The recipient device.
     pub(crate) device: &'a MachineId,
     pub(crate) kind: LetterKind,
 }
@@ -51,7 +52,7 @@ pub(crate) enum LetterKind {
     Line,
 }
 
-/// What today has seen.
+/// Today's pacing counters.
 #[derive(Debug, Default)]
 pub(crate) struct Pacing {
     /// Whether two persons of one organisation are paced like strangers.
@@ -78,24 +79,24 @@ struct Copies {
     devices: BTreeSet<MachineId>,
 }
 
-/// An envelope that may pass, and what follows once it is taken.
+/// An envelope that passed pacing, with the updates to apply once it is accepted.
 #[derive(Debug)]
 pub(crate) struct Passed {
     counts: Counts,
-    /// What is to be written of the pair.
+    /// The pair row to write, if any.
     pair: Option<Pair>,
 }
 
-/// What an envelope was counted as, to take it back.
+/// How an envelope was counted, so that the count can be undone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Counts {
-    /// Nothing.
+    /// Not counted.
     Free,
     Unsolicited {
         sender: HostedPerson,
         target: HostedPerson,
     },
-    /// A request; `first` of today to this target.
+    /// A request. `first` is set for today's first request to this target.
     Request {
         sender: HostedPerson,
         target: HostedPerson,
@@ -110,9 +111,10 @@ pub(crate) enum Counts {
 }
 
 impl Pacing {
-    /// Whether an envelope that was never taken before may pass. Nothing is counted yet.
+    /// Checks a new envelope against the pacing limits, without counting it yet.
     ///
-    /// Cost: up to four rows are read. Errors: `rate_limited`, with the time until it may.
+    /// Cost: reads up to four rows. Errors: `rate_limited`, with the time until the envelope would
+    /// pass.
     pub(crate) fn judge(
         &mut self,
         rows: &View<'_>,
@@ -147,7 +149,8 @@ impl Pacing {
         Ok(Passed { counts, pair })
     }
 
-    /// Takes an envelope into account that is queued now. What it answers goes to [`undo`](Self::undo) if it is not after all.
+    /// Counts an envelope that is being queued. Pass the result to [`undo`](Self::undo) if it ends
+    /// up not queued.
     pub(crate) fn count(
         &mut self,
         tx: &mut Tx<'_>,
@@ -179,7 +182,7 @@ impl Pacing {
         Ok(counts)
     }
 
-    /// Takes back what was counted of an envelope whose writes are undone.
+    /// Reverts the counts of an envelope whose writes were rolled back.
     pub(crate) fn undo(&mut self, counts: &Counts) {
         match counts {
             Counts::Free => {}
@@ -206,7 +209,7 @@ impl Pacing {
         }
     }
 
-    /// Forgets the copies of requests that can have no more.
+    /// Forgets requests whose window for copies has passed.
     pub(crate) fn sweep(&mut self, now: Ms) {
         self.copies.retain(|_, copies| now.distance(copies.first) <= COPIES_MS);
     }
@@ -254,7 +257,8 @@ impl Pacing {
         Ok(Counts::Request { sender: sender.clone(), target: target.clone(), first })
     }
 
-    /// One request is one copy to each of the target's devices.
+    /// Accepts a copy of an open request. A request allows one copy to each of the target's
+    /// devices.
     fn judge_copy(
         &self,
         sender: &HostedPerson,
@@ -289,7 +293,7 @@ fn are_colleagues(
     Ok(org.is_some() && org == persons::org(rows, other)?)
 }
 
-/// What a pair says after one more envelope; none when that is as good as what it says now.
+/// Returns the pair row after one more envelope, or `None` if the stored row is close enough.
 fn next_pair(
     (held, theirs): (Option<Pair>, Option<Pair>),
     kind: LetterKind,
@@ -309,7 +313,7 @@ fn next_pair(
         next.line_at = Some(asked_us.map_or(now, |asked| now.max(asked.plus(1))));
     }
     if matches!(counts, Counts::Request { .. }) {
-        // What they wrote before it is no answer to it.
+        // Earlier messages from the target must not count as an answer to this request.
         let wrote = theirs.and_then(|pair| pair.line_at);
         next.request_at = Some(wrote.map_or(now, |wrote| now.max(wrote)));
         says_more = true;

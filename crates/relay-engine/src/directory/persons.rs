@@ -1,9 +1,10 @@
-//! Persons' logs as they are stored, verified when they are first met.
+//! Persons' stored logs, verified on first use.
 //! Spec: §15.10 "Admission"
 //!
-//! A million logs cannot be verified before the relay listens, so each is when it is first needed: one that does not verify
-//! any more is refused from then on, and the others go on. A long log costs some 50 ms on the thread that serves everybody, so
-//! the last ones stay in memory, and a device has a log verified a few times an hour only.
+//! A million logs cannot be verified before the relay starts listening, so each is verified when
+//! first needed. A log that no longer verifies is refused from then on, without affecting the
+//! others. A long log takes about 50 ms on the thread that serves all clients, so recent logs are
+//! cached, and a device may trigger only a few verifications an hour.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -21,10 +22,10 @@ use crate::halt::{Halt, refuse};
 use crate::input::Out;
 use crate::store::logs;
 
-/// What was found of persons' logs since the start.
+/// The results of verifying persons' logs since startup.
 #[derive(Debug, Default)]
 pub(crate) struct Persons {
-    /// Those that verify, by the start of their key in the map: eight bytes a person.
+    /// The persons whose logs verify, by the first eight bytes of their map key.
     sound: BTreeSet<u64>,
     refused: BTreeMap<HostedPerson, Refused>,
     /// The logs that were verified or extended last, the latest at the end.
@@ -40,15 +41,16 @@ pub(crate) struct Persons {
 enum Refused {
     /// It is damaged.
     Damaged,
-    /// A key is missing: it is tried again then.
+    /// A key is missing. The log is tried again at this time.
     Until(Mono),
 }
 
-/// Entries of the logs that stay in memory: some 25 MB.
+/// Maximum number of cached log entries: about 25 MB.
 const RECENT_ENTRIES: usize = 4_096;
-/// What a log counts at least, entries.
+/// The minimum number of entries that a cached log counts as.
 const RECENT_LEAST: usize = 16;
-/// Until a log is tried again whose key is missing, ms: the account service is not asked more often either.
+/// Retry delay for a log whose key is missing, in ms. The account service is not queried more often
+/// than this either.
 const MISSING_MS: u64 = 60_000;
 
 fn short(person: &HostedPerson) -> u64 {
@@ -62,17 +64,18 @@ impl Persons {
         self.refusals
     }
 
-    /// Entries verified since the start: what work was done.
+    /// Returns the number of entries verified since startup, as a measure of work.
     pub(super) fn verified(&self) -> u64 {
         self.verified
     }
 
-    /// A key that logs were verified with has another window now.
+    /// Discards all verification results, because the window of a key used for them has changed.
     pub(super) fn doubt(&mut self) {
         *self = Self { verified: self.verified, refusals: self.refusals, ..Self::default() };
     }
 
-    /// Keeps a log at hand. It counts as long as the rows have the same head, so one that is not stored after all does no harm.
+    /// Caches a log. It is used only while the database has the same head, so caching a log that
+    /// ends up not stored is harmless.
     pub(super) fn remember(&mut self, log: DeviceLog) {
         self.forget(log.person());
         self.recent.push_back(log);
@@ -86,7 +89,7 @@ impl Persons {
         }
     }
 
-    /// Drops what is held of a person's log.
+    /// Drops a person's cached log.
     pub(super) fn forget(&mut self, person: &HostedPerson) {
         self.recent.retain(|log| log.person() != person);
     }
@@ -98,10 +101,12 @@ impl Persons {
 }
 
 impl Directory {
-    /// A person's log, verified with the keys at hand, for a request of `asker`. Empty for somebody unknown.
+    /// Returns a person's log, verified with the available keys, for a request by `asker`. The log
+    /// is empty for an unknown person.
     ///
-    /// Cost: nothing for one that is at hand; else two signature checks an entry, for which `asker` pays. Errors: `internal` for
-    /// a log that does not verify, `jelly_unavailable` for one whose key is missing, `rate_limited`.
+    /// Cost: none for a cached log; otherwise two signature checks per entry, charged to `asker`.
+    /// Errors: `internal` for a log that does not verify, `jelly_unavailable` for one whose key is
+    /// missing, `rate_limited`.
     pub(crate) fn log(
         &mut self,
         rows: &View<'_>,
@@ -143,7 +148,8 @@ impl Directory {
             }
         }
         self.persons.refused.remove(person);
-        // Whoever has no log costs nothing to read again, and there is no end of names.
+        // Do not cache persons without a log: they are free to read again, and there are unlimited
+        // names.
         if log.head().is_some() {
             self.persons.sound.insert(short(person));
             self.persons.remember(log.clone());
@@ -151,7 +157,8 @@ impl Directory {
         Ok(log)
     }
 
-    /// Takes a stored entry in. A key that is in no archive is looked up, as for an entry that arrives.
+    /// Appends a stored entry to `log`. A key that is not archived is looked up, as for a new
+    /// entry.
     fn extend(&mut self, log: &mut DeviceLog, text: &str, now: Now) -> Result<(), Failure> {
         let entry = LogEntry::read(&json::parse(text.as_bytes(), LOG_ENTRY_BYTES)?)?;
         if let Authority::Jelly { token } = entry.authority() {
@@ -174,7 +181,7 @@ impl Directory {
             Code::JellyUnavailable => (Refused::Until(now.mono.plus(MISSING_MS)), code),
             _ => (Refused::Damaged, Code::Internal),
         };
-        // One whose key is missing for long is told once.
+        // Log each person only once, even if the key stays missing.
         if self.persons.refused.insert(person.clone(), refused).is_none() {
             self.persons.refusals += 1;
             out.push(Out::Log(Event::PersonRefused { person: person.clone(), code }));
@@ -182,7 +189,7 @@ impl Directory {
         refuse(answer, "person")
     }
 
-    /// Whether a person's log verifies. Cost: nothing, once it was met.
+    /// Whether a person's log verifies. Cost: none after the first time.
     ///
     /// Errors: `jelly_unavailable` while a key of it is missing.
     pub(crate) fn is_sound(

@@ -1,4 +1,4 @@
-//! How persons are found: by handle, by address and by search, within the bounds of their organisation.
+//! Finds persons by handle, by address and by search, within the limits of their organisation.
 //! Spec: §15.8, §15.10 "Resolution"
 
 use std::collections::BTreeSet;
@@ -13,7 +13,8 @@ use crate::store::persons::{self, Named};
 
 pub(crate) use crate::store::persons::active;
 
-/// Keeps what a person's newest verified token says of them. An address belongs to the person who signed in with it last.
+/// Stores the profile from a person's newest verified token. An address belongs to the person who
+/// last signed in with it.
 pub(crate) fn keep(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -30,7 +31,8 @@ pub(crate) fn keep(
     persons::put(tx, person, &named, &terms(&named))
 }
 
-/// Persons of a handle within the asker's organisation. An individual finds nobody so.
+/// Returns the persons with a handle in the asker's organisation. An asker without an organisation
+/// finds no one.
 pub(crate) fn of_handle(
     rows: &View<'_>,
     asker: &HostedPerson,
@@ -42,7 +44,8 @@ pub(crate) fn of_handle(
     }
 }
 
-/// Persons of a verified address: within the asker's organisation always, elsewhere while they are discoverable.
+/// Returns the persons with a verified address: always within the asker's organisation, and
+/// elsewhere only if they are discoverable.
 pub(crate) fn of_email(
     rows: &View<'_>,
     asker: &HostedPerson,
@@ -67,9 +70,10 @@ pub(crate) fn search(
     }
 }
 
-/// Sorts everybody into the organisations of `org_domains`, if those are others than the last time.
+/// Reassigns all persons to the organisations of `org_domains`, if those have changed since the
+/// last time.
 ///
-/// Cost: then every person with an address is read, and those that move are written.
+/// Cost: on a change, reads every person with an address and writes those who move.
 pub(crate) fn reorganise(tx: &mut Tx<'_>, org_domains: &[String]) -> Result<(), StoreError> {
     let sorted: BTreeSet<String> = org_domains.iter().map(|org| org.to_ascii_lowercase()).collect();
     let domains = serde_json::json!(sorted).to_string();
@@ -109,7 +113,7 @@ fn named(profile: &Profile, org_domains: &[String]) -> Named {
     }
 }
 
-/// What somebody is found by, in lower case.
+/// Returns a person's search terms, in lowercase.
 fn terms(named: &Named) -> BTreeSet<String> {
     let mut terms = BTreeSet::new();
     if let Some(name) = &named.name {
@@ -197,7 +201,7 @@ mod tests {
         assert_eq!(ask("eve", "anna.mueller@example.org"), [], "as one that is unknown");
         assert_eq!(ask("bob3", "anna.mueller@example.org"), []);
         assert_eq!(ask("bob", "anna.mueller@example.org"), [person("anna")], "always at home");
-        // Another token does not make them discoverable again.
+        // A new token does not make them discoverable again.
         let again = profile("Anna M", "anna.mueller@example.org");
         store.write(|tx| keep(tx, &person("anna"), &again, &domains(&DOMAINS))).unwrap();
         assert_eq!(ask("eve", "anna.mueller@example.org"), []);

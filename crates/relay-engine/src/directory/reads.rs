@@ -21,10 +21,12 @@ use crate::halt::{Halt, refuse};
 use crate::input::Out;
 use crate::store::{devices, epochs, logs, statements};
 
-/// Room in a frame beside its persons, bytes: a tree head, a leaf with its path, names.
+/// Bytes reserved in a frame for everything but its persons: a tree head, a leaf with its path, and
+/// names.
 const FRAME_REST: usize = 8_192;
 
-/// Entries that one request may have verified before it is answered with what there is: some 30 ms.
+/// The number of entries verified for one request after which it gets a partial answer: about 30 ms
+/// of work.
 const VERIFIED: u64 = 256;
 
 impl Directory {
@@ -67,9 +69,9 @@ impl Directory {
         Ok(text::sth_is(req, text::At { sth: &sth, head: &head }, &proofs))
     }
 
-    /// `dir.heads`: what the map holds of each person.
+    /// `dir.heads`: returns the value that the map commits for each person.
     ///
-    /// Errors: `invalid_request` for a size at which somebody stood who was erased since.
+    /// Errors: `invalid_request` for a size that includes a person who has since been erased.
     pub(crate) fn heads(&self, rows: &View<'_>, req: &Req, ask: &HeadsAsk) -> Result<String, Halt> {
         let served = self.served(ask.size)?;
         let mut heads = Vec::with_capacity(ask.persons.len());
@@ -79,7 +81,7 @@ impl Directory {
         Ok(text::heads_are(req, served.at(), &heads))
     }
 
-    /// `dir.device`: the head of whoever has the device, as the latest tree head commits it.
+    /// `dir.device`: returns the head of the device's owner, as the latest tree head commits it.
     pub(crate) fn owner(
         &self,
         rows: &View<'_>,
@@ -98,10 +100,12 @@ impl Directory {
         Ok(text::heads_are(req, served.at(), &heads))
     }
 
-    /// `dir.lookup`: persons' views. Fewer than were asked when the frame is full, or when many logs had to be verified; whoever
-    /// cannot be served is left out, and hides nobody behind them.
+    /// `dir.lookup`: returns persons' views. Returns fewer than requested when the frame is full or
+    /// many logs had to be verified. A person who cannot be served is skipped, without affecting
+    /// the persons after them.
     ///
-    /// Errors: `too_large` for one view that no frame holds; `invalid_request` as [`heads`](Self::heads), but at the latest size.
+    /// Errors: `too_large` for a single view that fits in no frame; `invalid_request` as for
+    /// [`heads`](Self::heads), except at the latest size.
     pub(crate) fn lookup(
         &mut self,
         rows: &View<'_>,
@@ -140,7 +144,8 @@ impl Directory {
         Ok(text::persons(req, self.served(ask.size)?.at(), &views))
     }
 
-    /// Whether the device that signed a proof for this connection may read these persons: its own, now or before.
+    /// Checks that the device that signed a proof for this connection may read these persons. It
+    /// may read only its current or former person.
     ///
     /// Errors: `bad_signature`, `forbidden`.
     pub(crate) fn may_read(
@@ -187,7 +192,8 @@ impl Directory {
         }
         let at = served.epoch();
         let head = match committed_head(rows, person, at) {
-            // The next tree head has the tombstone; until then there is no other one to adopt.
+            // The next tree head will have the tombstone. Until then there is no newer head for the
+            // client to adopt.
             Err(Halt::Refused(_)) if Some(at) == self.epochs.latest().map(Served::epoch) => {
                 return Ok(None);
             }
@@ -251,7 +257,7 @@ fn stated(
 /// What is known of a person who is looked up.
 #[derive(Clone, Copy)]
 struct Known {
-    /// The last entry that the client holds.
+    /// The last entry that the client has.
     seq: Option<u64>,
     /// Their log verifies.
     is_sound: bool,
@@ -259,7 +265,8 @@ struct Known {
 
 /// The head of a person's log to which an epoch commits.
 ///
-/// Errors: `invalid_request` for one who was erased since: it is not there any more, and a client adopts the latest tree head.
+/// Errors: `invalid_request` for a person who has since been erased. Their log is gone, and the
+/// client then adopts the latest tree head.
 fn committed_head(rows: &View<'_>, person: &HostedPerson, at: u64) -> Result<LogHead, Halt> {
     let head = logs::head(rows, person, Some(at))?.ok_or(StoreError::Corrupt)?;
     if logs::is_erased(rows, person)? {

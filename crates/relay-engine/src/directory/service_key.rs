@@ -1,4 +1,4 @@
-//! The service key: what the relay speaks to the account service with.
+//! The service key, which authenticates the relay to the account service.
 //! Spec: §15.10 "The service key", §15.2
 
 use messaging_core::b64;
@@ -11,10 +11,10 @@ use super::ServiceKey;
 
 /// The name under which the account service knows this service.
 const NAME: &str = "messaging";
-/// How long an assertion is good, s.
+/// An assertion's lifetime, in seconds.
 const LIFE_S: u64 = 60;
 
-/// The relay's word for itself, good for a minute and once. It is never logged.
+/// Signs the relay's client assertion, valid for one use within a minute. It is never logged.
 pub(super) fn assertion(key: &ServiceKey, issuer: &str, now: Ms, rng: &mut dyn Random) -> String {
     let iat = now.0 / 1_000;
     let claims = json!({
@@ -24,7 +24,7 @@ pub(super) fn assertion(key: &ServiceKey, issuer: &str, now: Ms, rng: &mut dyn R
     jws::sign(&json!({"alg": "EdDSA", "kid": key.kid}), &claims, &key.key)
 }
 
-/// The public halves, as `/.well-known/jwks.json` serves them.
+/// Returns the public keys, as `/.well-known/jwks.json` serves them.
 pub(super) fn key_set(keys: &[ServiceKey]) -> String {
     let public = |service: &ServiceKey| {
         json!({

@@ -1,4 +1,5 @@
-//! How a directory begins: its realm is fixed or found again, the map and the log are rebuilt, and the witness is heard.
+//! Directory startup: creates or loads the realm, rebuilds the map and the log, and checks the
+//! witness.
 //! Spec: §15.8, §15.10 "The realm", "Restores", "Key rotation", "Store", §7
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,11 +28,11 @@ use crate::store::{epochs, feed, jelly_keys, logs, persons, statements};
 pub struct Documents {
     /// `messaging.json`: what a home pins of the realm.
     pub realm: String,
-    /// `jwks.json`: the public halves of the service keys.
+    /// `jwks.json`: the public service keys.
     pub keys: String,
 }
 
-/// The records of a new directory's store beside the layout's own. They fix its realm.
+/// Returns the records that define a new directory's realm, to store alongside the layout's own.
 ///
 /// Errors: `invalid_request` for an origin that is not allowed for a relay.
 pub fn directory_records(
@@ -65,9 +66,10 @@ pub fn witness_lines(
 }
 
 impl RelayEngine {
-    /// A brain over the open store of a directory, and the first [`WITNESS_LINES`] lines that its witness file lacks:
-    /// [`unwitnessed`](Self::unwitnessed) gives the next ones, and all are to be on disk before anybody is served. `witnessed` is the
-    /// line of the largest head that the file holds.
+    /// Loads the engine from a directory's open database. Also returns the first [`WITNESS_LINES`]
+    /// lines missing from the witness file; [`unwitnessed`](Self::unwitnessed) returns the rest,
+    /// and all must be on disk before any client is served. `witnessed` is the line of the largest
+    /// head in the file.
     ///
     /// A new directory makes its first epoch here. Cost: about a hash a person, when the store holds the map's edges.
     /// Errors: [`DirectoryRefused`].
@@ -87,8 +89,8 @@ impl RelayEngine {
         Ok((engine, lines))
     }
 
-    /// Whether [`load_directory`](Self::load_directory) would find that a store, its keys and its witness are of one directory.
-    /// Nothing is written.
+    /// Checks, as [`load_directory`](Self::load_directory) would, that a database, its keys and its
+    /// witness belong to the same directory. Writes nothing.
     ///
     /// Errors: [`DirectoryRefused`].
     pub fn check_directory(
@@ -101,7 +103,8 @@ impl RelayEngine {
         Directory::load(config, directory, rows, now)?.hear(&rows, witnessed)
     }
 
-    /// The lines of the heads after the `last` witnessed one, at most `most`: a busy year has millions.
+    /// Returns the lines of the heads after the `last` witnessed one, at most `most`, since a busy
+    /// year has millions.
     ///
     /// Errors: [`DirectoryRefused`].
     pub fn unwitnessed(
@@ -118,7 +121,8 @@ impl RelayEngine {
         Ok(lines)
     }
 
-    /// What a directory serves under `/.well-known/`; none for a relay of teams.
+    /// Returns the documents that a directory serves under `/.well-known/`, or `None` for a team
+    /// relay.
     #[must_use]
     pub fn documents(&self) -> Option<&Documents> {
         self.realms.directory.as_deref().map(|directory| &directory.documents)
@@ -139,7 +143,7 @@ impl Directory {
         if record("issuer")? != directory.issuer {
             return Err(DirectoryRefused::OtherRealm("issuer"));
         }
-        // No token of the stored logs names another one: everybody would be refused.
+        // Every token in the stored logs names the old resource, so every person would be refused.
         if record("resource")? != directory.resource {
             return Err(DirectoryRefused::OtherRealm("resource"));
         }
@@ -157,7 +161,7 @@ impl Directory {
         let last_key = epoch_keys.last().copied().unwrap_or(first_key);
         let mut rotation = None;
         if last_key != *epoch_key.machine() {
-            // Two changes that begin at one key look like a directory that tells two stories.
+            // Two rotations from the same key would look like equivocation.
             if epoch_keys.contains(epoch_key.machine()) {
                 return Err(DirectoryRefused::UsedKey);
             }
@@ -176,7 +180,7 @@ impl Directory {
         };
         let mut marked = logs::with_waiting(&rows)?;
         marked.extend(statements::with_waiting(&rows)?);
-        // Whoever had no device left when they were erased has no entry that waits.
+        // A person who had no devices left when erased has no pending entry.
         let map = served.as_ref().map(|served| &served.map);
         marked.extend(persons::erased(&rows)?.into_iter().filter(|person| {
             map.is_some_and(|map| map.get(&MapKey::of(person)) != Some(tombstone()))
@@ -214,7 +218,7 @@ impl Directory {
         })
     }
 
-    /// Whether the store holds every epoch that was published.
+    /// Checks that the database contains every published epoch.
     fn hear(
         &self,
         rows: &View<'_>,
@@ -236,7 +240,7 @@ impl Directory {
 
     /// Makes the first epoch of a new directory.
     fn begin(mut self, store: &Store, now: Now) -> Result<Self, DirectoryRefused> {
-        // Should it fail, persons stand in their former organisations until the next start.
+        // If this fails, persons stay in their former organisations until the next start.
         let _ = store.write(|tx| profiles::reorganise(tx, &self.org_domains));
         if self.epochs.latest().is_some() {
             return Ok(self);
@@ -268,7 +272,7 @@ fn latest(
     let leaves = epochs::map(rows)?;
     let map = match PersonMap::resume(&leaves, &leaf.map_root) {
         Some(map) => map,
-        // An edge is wrong: the values alone make the map, hash by hash.
+        // A stored edge is wrong, so rebuild the map from the values alone.
         None => PersonMap::new().update(leaves.iter().map(|leaf| (leaf.key, leaf.value))).map,
     };
     if map.root() != leaf.map_root {
@@ -277,5 +281,5 @@ fn latest(
     Served::new(log, leaf, sth, map).ok_or(DirectoryRefused::Disagrees)
 }
 
-/// Lines for the witness file that are made at once: some 4 MB.
+/// Maximum number of witness lines built at once: about 4 MB.
 pub const WITNESS_LINES: usize = 10_000;

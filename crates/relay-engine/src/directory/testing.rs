@@ -1,4 +1,4 @@
-//! What the tests of this module share.
+//! Shared helpers for this module's tests.
 
 use messaging_core::ids::HostedPerson;
 use messaging_store::Store;
@@ -18,7 +18,7 @@ pub(crate) fn person(account: &str) -> HostedPerson {
 }
 
 impl super::Directory {
-    /// As when many others had their logs verified since.
+    /// Evicts a person's cached log, as if many other logs had been verified since.
     pub(crate) fn let_go_of(&mut self, person: &HostedPerson) {
         self.persons.forget(person);
     }

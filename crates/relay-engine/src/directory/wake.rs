@@ -1,9 +1,10 @@
-//! Wake tickets: a device whose host is about to sleep leaves one, and mail that is worth it presents it.
+//! Wake tickets: a device registers one before its host sleeps, and the relay presents it when
+//! qualifying mail arrives.
 //! Spec: §7 "Wake tickets"
 //!
-//! The relay checks who may leave a ticket and which mail presents it; whether the ticket is good is the account service's to
-//! say. Rows are written before a ticket leaves, with the time of the next try: should the relay die before it hears the answer,
-//! it presents the ticket again.
+//! The relay checks who may register a ticket and which mail triggers it; the account service
+//! decides whether the ticket is valid. Rows are written, with the next retry time, before a ticket
+//! is sent. So if the relay crashes before the answer, it presents the ticket again.
 
 use messaging_core::code::{Code, Failure};
 use messaging_core::envelope::SealedType;
@@ -18,7 +19,7 @@ use serde_json::Value;
 use super::errand::{WakeAnswer, WakeAsk};
 use crate::store::wakes::{self, Listed, Wake};
 
-/// A ticket as it is handed in.
+/// A ticket as submitted by a device.
 #[derive(Clone, Copy)]
 pub(crate) struct Armed<'a> {
     pub(crate) url: &'a str,
@@ -31,51 +32,51 @@ pub(crate) struct Armed<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Arrived<'a> {
     pub(crate) kind: SealedType,
-    /// Both ends are one person's.
+    /// The sender and the recipient are the same person.
     pub(crate) own: bool,
     pub(crate) agent: Option<&'a SessionName>,
     pub(crate) reply_to: Option<&'a Ulid>,
 }
 
-/// Why a ticket was presented: the word of the log.
+/// Why a ticket was presented, as shown in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Why {
     /// The person's own mail.
     Own,
     /// An update that the device awaits.
     Awaited,
-    /// The try before had no answer.
+    /// The previous attempt got no answer.
     Retry,
 }
 
-/// What became of a reason to wake a host. The vocabulary of `wake_presentations_total{outcome}`.
+/// The outcome of an attempt to wake a host, as labelled in `wake_presentations_total{outcome}`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WakeOutcome {
     /// The host wakes.
     Sent,
-    /// Not now, said the account service.
+    /// The account service rate-limited the call.
     Limited,
     /// No answer, or a failure.
     Failed,
-    /// The ticket is not good.
+    /// The ticket was rejected.
     Refused,
     /// Not presented: the device's budget is used up.
     Budget,
 }
 
-/// What is to be done about a reason to wake a host.
+/// The action to take for a wake trigger.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     /// Nothing.
     Nothing,
     /// The budget is used up.
     Budget,
-    /// Present this, once the rows are on disk.
+    /// Present this ticket once the rows are on disk.
     Present(WakeAsk, Why),
 }
 
 impl Why {
-    /// The word that logs show.
+    /// Returns the name used in logs.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -87,7 +88,7 @@ impl Why {
 }
 
 impl WakeOutcome {
-    /// The word that metrics show.
+    /// Returns the label used in metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -100,7 +101,8 @@ impl WakeOutcome {
     }
 }
 
-/// Judges a ticket (§7). `host` is the one that the device's latest binding names. Until when it is good.
+/// Validates a ticket (§7) and returns its expiry. `host` is the host named in the device's latest
+/// binding.
 ///
 /// Errors: `invalid_request`, `forbidden`.
 pub(crate) fn judge(
@@ -136,7 +138,7 @@ pub(crate) fn judge(
     Ok(exp)
 }
 
-/// Keeps a ticket that was judged, in place of the device's earlier one.
+/// Stores a validated ticket, replacing the device's previous one.
 pub(crate) fn arm(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -152,7 +154,7 @@ pub(crate) fn arm(
     wakes::put(tx, device, &wake, armed.agents, armed.awaiting)
 }
 
-/// An envelope was queued for a device without a connection: whether its ticket is presented.
+/// Decides whether an envelope queued for an offline device triggers its ticket.
 pub(crate) fn arrived(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -176,7 +178,7 @@ pub(crate) fn arrived(
     }
 }
 
-/// The time of a second try has come. It waited out the minute on its own timer.
+/// Retries a wake call. The retry's own timer has already enforced the one-minute delay.
 pub(crate) fn retry(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -192,7 +194,7 @@ pub(crate) fn retry(
     Ok(Call::Nothing)
 }
 
-/// The account service answered, or did not.
+/// Records the account service's answer, or the lack of one.
 pub(crate) fn answered(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -205,7 +207,7 @@ pub(crate) fn answered(
         WakeAnswer::Status { status: 400..=499, .. } => WakeOutcome::Refused,
         WakeAnswer::Status { .. } | WakeAnswer::Silence => WakeOutcome::Failed,
     };
-    // A ticket that was armed since has no try under way: the answer is not about it.
+    // A ticket armed since the call has no attempt in flight, so the answer does not apply to it.
     let Some(mut wake) = wakes::get(tx, device)?.filter(|wake| wake.retry_at.is_some()) else {
         return Ok(outcome);
     };
@@ -230,7 +232,7 @@ pub(crate) fn answered(
     Ok(outcome)
 }
 
-/// Presents a ticket, if the device's hour and day have room for it.
+/// Presents a ticket, if the device's hourly and daily limits allow it.
 fn present(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -238,11 +240,11 @@ fn present(
     why: Why,
     now: Ms,
 ) -> Result<Call, StoreError> {
-    // A presentation from the future is one of a clock that was wrong: it counts.
+    // A presentation dated in the future comes from a wrong clock, and still counts.
     wake.presented.retain(|at| now.since(*at) < DAY_MS);
     let of_hour = wake.presented.iter().filter(|at| now.since(**at) < HOUR_MS).count();
     if of_hour >= PER_HOUR || wake.presented.len() >= PER_DAY {
-        // Whoever it was for still waits: it is presented when there is room again.
+        // The mail is still waiting, so present the ticket when the limits allow it again.
         let room = |most: usize, period_ms: u64| {
             let last = wake.presented.len().checked_sub(most)?;
             Some(wake.presented.get(last)?.plus(period_ms))
@@ -262,9 +264,9 @@ fn present(
     Ok(Call::Present(WakeAsk { device: *device, url, ticket }, why))
 }
 
-/// Longest ticket, bytes.
+/// Maximum ticket size, in bytes.
 const TICKET_BYTES: usize = 4_096;
-/// Presentations of a device an hour, and a day.
+/// Maximum presentations per device per hour, and per day.
 const PER_HOUR: usize = 6;
 const PER_DAY: usize = 48;
 /// How long an answer may take, ms.

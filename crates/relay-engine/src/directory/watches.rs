@@ -8,11 +8,12 @@ use messaging_core::ids::HostedPerson;
 
 use crate::input::ConnId;
 
-/// The watch lists of all connections. They live in memory: a new connection watches again. Each person's id is held once, however
-/// many watch them: thousands of connections have hundreds of persons each.
+/// The watch lists of all connections. They are kept in memory only, so a new connection must send
+/// its list again. Each person's ID is stored once and shared, because thousands of connections
+/// watch hundreds of persons each.
 #[derive(Debug, Default)]
 pub(crate) struct Watches {
-    /// Whose connection it is, and whom it watches.
+    /// Each connection's owner and watched persons.
     lists: BTreeMap<ConnId, (HostedPerson, Watched)>,
     watchers: BTreeMap<Arc<HostedPerson>, BTreeSet<ConnId>>,
 }
@@ -54,7 +55,7 @@ impl Watches {
         }
     }
 
-    /// The connections that watch a person, and whose they are.
+    /// Returns the connections that watch a person, with their owners.
     pub(crate) fn of(
         &self,
         person: &HostedPerson,
@@ -63,7 +64,8 @@ impl Watches {
         watchers.filter_map(move |conn| Some((*conn, &self.lists.get(conn)?.0)))
     }
 
-    /// Of `persons`, those whom each connection watches: what an epoch that changed them tells. Cost: by who is watched.
+    /// Groups `persons` by the connections that watch them, for an epoch's change notifications.
+    /// Cost: proportional to the matching watches.
     pub(crate) fn told_of<'a>(
         &self,
         persons: impl IntoIterator<Item = &'a HostedPerson>,

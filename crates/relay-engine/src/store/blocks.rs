@@ -1,4 +1,5 @@
-//! Whom the account service has suspended. Each is a row of `meta`, so the store keeps its schema.
+//! The persons and devices that the account service has suspended. Each is a row of `meta`, so no
+//! schema change is needed.
 //! Spec: §15.10
 
 use messaging_core::ids::{HostedPerson, MachineId};

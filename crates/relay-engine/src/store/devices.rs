@@ -1,7 +1,8 @@
 //! The table `dir_devices`: every device that was ever bound, found by the hash of its id.
 //! Spec: §15.10 "Admission", "Erasure", §7
 //!
-//! The hash stays for ever: a device is bound once. After an erasure nothing else does.
+//! The hash is kept forever, because a device may be bound only once. After an erasure, only the
+//! hash remains.
 
 use messaging_core::directory::{BoundDevice, DeviceKind, LogSeq, Vouch, leaf_hash};
 use messaging_core::ids::{HostId, HostedPerson, Label, MachineId};
@@ -12,24 +13,24 @@ use super::{Id, int};
 /// A device as routing and admission see it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeviceRow {
-    /// Whose it is; nobody's after an erasure.
+    /// The device's person, or `None` after an erasure.
     pub(crate) person: Option<HostedPerson>,
     pub(crate) label: Option<Label>,
-    /// The host that the newest token of one names.
+    /// The host named in the device's newest host token.
     pub(crate) host: Option<HostId>,
-    /// Whether it is bound, and was not told to go.
+    /// Whether the device is bound and has not been removed.
     pub(crate) current: bool,
 }
 
-/// The number at which a device is unbound whose accepted removal was dropped from the log: no log reaches it, and the device
-/// stays refused.
+/// The `unbound_seq` of a device whose accepted removal was dropped from the log. No log reaches
+/// this number, and the device stays refused.
 const REFUSED: i64 = i64::MAX;
 
 fn hash(device: &MachineId) -> [u8; 32] {
     leaf_hash(device.as_str().as_bytes())
 }
 
-/// A device that was ever bound to anybody.
+/// Returns a device that was ever bound to any person.
 pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRow>, StoreError> {
     view.row(
         "SELECT person, label, hst, bound_seq IS NOT NULL AND unbound_seq IS NULL
@@ -46,7 +47,7 @@ pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<DeviceRo
     )
 }
 
-/// Writes a device as its log has it now. `host` is kept when the entry names none.
+/// Stores a device's current state from its log. The stored host is kept if `host` is `None`.
 pub(crate) fn bind(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -92,7 +93,8 @@ pub(crate) fn unbind(tx: &mut Tx<'_>, device: &MachineId, seq: LogSeq) -> Result
     Ok(())
 }
 
-/// A person's entries from `from` on were dropped. Devices that they bound are free again; those that they removed stay refused.
+/// Undoes a person's dropped entries from `from` on. Devices that they bound are free again;
+/// devices that they removed stay refused.
 ///
 /// Returns the devices that were freed.
 pub(crate) fn truncate(

@@ -1,4 +1,5 @@
-//! The tables `dir_epochs`, `dir_map` and `dir_rotations`: the epoch log, what the map holds, and who signs.
+//! The tables `dir_epochs`, `dir_map` and `dir_rotations`: the epoch log, the map's contents, and
+//! the key rotations.
 //! Spec: §15.10 "Epochs", "Key rotation", "Store", §7
 
 use messaging_core::directory::{EpochLeaf, KeyRotation, LeafEdge, MapKey, NodeHash, TreeHead};
@@ -19,7 +20,7 @@ pub(crate) fn leaves(view: &View<'_>, from: u64) -> Result<Vec<NodeHash>, StoreE
     })
 }
 
-/// An epoch's leaf, and the tree head that it made.
+/// Returns an epoch's leaf and tree head.
 pub(crate) fn get(
     view: &View<'_>,
     epoch: u64,
@@ -60,8 +61,8 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// A leaf's edge as it is stored: over its value, so that a value which was damaged takes its edge with it, and the map's root
-/// shows either. Mixing twice is mixing never.
+/// XORs a leaf's edge with its value for storage, so that a damaged value also corrupts the edge
+/// and the map's root reveals either. Applying it twice restores the edge.
 fn mixed(edge: &NodeHash, value: &NodeHash) -> NodeHash {
     let mut mixed = *edge;
     for (byte, value) in mixed.iter_mut().zip(value) {
@@ -70,7 +71,7 @@ fn mixed(edge: &NodeHash, value: &NodeHash) -> NodeHash {
     mixed
 }
 
-/// Everybody in the map, in the order of their keys.
+/// Returns all leaves of the map, ordered by key.
 pub(crate) fn map(view: &View<'_>) -> Result<Vec<LeafEdge>, StoreError> {
     view.rows("SELECT map_key, value, edge FROM dir_map ORDER BY map_key", (), |row| {
         let value = row.get(1)?;
@@ -79,7 +80,7 @@ pub(crate) fn map(view: &View<'_>) -> Result<Vec<LeafEdge>, StoreError> {
     })
 }
 
-/// Stores what the map holds of a person from an epoch on.
+/// Stores a person's map leaf as of an epoch.
 pub(crate) fn put_leaf(tx: &mut Tx<'_>, leaf: &LeafEdge, epoch: u64) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_map(map_key, value, edge, epoch) VALUES (?1, ?2, ?3, ?4)
@@ -124,7 +125,7 @@ pub(crate) fn size(view: &View<'_>) -> Result<u64, StoreError> {
         .map_or(0, |last| last.saturating_add(1)))
 }
 
-/// A record of the store.
+/// Returns a record from `meta`.
 pub(crate) fn record(view: &View<'_>, name: &str) -> Result<Option<String>, StoreError> {
     view.row("SELECT value FROM meta WHERE key = ?1", [name], |row| row.get(0))
 }

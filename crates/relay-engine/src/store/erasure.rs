@@ -6,7 +6,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, Tx};
 use rusqlite::params;
 
-/// Deletes everything that is kept of a person, and remembers that they were erased. A second time changes nothing.
+/// Deletes all of a person's data, and records that they were erased. Idempotent.
 ///
 /// Their devices have been unbound before, which emptied their queues; the next epoch commits the tombstone.
 pub(crate) fn erase(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(), StoreError> {

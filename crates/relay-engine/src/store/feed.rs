@@ -7,15 +7,15 @@ use messaging_store::{StoreError, Tx, View, params};
 /// How far the feed was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FeedCursor {
-    /// Where to go on; none at first.
+    /// The cursor to resume from, or `None` before the first page.
     pub(crate) cursor: Option<String>,
     /// When a page was last read.
     pub(crate) last_ok: Option<Ms>,
-    /// Since when no page was read; kept after a long gap until its persons are swept.
+    /// When the feed outage began. After a long outage it is kept until the sweep has finished.
     pub(crate) gap_from: Option<Ms>,
     /// The account service does not know this relay.
     pub(crate) unauthorized: bool,
-    /// How soon the account service wants to be asked again, ms; none if it does not say.
+    /// The polling interval that the account service requested, in ms, if any.
     pub(crate) poll_ms: Option<u64>,
 }
 

@@ -1,7 +1,8 @@
 //! The table `dir_log`: the device log of every person, entry by entry, and where each entry was committed first.
 //! Spec: §15.10 "Epochs", "Erasure", §7
 //!
-//! An entry without a `first_epoch` waits for the next epoch. One without a text is of an erased person: only its hash stays.
+//! An entry without a `first_epoch` waits for the next epoch. An entry without text belongs to an
+//! erased person: only its hash remains.
 
 use messaging_core::directory::{LogHead, LogSeq, Logged};
 use messaging_core::ids::HostedPerson;
@@ -14,7 +15,7 @@ use super::{Id, count, int};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Waiting {
     pub(crate) seq: LogSeq,
-    /// When its token ends, if it carries one.
+    /// When its token expires, if it carries one.
     pub(crate) ends: Option<Ms>,
 }
 
@@ -62,7 +63,7 @@ pub(crate) fn head(
     )
 }
 
-/// Whether a person was erased: their entries are hashes.
+/// Whether a person was erased, leaving only their entries' hashes.
 pub(crate) fn is_erased(view: &View<'_>, person: &HostedPerson) -> Result<bool, StoreError> {
     let found = view.row(
         "SELECT 1 FROM dir_log WHERE person = ?1 AND seq = 0 AND entry IS NULL",
@@ -72,7 +73,7 @@ pub(crate) fn is_erased(view: &View<'_>, person: &HostedPerson) -> Result<bool, 
     Ok(found.is_some())
 }
 
-/// Appends an entry that was judged.
+/// Appends a validated entry.
 pub(crate) fn append(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -103,7 +104,7 @@ pub(crate) fn waiting(view: &View<'_>, person: &HostedPerson) -> Result<Vec<Wait
     )
 }
 
-/// Everybody with an entry that waits.
+/// Returns every person with an uncommitted entry.
 pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_log WHERE first_epoch IS NULL", (), |row| {
         let Id(person) = row.get(0)?;
@@ -129,7 +130,7 @@ pub(crate) fn commit(
     Ok(())
 }
 
-/// Shows the entries after number `known` that the epoch `at` commits, oldest first.
+/// Calls `see` for each entry after number `known` that the epoch `at` commits, oldest first.
 pub(crate) fn committed(
     view: &View<'_>,
     person: &HostedPerson,
@@ -155,7 +156,7 @@ pub(crate) fn committed(
     )
 }
 
-/// Drops the entries from a number on: no epoch committed them.
+/// Deletes the uncommitted entries from number `from` on.
 pub(crate) fn truncate(
     tx: &mut Tx<'_>,
     person: &HostedPerson,

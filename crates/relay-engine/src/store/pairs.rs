@@ -7,12 +7,13 @@ use messaging_store::{StoreError, Tx, View, params};
 
 use super::int;
 
-/// What one person sent another.
+/// When one person last sent envelopes to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Pair {
     /// The last envelope.
     pub(crate) last_at: Ms,
-    /// The last one that was no receipt: something that the person, or somebody of theirs, wrote.
+    /// The last envelope that was not a receipt: something that the person or one of their agents
+    /// wrote.
     pub(crate) line_at: Option<Ms>,
     /// The last message request.
     pub(crate) request_at: Option<Ms>,
@@ -56,7 +57,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Deletes at most `most` pairs of whom nothing was heard since `before`; how many went.
+/// Deletes at most `most` pairs inactive since `before`. Returns how many were deleted.
 pub(crate) fn purge(tx: &mut Tx<'_>, before: Ms, most: usize) -> Result<usize, StoreError> {
     let any =
         tx.row("SELECT 1 FROM dir_pairs WHERE last_at <= ?1 LIMIT 1", [before.as_i64()], |_| {

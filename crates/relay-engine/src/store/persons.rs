@@ -1,4 +1,4 @@
-//! The tables `dir_persons` and `dir_terms`: what the directory knows of a person, and what they are found by.
+//! The tables `dir_persons` and `dir_terms`: persons' profiles and their search terms.
 //! Spec: §15.10 "Resolution", "Store", §7
 
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use messaging_wire::directory::Found;
 
 use super::{Id, int};
 
-/// What the newest verified token says of a person, and what follows from it.
+/// A person's profile from their newest verified token, with the fields derived from it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Named {
     pub(crate) name: Option<Str<1, 200>>,
@@ -38,7 +38,7 @@ fn text(row: &Row<'_>, index: usize) -> rusqlite::Result<Option<Str<1, 200>>> {
     Ok(row.get::<_, Option<String>>(index)?.and_then(|text| Str::new(text).ok()))
 }
 
-/// What is kept of a person; none for one who was never here, or was erased.
+/// Returns a person's profile, or `None` if they are unknown or erased.
 pub(crate) fn get(view: &View<'_>, person: &HostedPerson) -> Result<Option<Named>, StoreError> {
     view.row(
         "SELECT name, email, handle, org FROM dir_persons WHERE person = ?1 AND erased_at IS NULL",
@@ -64,7 +64,7 @@ pub(crate) fn org(view: &View<'_>, person: &HostedPerson) -> Result<Option<Strin
     Ok(org.flatten())
 }
 
-/// Keeps what is known of a person, with what they are found by: `terms` are in lower case.
+/// Stores a person's profile and search terms. `terms` must be lowercase.
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -95,14 +95,14 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Forgets whoever has no log any more. They may come again.
+/// Deletes a person who no longer has a log. They may register again.
 pub(crate) fn delete(tx: &mut Tx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
     tx.execute("DELETE FROM dir_terms WHERE person = ?1", [person.as_str()])?;
     tx.execute("DELETE FROM dir_persons WHERE person = ?1", [person.as_str()])?;
     Ok(())
 }
 
-/// Whether persons of other organisations find this one by their address.
+/// Sets whether persons of other organisations can find this person by their address.
 pub(crate) fn set_discoverable(
     tx: &mut Tx<'_>,
     person: &HostedPerson,
@@ -132,7 +132,7 @@ pub(crate) fn by_handle(
     )
 }
 
-/// Persons with an address: those of `org`, and everywhere those who may be discovered.
+/// Returns the persons with an address who are in `org` or are discoverable.
 pub(crate) fn by_email(
     view: &View<'_>,
     org: Option<&str>,
@@ -150,17 +150,18 @@ pub(crate) fn by_email(
     )
 }
 
-/// Persons of an organisation with a term that begins so, by handle.
+/// Returns the persons of an organisation with a term that starts with `prefix`, ordered by handle.
 ///
-/// Cost: at most [`WALKED`] terms are walked through, and only the persons returned are read. When more begin so, as with the
-/// first letter that somebody types, those answered are of the first terms in their order.
+/// Cost: scans at most [`WALKED`] terms, and reads only the persons returned. If more terms match,
+/// as for a single letter, the results come from the first terms in sort order.
 pub(crate) fn by_prefix(
     view: &View<'_>,
     org: &str,
     prefix: &str,
     most: usize,
 ) -> Result<Vec<Found>, StoreError> {
-    // Nothing that begins with the prefix sorts after the prefix and the last character there is.
+    // The prefix followed by the largest character is the upper bound of all terms with that
+    // prefix.
     let end = format!("{prefix}{}", char::MAX);
     view.rows(
         "SELECT p.person, p.handle, p.name, p.email, p.org FROM
@@ -174,10 +175,11 @@ pub(crate) fn by_prefix(
     )
 }
 
-/// Terms that a search walks through: about a millisecond.
+/// Maximum number of terms that a search scans: about a millisecond of work.
 const WALKED: i64 = 1_000;
 
-/// Records which domains the organisations were made from; `false` when it is so already.
+/// Records the domains that the organisations were derived from. Returns `false` if they are
+/// unchanged.
 pub(crate) fn set_domains(tx: &mut Tx<'_>, domains: &str) -> Result<bool, StoreError> {
     let held = "SELECT 1 FROM meta WHERE key = 'org_domains' AND value = ?1";
     if tx.row(held, [domains], |_| Ok(()))?.is_some() {
@@ -191,7 +193,7 @@ pub(crate) fn set_domains(tx: &mut Tx<'_>, domains: &str) -> Result<bool, StoreE
     Ok(true)
 }
 
-/// At most `most` persons after `after` with an address, in order, whatever is known of them.
+/// Returns at most `most` persons after `after` who have an address, in order.
 pub(crate) fn with_email(
     view: &View<'_>,
     after: &str,
@@ -205,7 +207,8 @@ pub(crate) fn with_email(
     )
 }
 
-/// A device of the person was bound, vouched for or connected. Written at most once a day.
+/// Records that one of the person's devices was bound, vouched for or connected. Writes at most
+/// once a day.
 pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<(), StoreError> {
     let is_due = tx.row(
         "SELECT 1 FROM dir_persons
@@ -222,13 +225,13 @@ pub(crate) fn active(tx: &mut Tx<'_>, person: &HostedPerson, now: Ms) -> Result<
     Ok(())
 }
 
-/// Everybody who was not erased, by address.
+/// Returns all persons who were not erased, ordered by address.
 pub(crate) fn all(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let all = "SELECT person FROM dir_persons WHERE erased_at IS NULL ORDER BY email, person";
     view.rows(all, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
 }
 
-/// Takes an address and its handle from everybody but `holder`.
+/// Removes an address and its handle from every person except `holder`.
 pub(crate) fn release(
     tx: &mut Tx<'_>,
     email: &Email,
@@ -243,13 +246,13 @@ pub(crate) fn release(
     Ok(())
 }
 
-/// Everybody who was erased.
+/// Returns all erased persons.
 pub(crate) fn erased(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     let erased = "SELECT person FROM dir_persons WHERE erased_at IS NOT NULL ORDER BY person";
     view.rows(erased, (), |row| Ok(row.get::<_, Id<_>>(0)?.0))
 }
 
-/// At most `most` persons after `after` of whom nothing was heard since `before`, in order.
+/// Returns at most `most` persons after `after` who have been inactive since `before`, in order.
 pub(crate) fn dormant(
     view: &View<'_>,
     before: Ms,

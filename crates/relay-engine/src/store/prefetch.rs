@@ -13,9 +13,9 @@ use super::queue::Pos;
 /// Facts about rows. Code that changes a row removes its fact; without one, the row is read or written as usual.
 #[derive(Debug, Default)]
 pub(crate) struct Prefetched {
-    /// Ids that `seen` has from no sender.
+    /// IDs that are not in `seen` for any sender.
     pub(crate) new_ids: BTreeSet<Ulid>,
-    /// Places that `queue` has.
+    /// Positions that exist in `queue`.
     pub(crate) queued: BTreeSet<Pos>,
 }
 

@@ -1,4 +1,4 @@
-//! The table `presence`: the latest presence of each machine.
+//! The table `presence`: the latest presence of each device.
 //! Spec: §7 "presence"
 
 use messaging_core::ids::{Hash, HostedPerson, MachineId, PersonId};
@@ -40,7 +40,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// The machines of a realm with a presence that still holds.
+/// Returns a realm's devices that have an unexpired presence.
 pub(crate) fn machines(
     view: &View<'_>,
     realm: &Hash,
@@ -53,7 +53,7 @@ pub(crate) fn machines(
     )
 }
 
-/// The devices of a hosted person with a presence that still holds.
+/// Returns a hosted person's devices that have an unexpired presence.
 pub(crate) fn of_person(
     view: &View<'_>,
     realm: &Hash,
@@ -68,7 +68,7 @@ pub(crate) fn of_person(
     )
 }
 
-/// Hands the text of a machine's presence to `see`, if one still holds.
+/// Passes the text of a device's presence to `see`, unless it has expired.
 pub(crate) fn text(
     view: &View<'_>,
     machine: &Party,
@@ -94,14 +94,14 @@ pub(crate) fn delete(tx: &mut Tx<'_>, machine: &Party) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Whether any presence has expired: asked before a purge writes.
+/// Whether any presence has expired. Checked before a purge writes.
 pub(crate) fn any_expired(view: &View<'_>, now: Ms) -> Result<bool, StoreError> {
     let found =
         view.row("SELECT 1 FROM presence WHERE exp <= ?1 LIMIT 1", [now.as_i64()], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
-/// Deletes what has expired; how many went.
+/// Deletes expired presences. Returns how many were deleted.
 pub(crate) fn purge(tx: &mut Tx<'_>, now: Ms) -> Result<usize, StoreError> {
     tx.execute("DELETE FROM presence WHERE exp <= ?1", [now.as_i64()])
 }

@@ -9,7 +9,7 @@ use messaging_store::{StoreError, Tx, View, params};
 
 use super::{Id, Party, count, int};
 
-/// A place in the queue. It grows: while a relay runs, none is used again.
+/// A position in the queue. Positions increase, and none is reused while a relay runs.
 pub(crate) type Pos = i64;
 
 /// An envelope to queue.
@@ -24,7 +24,7 @@ pub(crate) struct NewRow<'a> {
     pub(crate) at: Ms,
 }
 
-/// What stands at a place, without the envelope.
+/// A queue row without its envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QueueEntry {
     pub(crate) pos: Pos,
@@ -40,7 +40,7 @@ pub(crate) struct Waiting<'a> {
     pub(crate) env: &'a str,
 }
 
-/// What one sender has waiting for one recipient.
+/// The totals of one sender's queued envelopes for one recipient.
 pub(crate) struct SenderRows {
     pub(crate) sender: MachineId,
     pub(crate) rows: u64,
@@ -48,7 +48,7 @@ pub(crate) struct SenderRows {
     pub(crate) first_exp: Ms,
 }
 
-/// The first place behind all that waits.
+/// Returns the position after the last queued envelope.
 pub(crate) fn end(view: &View<'_>) -> Result<Pos, StoreError> {
     let last = view.row("SELECT MAX(pos) FROM queue", (), |row| row.get::<_, Option<Pos>>(0))?;
     Ok(last.flatten().unwrap_or(0).saturating_add(1))
@@ -72,7 +72,8 @@ pub(crate) fn insert(tx: &mut Tx<'_>, row: &NewRow<'_>) -> Result<(), StoreError
     )
 }
 
-/// Whoever has something of a sender waiting. Only a directory's store has an index for it.
+/// Returns the recipients with envelopes queued from `sender`. Only a directory's database has an
+/// index for this.
 pub(crate) fn recipients(view: &View<'_>, sender: &Party) -> Result<Vec<MachineId>, StoreError> {
     view.rows(
         "SELECT DISTINCT recipient FROM queue WHERE realm = ?1 AND sender = ?2",
@@ -84,7 +85,7 @@ pub(crate) fn recipients(view: &View<'_>, sender: &Party) -> Result<Vec<MachineI
     )
 }
 
-/// Deletes one row; `false` when it was gone.
+/// Deletes one row. Returns `false` if it was already gone.
 pub(crate) fn delete(tx: &mut Tx<'_>, pos: Pos) -> Result<bool, StoreError> {
     Ok(tx.execute(DELETE, [pos])? == 1)
 }
@@ -96,13 +97,13 @@ pub(crate) fn delete_known(tx: &mut Tx<'_>, pos: Pos) -> Result<(), StoreError> 
 
 const DELETE: &str = "DELETE FROM queue WHERE pos = ?1";
 
-/// Whether a place is taken.
+/// Whether a row exists at `pos`.
 pub(crate) fn exists(view: &View<'_>, pos: Pos) -> Result<bool, StoreError> {
     let found = view.row("SELECT 1 FROM queue WHERE pos = ?1", [pos], |_| Ok(()))?;
     Ok(found.is_some())
 }
 
-/// Whether the envelope at a place is this one.
+/// Whether the envelope at `pos` has this ID.
 pub(crate) fn holds(view: &View<'_>, pos: Pos, id: &Ulid) -> Result<bool, StoreError> {
     let found = view.row(
         "SELECT 1 FROM queue WHERE pos = ?1 AND id = ?2",
@@ -112,7 +113,7 @@ pub(crate) fn holds(view: &View<'_>, pos: Pos, id: &Ulid) -> Result<bool, StoreE
     Ok(found.is_some())
 }
 
-/// Where the envelope `id` of `sender` waits for `recipient`.
+/// Finds the envelope `id` from `sender` in the queue of `recipient`.
 pub(crate) fn find(
     view: &View<'_>,
     recipient: &Party,
@@ -126,7 +127,7 @@ pub(crate) fn find(
     )
 }
 
-/// Shows the rows of `sender` for `recipient` after `after`, in queue order, at most `most`.
+/// Calls `see` for at most `most` rows from `sender` to `recipient` after `after`, in queue order.
 pub(crate) fn after(
     view: &View<'_>,
     recipient: &Party,
@@ -166,7 +167,7 @@ pub(crate) fn text(view: &View<'_>, pos: Pos, see: impl FnOnce(&str)) -> Result<
     Ok(seen.is_some())
 }
 
-/// What waits for `recipient`, by sender.
+/// Returns the totals queued for `recipient`, by sender.
 pub(crate) fn senders(view: &View<'_>, recipient: &Party) -> Result<Vec<SenderRows>, StoreError> {
     view.rows(
         "SELECT sender, COUNT(*), CAST(SUM(bytes) AS BIGINT), MIN(exp) FROM queue
@@ -193,13 +194,13 @@ pub(crate) fn totals(view: &View<'_>) -> Result<(u64, u64), StoreError> {
     Ok(totals.unwrap_or_default())
 }
 
-/// When the oldest waiting envelope was taken in.
+/// Returns when the oldest queued envelope was accepted.
 pub(crate) fn oldest(view: &View<'_>) -> Result<Option<Ms>, StoreError> {
     let oldest = view.row("SELECT at FROM queue ORDER BY pos LIMIT 1", (), |row| row.get(0))?;
     Ok(oldest.map(Ms::from_i64))
 }
 
-/// At most `most` rows whose time has passed, with their recipients.
+/// Returns at most `most` expired rows, with their recipients.
 pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,
@@ -239,7 +240,7 @@ pub(crate) fn expired_of(
     )
 }
 
-/// Deletes everything from `sender` to `recipient`; rows and bytes that went.
+/// Deletes all envelopes from `sender` to `recipient`. Returns the rows and bytes deleted.
 pub(crate) fn delete_pair(
     tx: &mut Tx<'_>,
     recipient: &Party,

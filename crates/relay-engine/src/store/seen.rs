@@ -1,7 +1,9 @@
-//! The table `seen`: which envelopes were taken, until they could not be valid any more.
+//! The table `seen`: the IDs of accepted envelopes, kept until the envelopes can no longer be
+//! valid.
 //! Spec: §7 "Dedupe"
 //!
-//! Its key begins with the id, which begins with a time: what many senders send at once then lands on a few pages.
+//! The primary key starts with the ID, which starts with a timestamp, so concurrent sends from many
+//! senders touch only a few pages.
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
@@ -9,14 +11,15 @@ use messaging_store::{StoreError, Tx, View, params};
 
 use super::{Id, Party, count, int};
 
-/// What was remembered of an id.
+/// The stored record of an envelope ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Seen {
     pub(crate) digest: [u8; 32],
     pub(crate) until: Ms,
 }
 
-/// Remembers an id; `false` when it is remembered already, and then nothing changed. `is_new`: it is known not to be.
+/// Remembers an ID. Returns `false` and changes nothing if it is already remembered. `is_new` means
+/// that it is known to be absent.
 pub(crate) fn insert(
     tx: &mut Tx<'_>,
     sender: &Party,
@@ -43,7 +46,7 @@ pub(crate) fn insert(
     Ok(tx.execute(sql, row)? == 1)
 }
 
-/// Remembers something else of an id.
+/// Overwrites the record of a remembered ID.
 pub(crate) fn replace(
     tx: &mut Tx<'_>,
     sender: &Party,
@@ -87,7 +90,7 @@ pub(crate) fn by_sender(view: &View<'_>) -> Result<Vec<(Party, u64)>, StoreError
     })
 }
 
-/// At most `most` ids whose time has passed.
+/// Returns at most `most` expired IDs.
 pub(crate) fn expired(
     view: &View<'_>,
     now: Ms,

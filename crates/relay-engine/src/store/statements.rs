@@ -1,4 +1,5 @@
-//! The table `dir_keys`: keys statements, the committed one of each device and those that wait or were replaced of late.
+//! The table `dir_keys`: each device's committed keys statement, plus pending and recently replaced
+//! ones.
 //! Spec: §15.4, §15.10 "Epochs", §7
 
 use messaging_core::directory::{KeysSeq, KeysStatement};
@@ -34,7 +35,7 @@ pub(crate) fn latest(
     )
 }
 
-/// Stores a statement that was judged, in its canonical form.
+/// Stores a validated statement in its canonical form.
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     statement: &KeysStatement,
@@ -53,7 +54,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Everybody with a statement that waits for an epoch.
+/// Returns every person with an uncommitted statement.
 pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows("SELECT DISTINCT person FROM dir_keys WHERE first_epoch IS NULL", (), |row| {
         let Id(person) = row.get(0)?;
@@ -61,8 +62,8 @@ pub(crate) fn with_waiting(view: &View<'_>) -> Result<Vec<HostedPerson>, StoreEr
     })
 }
 
-/// Records the epoch that commits a statement, unless an earlier one did. What it replaced stays until no retained epoch
-/// shows it; `gone` is the last epoch that is not retained.
+/// Records the epoch that commits a statement, unless an earlier one did. Replaced statements are
+/// kept until no retained epoch includes them; `gone` is the last epoch that is not retained.
 pub(crate) fn commit(
     tx: &mut Tx<'_>,
     device: &MachineId,

@@ -15,24 +15,24 @@ use super::Id;
 pub(crate) struct Wake {
     pub(crate) url: String,
     pub(crate) ticket: String,
-    /// Until when the ticket is good.
+    /// When the ticket expires.
     pub(crate) exp: Ms,
-    /// New traffic does not present it before this.
+    /// New mail does not trigger the ticket before this time.
     pub(crate) next_at: Ms,
-    /// Presented again then, if the device is still away.
+    /// When to present the ticket again, if the device is still offline.
     pub(crate) retry_at: Option<Ms>,
-    /// When tickets of this device were presented, of the last day.
+    /// When this device's tickets were presented during the last day.
     pub(crate) presented: Vec<Ms>,
 }
 
 impl fmt::Debug for Wake {
-    // Whoever holds the ticket can wake the host.
+    // Anyone who has the ticket can wake the host.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Wake")
     }
 }
 
-/// Stores a ticket in place of the device's earlier one. What was presented before still counts.
+/// Stores a ticket, replacing the device's previous one. Earlier presentations still count.
 pub(crate) fn put(
     tx: &mut Tx<'_>,
     device: &MachineId,
@@ -61,7 +61,7 @@ pub(crate) fn put(
     Ok(())
 }
 
-/// Keeps when a ticket was presented, and when it may be again.
+/// Stores when a ticket was presented, and when it may be presented again.
 pub(crate) fn pace(tx: &mut Tx<'_>, device: &MachineId, wake: &Wake) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE dir_wakes SET next_at = ?2, presented = ?3, retry_at = ?4 WHERE device = ?1",
@@ -89,7 +89,7 @@ fn wake(row: &Row<'_>) -> rusqlite::Result<Wake> {
     })
 }
 
-/// What is kept of a device: its ticket, unless that is over, and when it was woken.
+/// Returns a device's row: its ticket, unless that has been cleared, and when it was woken.
 pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<Wake>, StoreError> {
     view.row(&format!("SELECT {WAKE} FROM dir_wakes WHERE device = ?1"), [device.as_str()], wake)
 }
@@ -99,11 +99,11 @@ pub(crate) fn get(view: &View<'_>, device: &MachineId) -> Result<Option<Wake>, S
 pub(crate) enum Listed<'a> {
     /// The sessions that mail may wake.
     Agent(&'a SessionName),
-    /// The requests whose updates may.
+    /// The requests whose updates may wake the host.
     Awaited(&'a Ulid),
 }
 
-/// A device's ticket that is good still, if this is on its list.
+/// Returns a device's unexpired ticket, if `listed` is on its list.
 pub(crate) fn listed(
     view: &View<'_>,
     device: &MachineId,
@@ -124,7 +124,7 @@ pub(crate) fn listed(
     Ok(found.flatten().filter(|wake| wake.exp > now))
 }
 
-/// Forgets a device's ticket, which was used or disarmed. That its host was woken is remembered for a day.
+/// Clears a device's used or disarmed ticket. Its presentation times are kept for a day.
 pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId, now: Ms) -> Result<(), StoreError> {
     tx.execute(
         "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL,
@@ -134,7 +134,7 @@ pub(crate) fn forget(tx: &mut Tx<'_>, device: &MachineId, now: Ms) -> Result<(),
     Ok(())
 }
 
-/// Deletes everything of a device: it was removed.
+/// Deletes a removed device's row.
 pub(crate) fn delete(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM dir_wakes WHERE device = ?1", [device.as_str()])?;
     Ok(())
@@ -143,12 +143,12 @@ pub(crate) fn delete(tx: &mut Tx<'_>, device: &MachineId) -> Result<(), StoreErr
 const NEXT_RETRY: &str = "SELECT retry_at, device FROM dir_wakes WHERE retry_at IS NOT NULL
      ORDER BY retry_at, device LIMIT 1";
 
-/// When the next ticket is to be presented again, and whose. Asked with every ticket that comes or goes.
+/// Returns the time and device of the next retry. Called whenever a ticket is added or removed.
 pub(crate) fn next_retry(view: &View<'_>) -> Result<Option<(Ms, MachineId)>, StoreError> {
     view.row(NEXT_RETRY, (), |row| Ok((Ms::from_i64(row.get(0)?), row.get::<_, Id<_>>(1)?.0)))
 }
 
-/// Forgets the tickets that are over, and a day later that there was one.
+/// Clears expired tickets, and deletes their rows a day later.
 pub(crate) fn purge(tx: &mut Tx<'_>, now: Ms) -> Result<(), StoreError> {
     let any =
         tx.row("SELECT 1 FROM dir_wakes WHERE exp <= ?1 LIMIT 1", [now.as_i64()], |_| Ok(()))?;

@@ -1,5 +1,5 @@
-//! Appends: the relay orders the entries of a chain, keeps them, and tells everybody. What it had before its database was
-//! replaced by an older copy, it takes back.
+//! Appends: the relay orders a chain's entries, stores them, and broadcasts them. It also accepts
+//! entries that it lost when its database was restored from an older backup.
 //! Spec: §4 "Sequencing and forks", §7 "roster.append", "Removal"
 
 use std::sync::Arc;
@@ -41,10 +41,12 @@ impl RelayEngine {
         self.extend(turn, conn, &party.realm, req, raw)
     }
 
-    /// Takes an entry back that the chain lacks, whoever signed it and however long ago. Any member may hand it in.
+    /// Restores an entry that the chain lacks, regardless of its signer or age. Any member may
+    /// submit it.
     ///
-    /// The chain only ever grows: its hashes bind an entry to one place, and its signature to an author who had the right
-    /// there. What the clock alone forbids in an append is weighed here one by one.
+    /// The chain only grows: hashes tie an entry to one position, and its signature to an author
+    /// who was authorized there. The time-based rules of a normal append are applied selectively
+    /// here.
     pub(crate) fn take_back(
         &mut self,
         turn: &mut Turn<'_>,
@@ -63,17 +65,19 @@ impl RelayEngine {
         if let Some(head) = roster.head()
             && roster.relation(&entry.head()) == HeadRelation::Consistent
         {
-            // Another member was faster. The answer says how far the chain is by now, so they share the work.
+            // Another member was faster. The answer has the current head, so that members share the
+            // work.
             self.send(conn, "roster.ok", text::roster_ok(req, &head), out);
             return Ok(());
         }
-        timely(roster, entry, &party.machine, turn.now.wall)?;
+        check_restored_entry_time(roster, entry, &party.machine, turn.now.wall)?;
         let applied = roster.apply(raw, None)?;
         self.staged.push(Staged::Chain { team: party.realm });
         self.keep(turn, conn, &party.realm, req, applied)
     }
 
-    /// Appends the entry of a machine that is no member yet: it founds a team, or redeems an invite.
+    /// Appends the entry of a device that is not a member yet: it creates a team or redeems an
+    /// invite.
     pub(crate) fn append_pre_auth(
         &mut self,
         turn: &mut Turn<'_>,
@@ -97,7 +101,8 @@ impl RelayEngine {
 
     /// Creates a team from a genesis of any age: a personal team gets its first relay, or a team moves here.
     ///
-    /// The rules of a new team apply. Until the rest of the chain is handed in, only the founder can connect.
+    /// The rules for a new team apply. Until the rest of the chain is submitted, only the founder
+    /// can connect.
     pub(crate) fn take_team(
         &mut self,
         turn: &mut Turn<'_>,
@@ -156,12 +161,12 @@ impl RelayEngine {
             return refuse(Code::NotMember, "team");
         };
         let applied = roster.apply(raw, Some(Live::append(turn.now.wall)))?;
-        // In memory the chain has grown already: should the write fail, the team is read again.
+        // The chain has already grown in memory, so the team is reloaded if the write fails.
         self.staged.push(Staged::Chain { team: *team });
         self.keep(turn, conn, team, req, applied)
     }
 
-    /// Stores an entry that was applied, and stages whom to tell.
+    /// Stores an applied entry, and stages its notifications.
     fn keep(
         &mut self,
         turn: &mut Turn<'_>,
@@ -171,8 +176,8 @@ impl RelayEngine {
         Applied { entry, removed }: Applied,
     ) -> Result<(), Halt> {
         store::teams::append(&mut turn.tx, team, &entry, turn.now.wall)?;
-        // Members hold a broadcast against their clocks, and would take a late one for a forgery. Who lacks an entry that was taken
-        // back fetches it for the first envelope that names it.
+        // Members check a broadcast against their clocks, and would treat a late one as forged. A
+        // member who lacks a restored entry fetches it when an envelope first names it.
         let is_news = entry.ts().distance(turn.now.wall) <= CLOCK_SKEW_MS;
         let removed = removed.map(|member| member.machine);
         if let Some(machine) = removed {
@@ -191,7 +196,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Deletes everything to and from a machine that is no member any more.
+    /// Deletes all envelopes to and from a device that is no longer a member.
     pub(crate) fn empty(&mut self, turn: &mut Turn<'_>, party: &Party) -> Result<(), Halt> {
         let mut pairs: Vec<(Party, MachineId)> = self
             .quotas
@@ -202,7 +207,8 @@ impl RelayEngine {
         let others: Vec<MachineId> = if self.realms.directory.is_some() {
             queue::recipients(&turn.tx, party)?
         } else {
-            // Whoever else has a queue is a current member: a removed one's was emptied then.
+            // Only current members have queues, since a removed member's queue was emptied on
+            // removal.
             let roster = self.realms.teams.roster(&turn.tx, &party.realm)?;
             let members = roster.into_iter().flat_map(|roster| roster.members());
             members.map(|member| member.machine).collect()
@@ -225,7 +231,8 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Tells the author, everybody else, and a machine that was removed.
+    /// Notifies the author and the other members of an appended entry, and disconnects a removed
+    /// device.
     pub(crate) fn appended(&mut self, appended: Appended, out: &mut Effects<Out>) {
         let Appended { team, author, ok, broadcast, removed } = appended;
         self.send(author, "roster.ok", ok, out);
@@ -247,15 +254,16 @@ impl RelayEngine {
             {
                 self.send(conn, "roster", broadcast, out);
             }
-            // It has its own signed removal now, which it verifies, unless that is an old one; the code is a hint.
+            // The device now has its signed removal to verify, unless the entry is old. The close
+            // code is only a hint.
             self.close(conn, CloseCode::Removed, out);
         }
     }
 
-    /// A machine's queues were emptied: what was counted and in flight of them is not there any more.
+    /// Updates the quotas and in-flight deliveries after a device's queues were emptied.
     ///
-    /// Cost: by those for whom something of it waited, not by everybody. A presence of it that waits is not found when its turn
-    /// comes.
+    /// Cost: proportional to the recipients that had envelopes from the device. A pending presence
+    /// of the device is skipped when its turn comes.
     pub(crate) fn emptied(
         &mut self,
         machine: &MachineId,
@@ -273,12 +281,18 @@ impl RelayEngine {
     }
 }
 
-/// What an entry that is given back may not do by its date.
+/// Checks the time-based rules for a restored entry.
 ///
-/// Errors: `expired` for one from the future: until that time every append would be refused for being older. `invite_invalid`
-/// for the use of an invite whose time is over by now, unless an admin hands it in: whoever holds its ticket could date the
-/// use back, and needed only the help of any member.
-fn timely(roster: &Roster, entry: &Entry, by: &MachineId, now: Ms) -> Result<(), Halt> {
+/// Errors: `expired` for an entry dated in the future, because until then every append would be
+/// refused as older. `invite_invalid` for redeeming an invite that has since expired, unless an
+/// admin submits it: otherwise the ticket's holder could backdate the redemption with the help of
+/// any member.
+fn check_restored_entry_time(
+    roster: &Roster,
+    entry: &Entry,
+    by: &MachineId,
+    now: Ms,
+) -> Result<(), Halt> {
     if entry.ts() > now.plus(CLOCK_SKEW_MS) {
         return refuse(Code::Expired, "ts");
     }

@@ -1,4 +1,4 @@
-//! Pages of a chain: for a member, and for whoever holds an open invite.
+//! Serves pages of a chain to members, and to holders of an open invite.
 //! Spec: §7 "Paging", "Pre-auth frames"
 
 use messaging_core::code::Code;
@@ -32,7 +32,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// Answers whoever proves an open invite with the entries after a number.
+    /// Sends the entries after a number to a client that proves an open invite.
     ///
     /// One code for an unknown team, a closed invite and a bad proof: a stranger learns nothing of the team.
     pub(crate) fn join(

@@ -1,4 +1,4 @@
-//! The challenge, what may be said before `hello`, `hello`, replacing, closing.
+//! Tests of the challenge, frames before `hello`, `hello`, replacing and closing.
 //! Spec: §7
 
 use super::*;
@@ -170,7 +170,7 @@ fn at_most_eight_frames_before_hello_and_it_is_one_of_them() {
     for before in [7, 8] {
         let conn = rig.open();
         for n in 0..before {
-            // Known, not allowed yet and unknown ones count alike.
+            // Allowed, forbidden and unknown frames all count toward the limit.
             let frame = match n % 3 {
                 0 => json!({"t": "ping"}),
                 1 => json!({"t": "roster.sync", "req": "r"}),

@@ -120,7 +120,7 @@ fn a_new_link_starts_from_the_oldest_row() {
     let mut rig = rig.restart();
     let b = rig.connect_and_keep(&bob, &team.id);
     assert_eq!(rig.frames(b), left, "and after a restart");
-    // What was delivered on an earlier link may be acked on this one before it comes again.
+    // An envelope delivered on an earlier link may be acked on this one before it is redelivered.
     rig.say_all(&left.iter().map(|frame| (b, ack_of(&frame["env"]))).collect::<Vec<_>>());
     assert_eq!(rig.queued(), 0);
 }
@@ -341,7 +341,7 @@ fn no_place_in_the_queue_is_used_twice_by_a_relay_that_runs() {
     assert_eq!(rig.count("SELECT COUNT(*) FROM queue"), 0);
     backlog(&mut rig, &team, &alice, 1);
     assert_eq!(rig.count("SELECT pos FROM queue"), last + 1);
-    // Links do not outlive it, so another run needs places behind what waits, and no more.
+    // Links do not survive a restart, so new positions only need to follow the queued ones.
     let mut rig = rig.restart();
     backlog(&mut rig, &team, &alice, 1);
     assert_eq!(rig.count("SELECT MAX(pos) FROM queue"), last + 2);
@@ -360,7 +360,7 @@ fn the_commit_of_an_ack_can_wait_unless_a_delivery_waits_for_its_room() {
     };
     assert!(!can_wait(&mut rig, &ack_of(&sent[0])), "the last of the backlog waits for it");
     rig.say(bob, &ack_of(&sent[0]));
-    // With this one the relay sees that nothing is left.
+    // After this ack, the relay knows that no rows are waiting.
     rig.say(bob, &ack_of(&sent[1]));
     assert!(can_wait(&mut rig, &ack_of(&sent[2])));
     assert!(!can_wait(&mut rig, &json!({"t": "ping"})), "somebody waits for the answer");

@@ -1,5 +1,5 @@
-//! A directory relay, driven through the loop: errands are answered at once by an account service and a witness in memory, and
-//! whatever it proves is verified as a client does.
+//! Tests of a directory relay, driven through the loop. An in-memory account service and witness
+//! answer errands at once, and every proof is verified as a client would.
 
 mod access;
 mod admission;
@@ -39,23 +39,23 @@ const EPOCH_KEY: u8 = 200;
 /// The account service and the witness file.
 pub(super) struct Outside {
     issuer: Issuer,
-    /// It answers nothing.
+    /// The account service does not answer.
     down: bool,
-    /// Since when its key vouches for nothing, Unix seconds.
+    /// When its key was revoked, in Unix seconds.
     revoked_at: Option<u64>,
     /// The documents that were fetched.
     fetched: Vec<KeyDocument>,
     witness: Vec<WitnessLine>,
     /// Lines cannot be written.
     witness_fails: bool,
-    /// What the deletion feed says next; then it fails.
+    /// The deletion feed's next answers. After those it fails.
     feed: VecDeque<FeedAnswer>,
-    /// The cursors that it was asked with.
+    /// The cursors that the feed was polled with.
     polled: Vec<Option<String>>,
-    /// The wake tickets that were presented, and what the answer is.
+    /// The wake tickets that were presented, and the status to answer with.
     woken: Vec<WakeAsk>,
     wake_status: u16,
-    /// Errands are kept, not run.
+    /// If set, errands are collected here instead of being run.
     held: Option<Vec<Errand>>,
 }
 
@@ -170,7 +170,7 @@ impl Rig {
         Ok(rig)
     }
 
-    /// The process dies, and another one starts over the same store and witness.
+    /// Simulates a crash and restart on the same database and witness.
     fn again(self) -> Self {
         self.again_with(config())
     }
@@ -199,7 +199,7 @@ impl Rig {
         }
     }
 
-    /// Runs what was kept, and keeps nothing any more.
+    /// Runs the collected errands, and stops collecting.
     fn release(&mut self) {
         let held = self.outside.as_mut().unwrap().held.take();
         self.run(held.unwrap_or_default());
@@ -245,7 +245,7 @@ impl Rig {
 
     /// Binds a device over a connection of its own.
     fn bind(&mut self, account: &str, about: u8) {
-        // An address binds few devices an hour.
+        // Binds are rate-limited per address, so use a different address each time.
         let conn = self.open_from(&format!("198.51.100.{about}"));
         let frame = json!({"t": "dir.bind", "req": "b", "entry": self.bind_entry(account, about)});
         let replies = self.ask(conn, &frame);
@@ -297,7 +297,7 @@ impl Rig {
         self.ask(conn, &json!({"t": "dir.keys", "req": "k", "stmt": statement}))
     }
 
-    /// Hands in the removal of a device.
+    /// Submits the removal of a device.
     fn unbind(&mut self, conn: ConnId, account: &str, about: u8, by: u8) -> Vec<Value> {
         let (reason, authority) = if about == by {
             (UnbindReason::Itself, Authority::Itself)
@@ -308,7 +308,7 @@ impl Rig {
         self.ask(conn, &json!({"t": "dir.append", "req": "u", "entry": entry}))
     }
 
-    /// Lets the next epoch come.
+    /// Advances time to the next epoch.
     fn epoch(&mut self) {
         self.pass(5_000);
     }
@@ -322,7 +322,7 @@ fn bind_op() -> LogOp {
     LogOp::Bind { label: "desk".parse().unwrap(), kind: DeviceKind::Laptop }
 }
 
-/// Whoever reads the directory and believes nothing.
+/// A client that verifies everything it reads from the directory.
 struct Reader {
     conn: ConnId,
     realm: DirectoryRealm,
@@ -399,7 +399,7 @@ impl Reader {
         At { sth, head: self.head.as_ref().unwrap(), kept: &self.kept }
     }
 
-    /// Looks an account up at the adopted tree head, after what is held, and verifies the view.
+    /// Looks up an account's new entries at the adopted tree head, and verifies the view.
     fn look_up(&mut self, rig: &mut Rig, account: &str) -> PersonState {
         let who = person(account);
         let known = match self.persons.get(&who) {

@@ -1,4 +1,5 @@
-//! Failing writes and commits: nothing acked is lost, nothing undurable is seen.
+//! Tests of failing writes and commits: nothing acked is lost, and nothing is visible before it is
+//! durable.
 //! Spec: §7
 
 use super::*;
@@ -20,7 +21,7 @@ fn pair() -> (Rig, Team, ConnId, ConnId) {
     (rig, team, a, b)
 }
 
-/// What is counted in memory is what stands in the rows.
+/// Asserts that the in-memory counts match the database.
 #[track_caller]
 fn audit(rig: &Rig) {
     let gauges = rig.relay.machine().gauges();
@@ -322,7 +323,7 @@ struct Run {
     open: Vec<(usize, usize, Value)>,
     /// Delivered and not acked by their recipients.
     unread: Vec<(usize, Value)>,
-    /// What each link was told: its ids, and the last place of each sender that went out for the first time.
+    /// For each link, the IDs delivered and each sender's last first-delivered position.
     told: BTreeMap<ConnId, (Vec<String>, BTreeMap<String, i64>)>,
 }
 
@@ -369,7 +370,7 @@ impl Run {
         run
     }
 
-    /// One turn: new mail, resends and acks, as the choices say.
+    /// Runs one turn of randomly chosen new mail, resends and acks.
     fn step(&mut self, rng: &mut Seeded) {
         let mut frames = Vec::new();
         for _ in 0..random::below(rng, 4) {
@@ -472,7 +473,7 @@ impl Run {
     }
 }
 
-/// Every write and every commit of a run fails once, in every way, with and without a crash behind it.
+/// Every write and commit of a run fails once, in every way, with and without a crash afterwards.
 #[test]
 fn each_step_of_a_run_may_fail() {
     let mut plain = Run::new();

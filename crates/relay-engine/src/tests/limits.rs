@@ -1,4 +1,4 @@
-//! Budgets, caps and slow sockets: each bound, at it and one past it.
+//! Tests of budgets, caps and slow sockets, at each limit and one past it.
 //! Spec: §7
 
 use std::collections::BTreeMap;
@@ -128,7 +128,7 @@ fn presence_is_five_at_once_then_one_each_two_seconds() {
     assert_eq!(say(&mut rig, 7).as_deref(), Some("rate_limited"));
 }
 
-/// Sends `n` envelopes of `body` characters; the codes of those refused.
+/// Sends `n` envelopes of `body` characters. Returns the error codes of those refused.
 fn send_many(
     rig: &mut Rig,
     team: &Team,
@@ -282,7 +282,7 @@ fn remembered_ids_are_bounded_per_sender_and_in_total() {
         let other = send_many(&mut rig, &team, &carol, &bob, 1, 4);
         assert_eq!(other.len(), usize::from(total), "another sender has its own");
         assert_eq!(rig.relay.machine().metrics().seen_full, 1 + u64::from(total));
-        // Until rows expire.
+        // The limit applies until rows expire.
         rig.pass(1_000 + 300_000 + 60_000);
         let again = rig.mail(&team, &alice, &bob);
         let accepted = rig.ask(a, &send(&again));
@@ -338,7 +338,7 @@ fn over_the_budget_the_furthest_behind_are_dropped_to_three_quarters() {
     assert!(rig.relay.machine().gauges().buffered_bytes <= 30_000);
 }
 
-/// Runs one turn and returns the most that ever waited on one of the connections, and on all of them.
+/// Runs one turn and returns the peak buffered bytes on one connection, and on all of them.
 fn peak(rig: &mut Rig, inputs: Vec<In>) -> (usize, usize) {
     let mut waiting: BTreeMap<ConnId, usize> = BTreeMap::new();
     let mut one = 0;
@@ -374,7 +374,7 @@ fn a_batch_of_requests_cannot_fill_memory_before_it_ends() {
     let (one, _) = peak(&mut rig, inputs);
     assert!(one > 20_000 && one <= 20_000 + page, "{one}");
     assert_eq!(rig.relay.machine().gauges().buffered_bytes, 0, "and then it is dropped");
-    // Sockets that each keep to their bound, and together do not keep to the budget.
+    // Each socket stays within its own limit, but together they exceed the budget.
     let conns: Vec<_> = [&alice, &bob, &carol].map(|peer| rig.connect(peer, &team.id)).into();
     rig.stuck.extend(&conns);
     let each = 19_000 / page;
@@ -442,7 +442,8 @@ fn a_machine_that_reconnects_and_never_reads_keeps_to_the_budget() {
         assert!(rig.relay.machine().gauges().buffered_bytes <= 60_000);
     }
     assert!(rig.logs.contains(&Event::ConnSlow { reason: Slow::Budget }));
-    // Nobody but those that were told to go had to: the machine's own link stands, and so does the other.
+    // Only closing connections were dropped. The device's current link and the other device's are
+    // still open.
     assert!(rig.relay.machine().conns.is_open(last));
     assert_eq!(rig.frames(a).iter().filter(|frame| frame["t"] == "peer").count(), 1);
 }

@@ -54,7 +54,8 @@ fn a_good_envelope_is_acked_and_stored_as_it_was_signed() {
     assert_eq!(s.rig.frames(bob), [delivered(&env)]);
 }
 
-/// Frames as a daemon writes them are read another way than any others, and checked another way once it is busy.
+/// Frames in a daemon's serialization take the fast path, and a busy device's signatures are
+/// checked with precomputed tables.
 #[test]
 fn a_busy_machine_gets_no_forgery_through() {
     let Sender { mut rig, team, conn } = Sender::new();
@@ -69,7 +70,7 @@ fn a_busy_machine_gets_no_forgery_through() {
     for _ in 0..12 {
         let good = rig.mail(&team, &team.alice, &team.bob);
         let carols = rig.mail(&team, &team.carol, &team.bob);
-        // Before the signature in the text, the signature, and behind it.
+        // Tamper with a member before the signature, the signature itself, and a member after it.
         for (member, value) in
             [("body", json!("AAAB")), ("sig", carols["sig"].clone()), ("zz", json!(1))]
         {
@@ -131,7 +132,7 @@ fn bounds_are_inclusive() {
         let (env, replies) = s.send(change);
         assert_eq!(replies, [acked(&env)]);
     }
-    // The header's bound is on the whole envelope less its body, signature included.
+    // The header limit covers the whole envelope except its body, including the signature.
     for (over, code) in [(0, None), (1, Some("too_large"))] {
         let (env, replies) = s.send(|env| {
             env["pad"] = json!("");
@@ -285,7 +286,7 @@ fn an_id_is_remembered_until_the_envelope_could_not_be_valid_any_more() {
     nacked(&s.rig.ask(conn, &send(&env)), &env["id"], "expired");
     let now = s.rig.now.wall.0;
     nacked(&other(&mut s, now + 50_000).1, &env["id"], "invalid_request");
-    // Past exp + skew the id is free, whether or not the purge has been here yet.
+    // Past exp + skew the ID is free, whether or not the purge has run yet.
     s.rig.now.wall = s.rig.now.wall.plus(1);
     let now = s.rig.now.wall.0;
     let (again, replies) = other(&mut s, now + 50_000);
@@ -342,14 +343,14 @@ fn presence_is_kept_fanned_out_and_an_older_one_dropped_silently() {
     assert_eq!(s.rig.queued(), 0);
     assert_eq!(s.rig.count("SELECT seq FROM presence"), 2);
 
-    // Several in one turn: the highest counts, each rise is told.
+    // With several in one turn, the highest is kept and each increase is forwarded.
     let three = s.rig.presence(&s.team, &alice, 3);
     let four = s.rig.presence(&s.team, &alice, 4);
     let frame = |env: &Value| (conn, json!({"t": "presence", "env": env}));
     s.rig.say_all(&[frame(&three), frame(&four), frame(&three)]);
     assert_eq!(s.rig.frames(conn_b), [delivered(&three), delivered(&four)]);
 
-    // It is told to whoever comes, until it expires.
+    // The presence is sent to every device that connects, until it expires.
     let carol = s.team.carol.clone();
     let conn_c = s.rig.connect_and_keep(&carol, &s.team.id);
     assert_eq!(s.rig.frames(conn_c), [delivered(&four)]);
@@ -439,7 +440,7 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
             check(code, &[first, second]);
         }
         for (of_body, body) in &bodies {
-            // A body has its place before the time window.
+            // The body is checked before the time window.
             check(if n < 7 { code } else { of_body }, &[first, body]);
         }
     }

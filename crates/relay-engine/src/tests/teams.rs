@@ -1,4 +1,4 @@
-//! Founding, joining, appending, paging, removal.
+//! Tests of team creation, joining, appending, paging and removal.
 //! Spec: §7
 
 use super::*;
@@ -83,7 +83,7 @@ fn an_old_genesis_is_taken_back_under_the_rules_of_a_new_team() {
     }
     assert_eq!(give_back(&mut rig, conn, &old)[0]["t"], "roster.ok");
     nacked(&give_back(&mut rig, conn, &old), &json!("b"), "roster_conflict");
-    // Only a member hands in the rest.
+    // Only a member may submit the remaining entries.
     nacked(&give_back(&mut rig, conn, &second), &json!("b"), "forbidden");
     let member = rig.connect(&alice(), roster.team_id().unwrap());
     assert_eq!(give_back(&mut rig, member, &second)[0]["t"], "roster.ok");
@@ -130,7 +130,7 @@ fn an_open_invite_reads_the_chain_and_redeems() {
     let entries: Vec<&Value> = replies[0]["entries"].as_array().unwrap().iter().collect();
     assert_eq!(Roster::from_entries(entries).unwrap().head(), team.roster.head());
 
-    // One code for whatever does not prove the invite.
+    // Every failed invite proof gets the same code.
     let other_conn = rig.open();
     nacked(&rig.ask(other_conn, &join("j", proof)), &json!("j"), "invite_invalid");
     let wrong = invite::join_proof(team.bob.key(), RELAY, &team.id, &invite_id, &nonce).unwrap();
@@ -237,7 +237,8 @@ fn an_append_is_judged_told_and_kept() {
     let bob = team.bob.clone();
     let op = Op::MemberRole { machine: bob.machine(), role: Role::Admin };
 
-    // Signed by another than this link's machine, for another team, by one without the right, out of turn, out of time.
+    // Refused entries: signed by a device other than this link's, for another team, unauthorized,
+    // out of order, or with a bad time.
     let entry = team.roster.sign_next(&op, rig.now.wall, alice.key()).unwrap();
     nacked(&rig.append(b, "1", &entry), &json!("1"), "forbidden");
     let mut foreign = entry.clone();
@@ -276,7 +277,8 @@ fn an_append_is_judged_told_and_kept() {
     assert_eq!(rig.count("SELECT seq FROM teams"), 4);
 }
 
-/// The relay, with a database that is an older copy: it knows the first `entries` of its team, and ten minutes went by.
+/// Returns the relay as if restored from a backup with only the team's first `entries`, ten minutes
+/// later.
 fn restored(rig: Rig, entries: i64) -> Rig {
     let config = rig.relay.machine().config.clone();
     let now = rig.now.plus_ms(600_000);
@@ -313,7 +315,7 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
     let env = rig.mail(&team, &bob, &carol);
     nacked(&rig.ask(b, &send(&env)), &env["id"], "roster_conflict");
 
-    // In their order only, and not as appends.
+    // Lost entries are accepted only in order, and not as appends.
     nacked(&rig.append(b, "a", &lost[0]), &json!("a"), "forbidden");
     nacked(&give_back(&mut rig, b, &lost[1]), &json!("b"), "roster_conflict");
     let ok = |seq: usize| {
@@ -322,7 +324,7 @@ fn what_an_older_copy_lacks_comes_back_from_any_member() {
     };
     assert_eq!(give_back(&mut rig, b, &lost[0]), ok(3));
     assert_eq!(rig.frames(c), Vec::<Value>::new(), "members would take it for a late one");
-    // Who comes second hears how far it is.
+    // A member who submits second gets the current head.
     assert_eq!(give_back(&mut rig, b, &lost[1]), ok(4));
     assert_eq!(give_back(&mut rig, c, &lost[0]), ok(4));
     assert_eq!(rig.ask(b, &send(&env)), [acked(&env)]);
@@ -342,7 +344,7 @@ fn a_removal_that_comes_back_removes_again() {
     let removal = team.entry(&Op::MemberRemove { machine: bob.machine() }, rig.now, &alice);
     assert_eq!(rig.append(a, "x", &removal)[0]["t"], "roster.ok");
     let mut rig = restored(rig, 3);
-    // The relay does not know better.
+    // The restored relay does not know of the removal.
     let b = rig.connect(&bob, &team.id);
     let c = rig.connect(&carol, &team.id);
     rig.look(b);
@@ -361,11 +363,11 @@ fn nothing_new_gets_in_as_something_that_comes_back() {
     let (entry, invite, secret) = team.invite(&mut rig, "mallory");
     assert_eq!(rig.append(a, "i", &entry)[0]["t"], "roster.ok");
 
-    // From the future: until then nobody could append anything.
+    // An entry from the future would block all appends until then.
     let op = Op::MemberRekey { machine: bob.machine(), enc: alice.member.enc };
     let far = team.roster.sign_next(&op, rig.now.wall.plus(300_001), bob.key()).unwrap();
     nacked(&give_back(&mut rig, b, &far), &json!("b"), "expired");
-    // Without the right to it, from another team, changed by whoever hands it in.
+    // Refused entries: unauthorized, from another team, or altered by the submitter.
     let op = Op::MemberRole { machine: bob.machine(), role: Role::Admin };
     let own = team.roster.sign_next(&op, rig.now.wall, bob.key()).unwrap();
     nacked(&give_back(&mut rig, b, &own), &json!("b"), "forbidden");
@@ -374,20 +376,20 @@ fn nothing_new_gets_in_as_something_that_comes_back() {
     let mut changed = team.roster.sign_next(&op, rig.now.wall, alice.key()).unwrap();
     changed["pad"] = json!(1);
     nacked(&give_back(&mut rig, b, &changed), &json!("b"), "bad_signature");
-    // Another history than the one that is here.
+    // An entry from a forked history.
     let begun = Roster::from_entries([&genesis(&rig, &alice, "demo")]).unwrap();
     assert_eq!(begun.team_id(), Some(&team.id));
     let add = Op::MemberAdd { member: stranger().member };
     let fork = begun.sign_next(&add, rig.now.wall, alice.key()).unwrap();
     nacked(&give_back(&mut rig, b, &fork), &json!("b"), "roster_conflict");
 
-    // Who holds the ticket of an expired invite dates its use back, and has a friend in the team.
+    // The holder of an expired invite backdates its redemption, and a member submits it.
     let in_time = rig.now;
     rig.pass(3_600_000 + 300_000);
     let redeem = team.redeem(in_time, invite, &secret, &stranger());
     nacked(&give_back(&mut rig, b, &redeem), &json!("b"), "invite_invalid");
     assert_eq!(give_back(&mut rig, a, &redeem)[0]["t"], "roster.ok", "an admin may vouch for it");
-    // Before a hello it is nobody's to say.
+    // The entry cannot be submitted before `hello`.
     let conn = rig.open();
     nacked(&give_back(&mut rig, conn, &redeem), &json!("b"), "forbidden");
 }
@@ -498,7 +500,8 @@ fn a_removed_machine_online_gets_its_entry_then_4003_and_both_queues_go() {
     rig.pass(120_000);
     assert_eq!(rig.frames(a), Vec::<Value>::new(), "what came from it is not sent again");
 
-    // It cannot come back, nobody can write to it, and it cannot read by an invite it knows of.
+    // The removed device cannot reconnect, receive mail, or read the roster with an invite that it
+    // knows of.
     let conn = rig.open();
     let hello = rig.hello(conn, &bob, &team.id);
     rig.look(conn);

@@ -19,20 +19,21 @@ pub(crate) struct Gathered {
     pub(super) value: NodeHash,
     /// The value's preimage; none for an erased person.
     pub(super) value_text: Option<String>,
-    /// The entries that it commits first.
+    /// The entries that this epoch commits for the first time.
     pub(super) entries: Vec<Waiting>,
     /// The statements that the value holds.
     pub(super) statements: Vec<(MachineId, KeysSeq)>,
 }
 
-/// What was found of a marked person.
+/// The result of reading a marked person.
 #[derive(Debug)]
 pub(super) enum Found {
-    /// This is committed.
+    /// The state to commit.
     Person(Gathered),
-    /// The entries from this number on cannot be witnessed before their token is over: clients would refuse the person for ever.
+    /// The entries from this number on cannot be witnessed before their token expires. If they were
+    /// committed, clients would reject the person forever.
     Stale(u64),
-    /// They have no log any more.
+    /// The person no longer has a log.
     Nobody,
 }
 
@@ -66,7 +67,7 @@ pub(super) fn gather(rows: &View<'_>, person: &HostedPerson, ts: Ms) -> Result<F
             statements.push((device, stated.seq));
         }
     }
-    // More devices than a person may have, or a number past 2^53: no release stores them.
+    // This fails only for too many devices or a number above 2^53, which no version stores.
     let value = MapValue::new(head, hashes).map_err(|_| StoreError::Corrupt)?;
     let digest = value.digest().map_err(|_| StoreError::Corrupt)?;
     let value_text = Some(text::json(&value));

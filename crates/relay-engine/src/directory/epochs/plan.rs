@@ -1,4 +1,4 @@
-//! The hashing of an epoch, which needs no state but the map before it: another thread does it.
+//! Hashes an epoch. This needs only the previous map, so it runs on another thread.
 //! Spec: §15.5, §15.10 "Epochs"
 
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use messaging_core::directory::{
 };
 use messaging_core::time::Ms;
 
-/// An epoch that is to be made: who changed, and the map before.
+/// The input for an epoch: the changed persons and the previous map.
 #[derive(Clone, Debug)]
 pub struct EpochPlan {
     pub(crate) number: u64,
@@ -17,7 +17,7 @@ pub struct EpochPlan {
     pub(crate) changes: Arc<[Change]>,
 }
 
-/// What an epoch changes of one person.
+/// An epoch's change to one person.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change {
     pub(crate) key: MapKey,
@@ -38,12 +38,12 @@ pub struct PlannedEpoch {
 }
 
 impl EpochPlan {
-    /// The first epoch of a directory, which has nobody.
+    /// Plans a directory's first epoch, which contains no persons.
     pub(crate) fn first(ts: Ms) -> Self {
         Self { number: 0, ts, before: PersonMap::new(), changes: Arc::new([]) }
     }
 
-    /// Makes the epoch. `split` lends a second thread for large ones.
+    /// Computes the epoch. `split` provides a second thread for large ones.
     ///
     /// Cost: about 250 hashes a change.
     #[must_use]

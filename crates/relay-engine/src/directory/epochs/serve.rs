@@ -1,4 +1,4 @@
-//! The steps of an epoch as the brain takes them, and whom it tells.
+//! The engine's steps for making an epoch, and the notifications that follow.
 //! Spec: §7 "Watching", "Removal", §15.10 "Epochs", "Removal"
 
 use std::collections::BTreeMap;
@@ -23,15 +23,17 @@ use crate::input::Out;
 use crate::staged::Staged;
 use crate::store::{Party, devices, logs, persons, presence, statements, wakes};
 
-/// Persons gathered in one turn: a few ms.
+/// Persons gathered per turn, which takes a few ms.
 const PIECE: usize = 256;
-/// A clock that ran ahead of the other one by more is not believed, ms. Spec: §15.10
+/// How far the wall clock may jump ahead of the monotonic clock before it is distrusted, in
+/// ms. Spec: §15.10
 const LEAP_MS: u64 = 3_600_000;
-/// Until a clock or a read is tried again, ms.
+/// Delay before the clock is checked again, in ms.
 const PAUSE_MS: u64 = 60_000;
 
 impl Epochs {
-    /// Begins an epoch that is due, unless the clock leapt: a head signed in a wrong future would stay there.
+    /// Begins an epoch that is due, unless the clock jumped ahead: a head signed with a future time
+    /// could not be undone.
     fn begin(&mut self, now: Now, out: &mut Effects<Out>) {
         let leap = now.wall.since(self.last.wall).saturating_sub(now.mono.since(self.last.mono));
         self.leapt = leap > LEAP_MS;
@@ -48,7 +50,7 @@ impl Epochs {
         self.making = Making::Gathering { ts, left, changes: Vec::new() };
     }
 
-    /// Gathers a piece of the marked persons; with the last one, the hashing is wished for.
+    /// Gathers a batch of the marked persons. After the last batch, requests the hashing.
     fn go_on(&mut self, rows: &View<'_>, out: &mut Effects<Out>) -> Result<(), StoreError> {
         let Making::Gathering { ts, left, changes } = &mut self.making else { return Ok(()) };
         for _ in 0..PIECE {
@@ -57,7 +59,8 @@ impl Epochs {
                 Found::Person(gathered) => changes.push(gathered),
                 Found::Nobody => {}
                 Found::Stale(from) => {
-                    // Dropping writes: it is done by the next tick, and the person looked at again.
+                    // Dropping entries is a write, so the next tick does it. The person is then
+                    // read again.
                     self.stale = Some((person.clone(), from));
                     return Ok(());
                 }
@@ -90,7 +93,7 @@ impl Epochs {
 }
 
 impl RelayEngine {
-    /// Goes on with the epoch that is due, as far as reading goes.
+    /// Advances a due epoch through its read-only steps.
     pub(crate) fn make_epoch(&mut self, now: Now, rows: &View<'_>, out: &mut Effects<Out>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
@@ -109,7 +112,7 @@ impl RelayEngine {
         }
     }
 
-    /// An epoch was hashed: it is signed and stored.
+    /// Signs and stores an epoch that has been hashed.
     pub(crate) fn epoch_made(
         &mut self,
         turn: &mut Turn<'_>,
@@ -125,7 +128,8 @@ impl RelayEngine {
         self.store_epoch(turn)
     }
 
-    /// Does what the directory has to write by itself: an epoch that was not stored yet, and entries that are too old for one.
+    /// Performs the directory's own writes: stores a pending epoch, and drops entries that are too
+    /// old to commit.
     pub(crate) fn tick_directory(
         &mut self,
         turn: &mut Turn<'_>,
@@ -134,12 +138,12 @@ impl RelayEngine {
         self.store_epoch(turn)?;
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
         let Some((person, from)) = directory.epochs.stale.take() else { return Ok(()) };
-        // Should it fail, the person is found again then.
+        // If this fails, the person is found again after the delay.
         directory.epochs.earliest = turn.now.mono.plus(RETRY.first_ms());
         unasked(self.drop_tail(turn, person, from, out))
     }
 
-    /// Drops a person's entries from a number on, with all that followed from them.
+    /// Drops a person's entries from number `from` on, and undoes their effects.
     fn drop_tail(
         &mut self,
         turn: &mut Turn<'_>,
@@ -151,7 +155,8 @@ impl RelayEngine {
         let realm = directory.realm.realm;
         logs::truncate(&mut turn.tx, &person, LogSeq(from))?;
         let freed = devices::truncate(&mut turn.tx, &person, LogSeq(from))?;
-        // Who they are is what the rest of the log says. One that does not verify leaves it as it is.
+        // Rebuild the profile from the remaining log. If that does not verify, leave the profile
+        // unchanged.
         match directory.verify(&turn.tx, &person, turn.now, out) {
             Ok(log) => match log.profile() {
                 Some(profile) => {
@@ -180,7 +185,7 @@ impl RelayEngine {
         if *at > turn.now.mono {
             return Ok(());
         }
-        // Should it fail, it is tried again then.
+        // Schedule the retry first, in case the write fails.
         *at = turn.now.mono.plus(*wait);
         *wait = RETRY.after(*wait);
         if let Making::Storing { signed, .. } = &epochs.making {
@@ -190,7 +195,7 @@ impl RelayEngine {
         Ok(())
     }
 
-    /// An epoch is stored: its line goes to the witness.
+    /// Sends a stored epoch's line to the witness file.
     pub(crate) fn epoch_stored(&mut self, now: Now, out: &mut Effects<Out>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
@@ -208,8 +213,8 @@ impl RelayEngine {
         epochs.making = Making::Witnessing(signed);
     }
 
-    /// The witness was written, or not: the epoch is served, and told to whoever it concerns. The store stays the record, and
-    /// the next epoch makes up for a line that is missing.
+    /// Serves the epoch and notifies the affected devices, whether or not the witness line was
+    /// written. The database remains authoritative, and the next epoch writes any missing line.
     pub(crate) fn epoch_witnessed(&mut self, written: bool, out: &mut Effects<Out>) {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return };
         let epochs = &mut directory.epochs;
@@ -254,7 +259,8 @@ impl RelayEngine {
         }
     }
 
-    /// Entries were dropped: their devices ask again. Those that they removed stay refused, and no entry is left to tell them.
+    /// Disconnects the devices of dropped entries, which must submit them again. Devices that those
+    /// entries removed stay refused, and there is no entry left to notify them with.
     pub(crate) fn tail_dropped(
         &mut self,
         person: HostedPerson,
@@ -281,7 +287,8 @@ impl RelayEngine {
 }
 
 impl Directory {
-    /// Takes the removals that an epoch commits, which goes as far as `through` in each person's log.
+    /// Takes the removals that an epoch commits. `through` has the last committed entry of each
+    /// person's log.
     fn take_leaving(&mut self, through: &BTreeMap<HostedPerson, u64>) -> Vec<(MachineId, Leaving)> {
         let is_committed =
             |leaving: &Leaving| through.get(&leaving.person).is_some_and(|seq| leaving.seq <= *seq);

@@ -34,7 +34,7 @@ impl Rig {
         self.now = Now { wall: self.now.wall.plus(ms), mono: self.now.mono.plus(ms) };
     }
 
-    /// Waits until it is asked, and answers. The wait and what was stored.
+    /// Waits for the next poll and answers it. Returns the wait and the stored step.
     fn poll(&mut self, answer: &FeedAnswer) -> (u64, Step) {
         let due = self.feed.due.expect("no answer is awaited");
         let wait = due.since(self.now.mono);
@@ -107,7 +107,7 @@ fn an_old_cursor_starts_from_none_and_a_stranger_waits_an_hour() {
     assert!(rig.feed.is_unauthorized());
     let (wait, step) = rig.poll(&FeedAnswer::CursorExpired);
     assert_eq!((wait, step.place.cursor), (HOUR_MS, None));
-    assert!(!rig.feed.is_unauthorized(), "whoever says so knows us");
+    assert!(!rig.feed.is_unauthorized(), "this answer shows that the credentials work");
     let (wait, step) = rig.poll(&FeedAnswer::CursorExpired);
     assert_eq!((wait, step.outcome), (0, Polled::CursorExpired));
     rig.poll(&FeedAnswer::Unauthorized);
@@ -152,7 +152,7 @@ fn a_place_is_kept() {
     }
 }
 
-/// Fails for `days`, each hour.
+/// Fails the hourly polls for `days`.
 fn silence(rig: &mut Rig, days: u64) {
     let until = rig.now.mono.plus(days * DAY_MS);
     while rig.now.mono < until {
@@ -176,7 +176,7 @@ fn a_silence_of_ninety_days_is_swept_once() {
     assert_eq!(rig.feed.sweep(rig.now), None, "a piece a second");
     rig.wait(SWEEP_PAUSE_MS);
 
-    // The relay starts again in the middle of it, and the feed goes on.
+    // The relay restarts in the middle of the sweep, and the feed continues.
     rig.feed.swept(Some(&person("ann")));
     assert_eq!(rig.feed.sweep(rig.now).unwrap().0, person("ann").as_str());
     rig.feed = Feed::new(rig.feed.place.clone(), rig.now.mono);
@@ -205,11 +205,12 @@ fn a_relay_that_was_off_for_long_has_a_gap_too() {
 }
 
 proptest! {
-    /// Whatever the feed answers, and whichever steps are lost: everybody whom it names is erased in the end.
+    /// Every person that the feed lists is eventually erased, whatever it answers and whichever
+    /// steps are lost.
     #[test]
     fn nobody_is_missed(steps in prop::collection::vec((0u8..6, any::<bool>()), 1..60)) {
         let names = ["ann", "bob", "cas", "dan", "eve"];
-        // The feed holds one deletion a cursor.
+        // The feed has one deletion per cursor.
         let answer = |cursor: Option<&str>| {
             let at: usize = cursor.map_or(0, |cursor| cursor.parse().unwrap());
             let events: Vec<Value> = names.get(at).map(|name| deleted(name)).into_iter().collect();

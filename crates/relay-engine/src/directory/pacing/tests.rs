@@ -19,7 +19,7 @@ impl Rig {
         Self { store: store(), pacing: Pacing::default(), now: NOON }
     }
 
-    /// Sends, or says how long to wait. `undone`: what it wrote is lost.
+    /// Sends an envelope, or returns how long to wait. With `undone`, its writes are rolled back.
     fn post(
         &mut self,
         sender: &str,
@@ -160,7 +160,7 @@ fn twenty_persons_a_day_are_asked() {
     assert_eq!(rig.send("ann", "bob", Request), Err(DAY_MS / 2));
     assert_eq!(rig.send("t3", "ann", Line), Ok(()));
     assert_eq!(rig.send("ann", "t3", Request), Ok(()), "the same person again");
-    // Requests are no unsolicited envelopes.
+    // Requests do not count as unsolicited envelopes.
     assert_eq!(rig.send("ann", "bob", Line), Ok(()));
     assert_eq!(rig.pacing.today[&person("ann")].unsolicited.len(), 1);
 }
@@ -190,7 +190,7 @@ struct Taken {
     opened: bool,
 }
 
-/// The rules, told from the whole history each time.
+/// A reference model of the rules, computed from the whole history each time.
 fn may_pass(history: &[Taken], next: &Taken) -> bool {
     let day = |at: Ms| at.0 / DAY_MS;
     let today = |taken: &&Taken| day(taken.at) == day(next.at) && taken.sender == next.sender;
@@ -255,7 +255,7 @@ fn may_pass(history: &[Taken], next: &Taken) -> bool {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Odd waits, so that no sum of them comes within a minute of a bound by chance.
+    /// The waits are irregular, so that no sum of them falls within a minute of a limit by chance.
     #[test]
     fn any_history_is_paced_as_the_rules_say(
         steps in prop::collection::vec(

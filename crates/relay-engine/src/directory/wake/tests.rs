@@ -118,7 +118,7 @@ impl Rig {
         self.store.write(|tx| super::arrived(tx, &device(1), arrived, self.now)).unwrap()
     }
 
-    /// The person's own mail for the agent. The ticket that was presented.
+    /// Queues the person's own mail for the agent. Returns the ticket that was presented.
     fn mail(&self) -> Option<String> {
         let ada = "ada".parse().unwrap();
         let mail =
@@ -286,7 +286,7 @@ fn what_no_budget_was_left_for_is_presented_when_there_is_room_again() {
     rig.now = NOW.plus(HOUR_MS);
     assert!(rig.retry(false).is_some());
 
-    // A day's budget is used up: tomorrow.
+    // The daily budget is used up, so the next call is tomorrow.
     let mut rig = Rig::new();
     for call in 0..PER_DAY as u64 {
         rig.now = NOW.plus(call * 10 * MINUTE_MS);

@@ -1,4 +1,4 @@
-//! Who is let in, with which code, and in which order.
+//! Tests of admission: which requests are accepted, the error codes, and the order of checks.
 //! Spec: §15.10
 
 use super::*;
@@ -226,7 +226,8 @@ fn refused_changes_have_no_log_verified() {
     nacked(&rig.ask(one, &erase), &json!("e"), "binding_invalid");
     assert_eq!(verified(&rig), 2, "nothing of that needed the whole log again");
 
-    // Also when others drove the log out of memory, each time: then few are, and her other device can act.
+    // If the log is evicted each time, only a few verifications run, and her other device can still
+    // act.
     let drive_out = |rig: &mut Rig| {
         let directory = rig.relay.machine_mut().realms.directory.as_deref_mut().unwrap();
         directory.let_go_of(&person("alice"));
@@ -264,7 +265,7 @@ fn lengthen(rig: &Rig, bytes: usize) {
     }
 }
 
-/// A view has to fit one frame, and whoever was robbed can always act.
+/// A view must fit in one frame, but a person must always be able to remove a stolen device.
 #[test]
 fn a_long_log_takes_no_renewals_then_no_devices_and_always_removals() {
     let mut rig = Rig::directory();
@@ -301,7 +302,8 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
         let text = Some(json!({"keys": [key]}).to_string().into_bytes());
         rig.turn(vec![In::Answer(Answer::Keys { document: KeyDocument::History, text })]);
     };
-    // The key was stolen before it signed alice's token. What is known of it is stored with the next entry.
+    // The key was stolen before it signed alice's token. The revocation is stored with the next
+    // entry.
     told(&mut rig, Some(iat));
     assert_eq!(rig.unbind(bob, "bob", 2, 2)[0]["t"], "dir.ok");
     let conn = rig.open();
@@ -309,13 +311,14 @@ fn logs_are_verified_again_when_the_window_of_a_key_has_changed() {
     let hello = rig.hosted(conn, "alice", 1);
     rig.say(conn, &hello);
     closed(&rig.look(conn), "unknown_device", 4001);
-    // It was not, after all.
+    // The revocation is withdrawn.
     told(&mut rig, None);
     assert_eq!(rig.unbind(carol, "carol", 3, 3)[0]["t"], "dir.ok");
     rig.enter("alice", 1);
 }
 
-/// Else nobody could read that person again: every reader knows the revocation, and refuses the whole log.
+/// Otherwise the person would become unreadable: every reader knows of the revocation and would
+/// reject the whole log.
 #[test]
 fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
     let mut rig = Rig::directory();
@@ -326,7 +329,7 @@ fn a_token_of_a_key_that_was_revoked_lately_enters_no_log() {
     rig.look(conn);
     let frame = json!({"t": "dir.bind", "req": "b", "entry": rig.bind_entry("alice", 2)});
     nacked(&rig.ask(conn, &frame), &json!("b"), "admission_invalid");
-    // What the key vouched for before is good.
+    // Tokens that the key signed earlier stay valid.
     rig.enter("alice", 1);
 }
 

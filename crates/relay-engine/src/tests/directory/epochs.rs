@@ -1,4 +1,4 @@
-//! Epochs: when they are made, what they commit, and who is told.
+//! Tests of epochs: when they are made, what they commit, and who is notified.
 //! Spec: §15.10
 
 use super::*;
@@ -111,7 +111,7 @@ fn entries_that_no_epoch_can_witness_in_time_are_dropped_and_asked_again() {
     rig.epoch();
     rig.bind("alice", 2);
     rig.unbind(alice, "alice", 1, 1);
-    // No epoch for longer than a token lives: the store was full.
+    // The database is full, so no epoch is made for longer than a token's lifetime.
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.pass(60_000);
     assert_eq!(rig.size(), 2);
@@ -157,7 +157,7 @@ fn what_followed_from_dropped_entries_goes_with_them() {
     rig.pass(60_000);
     rig.now = Now { wall: rig.now.wall.plus(1_300_000), mono: rig.now.mono.plus(1_300_000) };
     let mut rig = rig.again();
-    // A full disk is no reason to try without a pause.
+    // A full disk must not cause retries in a tight loop.
     rig.relay.set_faults(FaultPlan::always(StoreError::Full));
     rig.now.mono = rig.now.mono.plus(5_000);
     for _ in 0..3 {
@@ -177,7 +177,7 @@ fn while_the_clocks_disagree_only_removals_are_taken_and_a_dropped_one_ends_its_
     let one = rig.join("alice", 1);
     let two = rig.join("alice", 2);
     rig.epoch();
-    // The machine's own clock stood still, and the relay cannot know.
+    // The monotonic clock stopped, which the relay cannot detect.
     rig.now.wall = rig.now.wall.plus(HOURS_MS);
     rig.pass(600_000);
     let conn = rig.open();

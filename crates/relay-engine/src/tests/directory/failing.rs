@@ -5,7 +5,8 @@ use super::*;
 
 const WAYS: [How; 3] = [How::Lost, How::AppliedButReportedLost, How::EndsTransaction];
 
-/// Everything that was promised is there, and a client who knew the head before believes the one after.
+/// Checks that every acknowledged change is present, and that a client with the earlier head
+/// accepts the later one.
 fn check(mut rig: Rig, known: &mut Reader, expected: &[u8], what: &str) -> Rig {
     rig.relay.set_faults(FaultPlan::none());
     rig.pass(130_000);
@@ -205,7 +206,7 @@ fn entries_that_are_dropped_although_the_commit_failed_end_their_device() {
     for step in 0.. {
         let (mut rig, ..) = with_alice();
         rig.bind("alice", 2);
-        // No epoch for longer than a token lives.
+        // No epoch is made for longer than a token's lifetime.
         rig.relay.set_faults(FaultPlan::always(StoreError::Full));
         rig.pass(60_000);
         rig.now = Now { wall: rig.now.wall.plus(1_300_000), mono: rig.now.mono.plus(1_300_000) };

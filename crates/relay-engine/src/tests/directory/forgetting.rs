@@ -1,4 +1,4 @@
-//! Persons whose accounts are deleted, and the sweep after a long silence.
+//! Tests of account deletion, and of the sweep after a long feed outage.
 //! Spec: §15.10
 
 use super::*;
@@ -17,7 +17,7 @@ fn deleted(accounts: &[&str], cursor: &str) -> FeedAnswer {
     FeedAnswer::Page(page.to_string().into_bytes())
 }
 
-/// A directory that follows the feed, which has said nothing yet.
+/// Creates a directory that follows a feed with no events yet.
 fn rig() -> Rig {
     let mut outside = Outside::new();
     outside.feed.push_back(deleted(&[], "0"));
@@ -59,7 +59,7 @@ fn a_deleted_account_is_erased_and_its_devices_are_told() {
     let again = rig.ask(conn, &json!({"t": "dir.bind", "req": "b", "entry": entry}));
     nacked(&again, &json!("b"), "binding_invalid");
 
-    // The feed starts over: what it says again changes nothing.
+    // The feed starts over, and repeated events change nothing.
     let size = rig.size();
     rig.outside().feed.extend([FeedAnswer::CursorExpired, deleted(&["alice"], "1")]);
     rig.pass(21_600_000);
@@ -120,7 +120,7 @@ fn a_person_who_asks_is_forgotten_with_every_device_and_a_token_that_bound_none(
     tombstones(&mut rig, bob, &["alice"]);
 }
 
-/// The deleted stays in the free places of a database's file until something else is written there.
+/// Deleted data stays in a database file's free space until it is overwritten.
 #[test]
 fn nothing_of_an_erased_person_stays_in_the_file() {
     let mut rig = rig();
@@ -156,7 +156,7 @@ fn nothing_of_an_erased_person_stays_in_the_file() {
         copy.as_ref().unwrap_or(rig.relay.store()).copy_to(&path).unwrap();
         let file = std::fs::read(path).unwrap();
         let is_held = |secret: &str| {
-            // A free place may have lost its beginning.
+            // The start of a freed block may have been overwritten.
             let end = &secret.as_bytes()[secret.len().saturating_sub(40)..];
             file.windows(end.len()).any(|at| at == end)
         };
@@ -285,7 +285,7 @@ fn after_a_long_silence_those_are_erased_of_whom_nobody_heard() {
     let alice = rig.enter("alice", 1);
     rig.pass(DAY_MS / 2);
     let erased = "SELECT COUNT(*) FROM dir_persons WHERE erased_at IS NOT NULL";
-    assert_eq!(rig.count(erased), 0, "whoever is there has a day to come back");
+    assert_eq!(rig.count(erased), 0, "each person has a day to reconnect");
     rig.pass(DAY_MS / 2 + 60_000);
     assert_eq!(rig.count(erased), 1);
     tombstones(&mut rig, alice, &["carol"]);

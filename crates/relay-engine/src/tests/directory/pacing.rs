@@ -3,7 +3,7 @@
 
 use super::*;
 
-/// A directory whose persons are of no organisation.
+/// Creates a directory whose persons belong to no organisation.
 fn of_strangers() -> Rig {
     Rig::directory().again_with(DirectoryConfig { org_domains: vec![], ..config() })
 }

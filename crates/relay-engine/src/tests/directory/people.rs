@@ -5,7 +5,7 @@ use super::*;
 use messaging_core::directory::testing::host_claims;
 
 impl Rig {
-    /// Binds the device of somebody with another address, and connects it.
+    /// Binds and connects the device of a person whose address is in another domain.
     pub(super) fn join_from_elsewhere(&mut self, account: &str, number: u8) -> ConnId {
         let mut claims = host_claims(account, &device(number), self.now.wall);
         claims["email"] = json!(format!("{account}@elsewhere.example"));
@@ -135,7 +135,7 @@ fn presence_is_told_to_the_persons_audience_alone() {
     assert_eq!(rig.frames(bob), [delivered(&here)]);
     assert!(rig.frames(eve).is_empty(), "she learns nothing, not even that alice is there");
 
-    // They write back and forth; a receipt is nothing that anybody wrote.
+    // They write to each other. A receipt does not count as writing.
     let letter =
         |rig: &mut Rig, (conn, from): (ConnId, (&str, u8)), to: (&str, u8), receipt: bool| {
             let mut env = rig.letter(from, to);
@@ -177,7 +177,7 @@ fn a_removed_device_watches_nobody_from_then_on() {
     rig.epoch();
     rig.done(two, &json!({"t": "presence.watch", "persons": [person("bob")]}));
     rig.done(two, &json!({"t": "dir.watch", "persons": [person("bob")]}));
-    // The epoch that would tell it is slow.
+    // The epoch that would notify the device is delayed.
     rig.outside().held = Some(vec![]);
     rig.publish(bob, "bob", 3, 1);
     rig.pass(5_000);
@@ -222,7 +222,7 @@ fn budgets_are_spent_by_what_they_are_for() {
     limited(&rig.ask(alice, &search), "s");
     assert_eq!(rig.ask(alice, &json!({"t": "dir.sth", "req": "h"}))[0]["t"], "dir.sthIs");
 
-    // Refused attests spend nothing; accepted ones two a day.
+    // Refused attests cost nothing. Accepted ones are limited to two a day.
     let attest = |rig: &Rig| {
         let op = LogOp::Attest { label: None, kind: None };
         let entry = rig.entry("alice", &op, 1, rig.token("alice", 1), 1);

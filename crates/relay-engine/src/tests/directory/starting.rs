@@ -100,7 +100,8 @@ fn a_store_behind_its_witness_does_not_start() {
     };
     assert_eq!(found, behind(false, 1));
 
-    // Somebody moves the witness aside, and the copy goes its own way: the two histories are told apart.
+    // The witness is moved aside and the backup continues on its own. The two histories must be
+    // detected as different.
     let mut other = Rig::serve(copy, config(), outside(vec![]), rig.now)
         .map_err(|(refused, _)| refused)
         .unwrap();
@@ -165,7 +166,7 @@ fn a_log_whose_key_is_missing_waits_for_it_and_is_not_damaged() {
     closed(&hello(&mut rig), "jelly_unavailable", 4001);
     rig.outside().down = false;
     rig.pass(60_000);
-    // Her log asks for the key by itself.
+    // Verifying her log triggers a fetch of the key.
     hello(&mut rig);
     rig.pass(60_000);
     rig.enter("alice", 1);

@@ -1,4 +1,4 @@
-//! What one party can ask of a directory in a short time, and who pays for it.
+//! Tests of request bursts against a directory, and of whose budget they use.
 //! Spec: §15.10
 
 use super::*;
@@ -18,7 +18,7 @@ fn bind(entry: &Value) -> Value {
     json!({"t": "dir.bind", "req": "b", "entry": entry})
 }
 
-/// Refused with a time after which it can be tried again.
+/// Asserts a `rate_limited` refusal, and returns its retry delay.
 #[track_caller]
 fn limited(frames: &[Value], id: &str) -> u64 {
     nacked(frames, &json!(id), "rate_limited");
@@ -28,7 +28,7 @@ fn limited(frames: &[Value], id: &str) -> u64 {
 #[test]
 fn a_storm_of_bindings_costs_its_own_address_alone() {
     let mut rig = Rig::directory();
-    // Another account's token: each of the first ones is judged.
+    // With another account's token, each of the first requests is validated.
     let forged = bind(&rig.entry("eve", &bind_op(), 1, rig.token("mallory", 1), 1));
     for _ in 0..20 {
         nacked(&rig.ask_from("203.0.113.1", &forged), &json!("b"), "admission_invalid");
@@ -79,7 +79,7 @@ fn lookups_over_the_limit_are_refused_and_others_are_served() {
     for _ in 0..120 {
         assert_eq!(rig.ask(alice, &most)[0]["t"], "dir.persons");
     }
-    // Whoever goes on asking spends nothing more, neither of theirs nor of the relay's time.
+    // Further requests use neither the device's budget nor the relay's time.
     let waits: Vec<u64> = (0..100).map(|_| limited(&rig.ask(alice, &most), "l")).collect();
     assert_eq!(waits, [500; 100]);
     limited(&rig.ask(alice, &json!({"t": "dir.sth", "req": "l"})), "l");
@@ -109,7 +109,7 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
     let started = Rig::serve(new_store(&config()), config(), outside, START);
     let mut rig = started.map_err(|(refused, _)| refused).unwrap();
     let bob = rig.join("bob", 150);
-    // One of each tenth page has an account here.
+    // Every tenth page has one account that exists here.
     let known: Vec<u32> = (0..PAGES).step_by(10).map(|page| page * PAGE + page).collect();
     for (number, account) in known.iter().enumerate() {
         rig.bind(&format!("a{account}"), u8::try_from(number).unwrap() + 1);
@@ -148,7 +148,7 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
         assert_eq!(reader.look_up(&mut rig, &format!("a{account}")), PersonState::Erased);
     }
 
-    // No page is larger.
+    // A larger page is rejected.
     let size = |rig: &Rig| rig.count("SELECT COUNT(*) FROM dir_feed WHERE cursor = '100000'");
     assert_eq!(size(&rig), 1);
     rig.turn(vec![In::Answer(Answer::Feed(page(0..PAGE + 1, false)))]);
@@ -162,7 +162,7 @@ fn wrong_tokens(rig: &Rig, account: &str, about: u8) -> Vec<(&'static str, Strin
     let good = host_claims(account, &device(about), now);
     let iat = good["iat"].as_u64().unwrap();
     let header = json!({"alg": "EdDSA", "typ": "jelly-resource+jwt", "kid": issuer.kid()});
-    // A null takes a member away.
+    // A null removes a member.
     let with = |of: &Value, changes: Value| {
         let mut changed = of.as_object().unwrap().clone();
         for (name, value) in changes.as_object().unwrap() {

@@ -1,4 +1,4 @@
-//! Wake tickets end to end: armed over the wire, presented for mail, asked again.
+//! End-to-end tests of wake tickets: arming, presenting for mail, and retries.
 //! Spec: §7
 
 use super::*;

@@ -1,4 +1,4 @@
-//! What the key directory's trees cost, beside the bare hashes that they cannot do without.
+//! Benchmarks the key directory's trees against the raw hashing that they require.
 //!
 //! The rows to compare, each with the one below it that starts with `bare_`:
 //!
@@ -12,7 +12,6 @@
 
 mod paths;
 
-use paths::{Threads, nodes};
 use std::hint::black_box;
 
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
@@ -24,7 +23,9 @@ use messaging_core::json;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-/// Persons of the large map.
+use paths::{Threads, nodes};
+
+/// Returns the number of persons in the large map.
 fn persons() -> u32 {
     std::env::var("MAP_PERSONS").ok().and_then(|text| text.parse().ok()).unwrap_or(1_000_000)
 }
@@ -37,7 +38,7 @@ fn changes(from: u32, count: u32, byte: u8) -> Vec<(MapKey, NodeHash)> {
     (from..from.saturating_add(count)).map(|number| (key(number), [byte; 32])).collect()
 }
 
-/// Chained hashes of 65 bytes, as a tree's nodes are.
+/// Computes a chain of hashes of 65 bytes each, the size of a tree node.
 fn chain(count: usize) -> NodeHash {
     let mut hash = [7; 32];
     for _ in 0..count {

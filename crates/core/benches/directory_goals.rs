@@ -1,13 +1,14 @@
-//! The key directory's goals, each as the ratio to what it cannot do without, timed in turns so that a machine that
-//! changes its pace changes both: `cargo bench -p messaging-core --bench directory_goals`.
+//! Measures the key directory's performance goals, each as a ratio to a baseline of unavoidable
+//! work. The two are timed alternately, so that a change in CPU speed affects both: `cargo bench -p
+//! messaging-core --bench directory_goals`.
 //!
-//! `directory` has the same operations one by one, for whoever works on them. Size: `MAP_PERSONS` persons in the map.
+//! The `directory` bench measures the same operations individually. `MAP_PERSONS` sets the number
+//! of persons in the map.
 #![allow(clippy::expect_used, reason = "a bench that cannot be set up should stop")]
 #![allow(clippy::print_stdout, reason = "its output is a table")]
 
 mod paths;
 
-use paths::{Threads, nodes};
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
@@ -20,20 +21,22 @@ use messaging_core::json;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
+use paths::{Threads, nodes};
+
 fn main() {
     println!("{:<58}{:>9}{:>9}", "", "is", "goal");
-    // The map first: its memory is what the process grows by.
+    // Run the map first, because its memory use is measured as the growth of the process.
     map();
     log();
 }
 
-/// One line of the table.
+/// Prints one row of the table.
 fn row(what: &str, is: f64, goal: f64, unit: &str) {
     let miss = if is > goal { "  missed" } else { "" };
     println!("{what:<58}{:>9}{:>9}{miss}", format!("{is:.2}{unit}"), format!("{goal}{unit}"));
 }
 
-/// How long `one` takes against `other`: the median of many turns of both.
+/// Returns the median ratio of the run time of `one` to that of `other`.
 fn ratio(turns: usize, mut one: impl FnMut(), mut other: impl FnMut()) -> f64 {
     let mut ratios: Vec<f64> = (0..turns)
         .map(|_| timed(&mut one).as_secs_f64() / timed(&mut other).as_secs_f64())
@@ -56,7 +59,7 @@ fn times(count: usize, mut run: impl FnMut()) -> impl FnMut() {
     move || (0..count).for_each(|_| run())
 }
 
-/// Chained hashes of 65 bytes, as a tree's nodes are.
+/// Computes a chain of hashes of 65 bytes each, the size of a tree node.
 fn chain(count: usize) -> NodeHash {
     let mut hash = [7; 32];
     for _ in 0..count {
@@ -73,7 +76,7 @@ fn hashed(count: usize) {
     black_box(chain(black_box(count)));
 }
 
-/// P13: the epoch log, beside the crate that others use.
+/// P13: compares the epoch log with a third-party crate.
 fn log() {
     const SIZE: u64 = 100_000;
     let data = |number: u64| number.to_be_bytes();
@@ -134,7 +137,7 @@ fn log() {
     row("P13 consistency proof checked, to ct-merkle", checked, 1.0, "");
 }
 
-/// Persons of the large map.
+/// Returns the number of persons in the large map.
 fn persons() -> u32 {
     std::env::var("MAP_PERSONS").ok().and_then(|text| text.parse().ok()).unwrap_or(1_000_000)
 }
@@ -152,7 +155,8 @@ fn map() {
     let persons = persons();
     let everybody = changes(persons, 7);
     let before = resident();
-    // As a directory grows: epoch by epoch. The lists of one that held everybody would leave holes among the nodes.
+    // Build the map epoch by epoch, as a real directory does. The temporary lists of one huge epoch
+    // would fragment the heap.
     let epochs = everybody.chunks(10_000);
     let map = epochs.fold(PersonMap::new(), |map, epoch| map.update(epoch.iter().copied()).map);
     let bytes = resident().saturating_sub(before);
@@ -209,7 +213,7 @@ fn map() {
     row("P12 start from stored edges", median(&mut starts), 2.0, " s");
 }
 
-/// The memory that this process has in use, bytes; 0 where the system does not say.
+/// Returns this process's resident memory in bytes, or 0 if the system does not report it.
 fn resident() -> u64 {
     let pages = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = pages.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());

@@ -1,4 +1,5 @@
-//! What sealing, verifying and opening cost beside the bare primitives that they cannot do without.
+//! Benchmarks sealing, verifying and opening against the raw cryptographic primitives that they
+//! require.
 //!
 //! The rows to compare: `seal` with `bare seal and sign`, `receive` with `bare verify and open`.
 #![allow(clippy::unwrap_used, reason = "a bench that cannot be set up should stop")]
@@ -64,7 +65,7 @@ fn request<'a>(from: &'a Party, to: &'a Party, payload: &'a Value) -> SealReques
     }
 }
 
-/// A realm of the two.
+/// Builds a realm view that contains both parties.
 fn view(parties: [&Party; 2]) -> TableView {
     let devices = parties.map(|party| {
         let view = DeviceView {
@@ -142,7 +143,7 @@ fn ours(c: &mut Criterion) {
 
 type Group<'a> = criterion::BenchmarkGroup<'a, criterion::measurement::WallTime>;
 
-/// The primitives alone, on the same bytes.
+/// Benchmarks the primitives alone, on the same bytes.
 fn bare(group: &mut Group<'_>, envelope: &jcs::Canonical, plaintext: &[u8], header: &[u8]) {
     let signing = ed25519_dalek::SigningKey::from_bytes(&[1; 32]);
     let verifying = signing.verifying_key();

@@ -1,4 +1,5 @@
-//! What strict reading and canonical writing cost, in bytes a second, on a frame and on the largest bodies.
+//! Benchmarks strict parsing and canonical serialization, in bytes per second, on a frame and on
+//! the largest bodies.
 
 use std::hint::black_box;
 
@@ -20,13 +21,13 @@ fn envelope() -> Value {
     })
 }
 
-/// 600 KB of small records: what costs a reader most.
+/// 600 KB of small records, the most expensive input for the parser.
 fn records() -> Value {
     let record = |n: u32| json!({"id": n, "name": format!("record {n}"), "tags": ["a", "b"], "score": 0.5, "deep": {"ok": true, "note": "line\nline"}});
     (0..6_300).map(record).collect()
 }
 
-/// One text of 600 KB: what a body or a file is.
+/// One 600 KB string, like a message body or a file.
 fn text() -> Value {
     json!({"text": "The quick brown fox jumps over the lazy dog. ".repeat(13_300)})
 }

@@ -1,4 +1,4 @@
-//! What replaying a long chain costs, beside the signature checks that it cannot do without.
+//! Benchmarks replaying a long chain against the signature checks that it requires.
 //!
 //! The rows to compare: `roster_replay_10k` with `roster_signatures_10k`.
 #![allow(clippy::expect_used, reason = "a bench that cannot be set up should stop")]
@@ -30,7 +30,7 @@ fn member(n: u8, role: Role) -> Member {
     }
 }
 
-/// A team of 20 machines, each of which rekeys itself in turn until there are `count` entries.
+/// Builds a team of 20 devices that rekey in turn until the chain has `count` entries.
 fn chain(count: usize) -> (Vec<Value>, Roster) {
     let machines: Vec<Identity> = (1..=20).map(identity).collect();
     let name = "bench".parse().expect("a name");
@@ -64,7 +64,7 @@ fn replay(c: &mut Criterion) {
     c.bench_function("roster_replay_10k", |b| {
         b.iter(|| Roster::from_entries(black_box(&entries)).expect("a good chain"));
     });
-    // The same 10,000 signatures over ready texts: what no replay can go below.
+    // The same 10,000 signatures over precomputed texts: the lower bound for any replay.
     let ready: Vec<_> = roster
         .entries()
         .iter()

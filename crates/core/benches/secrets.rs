@@ -1,4 +1,4 @@
-//! What looking for credentials costs, in bytes a second: on ordinary text, and on texts made to be slow.
+//! Benchmarks credential scanning, in bytes per second, on ordinary text and on adversarial text.
 //!
 //! Each hostile text is measured at three sizes. The rate is the same at all of them: the cost is linear.
 
@@ -9,12 +9,13 @@ use messaging_core::b64;
 use messaging_core::secrets::{find, scan};
 use serde_json::json;
 
-/// As much of `unit`, repeated, as `size` bytes hold.
+/// Repeats `unit` as often as fits in `size` bytes.
 fn filled(unit: &str, size: usize) -> String {
     unit.repeat(size / unit.len())
 }
 
-/// The prefixes come in two pieces: no file holds a text that would be refused.
+/// Builds the adversarial texts. Prefixes are split in two so that this file does not itself
+/// trigger the scanner.
 fn hostile(size: usize) -> Vec<(&'static str, String)> {
     let pem = ["-----BEGIN ", "PRIVATE KEY-----"].concat();
     let auth = ["authorization: ", "bearer "].concat();

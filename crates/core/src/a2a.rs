@@ -1,7 +1,7 @@
 //! The A2A objects that payloads carry: messages, artifacts, statuses and task records.
 //! Spec: §6.1
 //!
-//! They are open: a member that is not named here is ignored by these types and stays in the raw value.
+//! The types are extensible: they ignore unknown fields, which stay in the raw value.
 
 mod part;
 mod timestamp;
@@ -32,13 +32,14 @@ pub type Parts = List<Part, 1, PARTS_PER_MESSAGE>;
 /// Names of A2A extensions.
 pub type Extensions = List<Str<1, 256>, 0, 32>;
 
-/// Who wrote a message. Senders write `User` in a `message` payload and `Agent` in a status; receivers take either.
+/// The author of a message. Senders write `User` in a `message` payload and `Agent` in a status;
+/// receivers accept either.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Role {
-    /// The side that asks.
+    /// The requester.
     #[serde(rename = "ROLE_USER")]
     User,
-    /// The side that works.
+    /// The agent that does the work.
     #[serde(rename = "ROLE_AGENT")]
     Agent,
 }
@@ -47,19 +48,19 @@ pub enum Role {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Message {
-    /// The message's own id; a ULID when the message is a chat line.
+    /// The message id; a ULID for a chat message.
     pub message_id: A2aId,
-    /// The conversation; absent, it is the `message_id`.
+    /// The conversation id. Defaults to `message_id`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub context_id: Option<A2aId>,
     /// The task that the message asks for or continues.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task_id: Option<Ulid>,
-    /// Who wrote it.
+    /// The author's role.
     pub role: Role,
-    /// What it says.
+    /// The content.
     pub parts: Parts,
-    /// Free members; the receiver writes the provenance there.
+    /// Arbitrary metadata. The receiver adds the provenance here.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
     /// A2A extensions that the message uses.
@@ -71,13 +72,14 @@ pub struct Message {
 }
 
 impl Message {
-    /// The conversation: the `context_id`, or the `message_id` where it is absent. Spec: §6.1
+    /// Returns the conversation id: `context_id`, or `message_id` if that is absent. Spec: §6.1
     #[must_use]
     pub fn context(&self) -> &A2aId {
         self.context_id.as_ref().unwrap_or(&self.message_id)
     }
 
-    /// The texts of its text parts, in order, without a [note about stored files](crate::file::with_note).
+    /// Returns the text parts in order, skipping any [note about stored
+    /// files](crate::file::with_note).
     pub fn texts(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match &part.content {
             Content::Text(text) if !part.metadata.as_ref().is_some_and(crate::file::is_note) => {
@@ -102,7 +104,7 @@ pub struct Artifact {
     pub description: Option<Str<0, 2000>>,
     /// The content.
     pub parts: Parts,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
     /// A2A extensions that the artifact uses.
@@ -110,12 +112,12 @@ pub struct Artifact {
     pub extensions: Option<Extensions>,
 }
 
-/// A task's state with what the executor says about it.
+/// A task's state, with an optional message from the executor.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct TaskStatus {
     /// The state.
     pub state: TaskState,
-    /// What the executor says.
+    /// The executor's status message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<Message>,
     /// When the state began.
@@ -123,7 +125,8 @@ pub struct TaskStatus {
     pub timestamp: Option<Timestamp>,
 }
 
-/// A whole task as A2A shows it. It never travels in a payload: clients get it from their own daemon.
+/// A complete task in A2A form. It is never sent in a payload: clients get it from their own
+/// daemon.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Task {
@@ -133,13 +136,13 @@ pub struct Task {
     pub context_id: A2aId,
     /// Its state.
     pub status: TaskStatus,
-    /// What it made.
+    /// The task's results.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub artifacts: Option<alloc::vec::Vec<Artifact>>,
-    /// What was said.
+    /// The task's messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<alloc::vec::Vec<Message>>,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
 }
@@ -156,13 +159,13 @@ mod tests {
         json!({"messageId": "m", "role": "ROLE_USER", "parts": [{"text": "hi"}]})
     }
 
-    /// `value` with a member set.
+    /// Returns `value` with a field set.
     fn with(mut value: Value, name: &str, member: Value) -> Value {
         value[name] = member;
         value
     }
 
-    /// `value` without a member.
+    /// Returns `value` with a field removed.
     fn without(mut value: Value, name: &str) -> Value {
         value.as_object_mut().unwrap().remove(name);
         value

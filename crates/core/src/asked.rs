@@ -1,43 +1,45 @@
-//! What has become of a question to an agent: whatever came first of an answer, an expiry, an end, a person's hold.
+//! The outcome of a question to an agent: answered, expired, ended or held for approval, whichever
+//! happens first.
 //! Spec: §11
 
 use crate::stage::Stage;
 use crate::task::TaskState;
 
-/// What whoever waits is told.
+/// The outcome reported to a waiting caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was answered: by a message, or the task came to a result or asks something back.
+    /// A message answered the question, or the task completed or needs input.
     Reply,
-    /// Its time ran out before it arrived.
+    /// The question expired before delivery.
     Expired,
-    /// Nobody will answer: it was refused, its task ended without a result, or every recipient is gone.
+    /// No answer will come: the question was refused, its task ended without a result, or every
+    /// recipient is gone.
     Ended,
-    /// It waits for the recipient's person.
+    /// The question is waiting for approval by the recipient's person.
     Held,
-    /// Nothing yet.
+    /// No outcome yet.
     Pending,
 }
 
-/// What is known of a question.
+/// The known state of a question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seen {
-    /// How far it came.
+    /// The delivery stage.
     pub stage: Stage,
-    /// Where its task stands, when it is one.
+    /// The task's state, if the question is a task.
     pub task: Option<TaskState>,
     /// Whether the agent that was asked is still known.
     pub present: bool,
 }
 
 impl Outcome {
-    /// What a question has come to.
+    /// Derives the outcome from a question's state.
     #[must_use]
     pub const fn of(seen: Seen) -> Self {
         match seen.stage {
             Stage::Expired => return Self::Expired,
             Stage::Rejected => return Self::Ended,
-            // To a task the answer is its state, which mail beside it does not change.
+            // A task's outcome depends on its state; a reply by mail does not change it.
             Stage::Replied if seen.task.is_none() => return Self::Reply,
             _ => {}
         }
@@ -52,7 +54,7 @@ impl Outcome {
         }
     }
 
-    /// Its name.
+    /// Returns the outcome's name.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -82,7 +84,7 @@ mod tests {
                 _ => Outcome::Pending,
             };
             assert_eq!(mail, wanted, "{stage:?}");
-            // Whoever is gone answers nothing; what was answered, held or ended stays so.
+            // If the recipient is gone, a pending question ends. Other outcomes do not change.
             let gone = of(stage, None, false);
             assert_eq!(gone, if wanted == Outcome::Pending { Outcome::Ended } else { wanted });
         }

@@ -1,4 +1,5 @@
-//! Base64 as the protocol writes it: base64url without padding, and standard base64 for A2A `raw` parts.
+//! The protocol's base64 encodings: base64url without padding, and standard base64 for A2A `raw`
+//! parts.
 //! Spec: §2
 
 use alloc::string::String;
@@ -8,20 +9,20 @@ use data_encoding::{BASE64, BASE64URL_NOPAD};
 
 use crate::code::Failure;
 
-/// Bytes as base64url without padding.
+/// Encodes bytes as base64url without padding.
 #[must_use]
 pub fn encode(bytes: &[u8]) -> String {
     BASE64URL_NOPAD.encode(bytes)
 }
 
-/// The bytes of a base64url text.
+/// Decodes base64url.
 ///
 /// Errors: `invalid_request` for padding, whitespace, the other alphabet, or unused bits that are set.
 pub fn decode(text: &str) -> Result<Vec<u8>, Failure> {
     BASE64URL_NOPAD.decode(text.as_bytes()).map_err(|_| Failure::invalid("base64url"))
 }
 
-/// The bytes of a base64url text that must hold exactly `N` of them.
+/// Decodes base64url that must contain exactly `N` bytes.
 ///
 /// Errors: as [`decode`], and `invalid_request` for another size.
 pub fn decode_array<const N: usize>(text: &str) -> Result<[u8; N], Failure> {
@@ -35,7 +36,7 @@ pub fn decode_array<const N: usize>(text: &str) -> Result<[u8; N], Failure> {
     Ok(out)
 }
 
-/// Whether a text is base64url as [`decode`] takes it, without decoding it.
+/// Whether [`decode`] would accept `text`. Does not decode it.
 #[must_use]
 pub fn is_canonical(text: &str) -> bool {
     let tail = match (text.len() % 4, text.as_bytes().last()) {
@@ -46,18 +47,18 @@ pub fn is_canonical(text: &str) -> bool {
         _ => false,
     };
     let digit = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'-' || *byte == b'_';
-    // Chunks are judged without a branch per byte: bodies are long.
+    // Bodies are long, so check whole chunks without a branch per byte.
     let all = |chunk: &[u8]| chunk.iter().fold(true, |good, byte| good & digit(byte));
     tail && text.as_bytes().chunks(64).all(all)
 }
 
-/// Bytes as standard base64 with padding, the form of an A2A `raw` part.
+/// Encodes bytes as standard base64 with padding, the form of an A2A `raw` part.
 #[must_use]
 pub fn encode_standard(bytes: &[u8]) -> String {
     BASE64.encode(bytes)
 }
 
-/// The bytes of a standard base64 text with padding.
+/// Decodes standard base64 with padding.
 ///
 /// Errors: `invalid_request` for the URL-safe alphabet, missing padding, whitespace, or unused bits that are set.
 pub fn decode_standard(text: &str) -> Result<Vec<u8>, Failure> {

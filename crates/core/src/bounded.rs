@@ -1,4 +1,4 @@
-//! Text and lists whose length the protocol bounds.
+//! Strings and lists with protocol-defined length limits.
 //! Spec: §2
 //!
 //! Lengths of text are in UTF-16 code units. A JSON Schema counts code points instead, so a schema made from these
@@ -22,7 +22,7 @@ use crate::json::utf16_len;
 pub struct Str<const MIN: usize, const MAX: usize>(String);
 
 impl<const MIN: usize, const MAX: usize> Str<MIN, MAX> {
-    /// Takes a text of the right length.
+    /// Wraps `text` after checking its length.
     ///
     /// Errors: `invalid_request`.
     pub fn new(text: impl Into<String>) -> Result<Self, Failure> {
@@ -30,7 +30,7 @@ impl<const MIN: usize, const MAX: usize> Str<MIN, MAX> {
         if Self::fits(&text) { Ok(Self(text)) } else { Err(Failure::invalid("text length")) }
     }
 
-    /// The start of a text that fits, cut between characters; `None` when the text is too short.
+    /// Truncates `text` to fit, at a character boundary. Returns `None` if it is too short.
     #[must_use]
     pub fn cut(text: &str) -> Option<Self> {
         Self::new(crate::json::utf16_cut(text, MAX)).ok()
@@ -42,14 +42,15 @@ impl<const MIN: usize, const MAX: usize> Str<MIN, MAX> {
         &self.0
     }
 
-    /// The text itself.
+    /// Returns the inner string.
     #[must_use]
     pub fn into_string(self) -> String {
         self.0
     }
 
     fn fits(text: &str) -> bool {
-        // A UTF-8 byte is at most one unit and a unit at most three bytes: most texts are judged without counting.
+        // A UTF-8 byte is at most one UTF-16 unit and a unit is at most three bytes, so most
+        // strings need no counting.
         if text.len() <= MAX && text.len() >= MIN.saturating_mul(3) {
             return true;
         }
@@ -99,7 +100,7 @@ impl<const MIN: usize, const MAX: usize> JsonSchema for Str<MIN, MAX> {
 pub struct List<T, const MIN: usize, const MAX: usize>(Vec<T>);
 
 impl<T, const MIN: usize, const MAX: usize> List<T, MIN, MAX> {
-    /// Takes a list of the right length.
+    /// Wraps `items` after checking the length.
     ///
     /// Errors: `invalid_request`.
     pub fn new(items: Vec<T>) -> Result<Self, Failure> {
@@ -124,7 +125,7 @@ impl<T, const MAX: usize> Default for List<T, 0, MAX> {
 }
 
 impl<T, const MAX: usize> List<T, 0, MAX> {
-    /// The first `MAX` of these items.
+    /// Keeps the first `MAX` items.
     #[must_use]
     pub fn first(mut items: Vec<T>) -> Self {
         items.truncate(MAX);
@@ -171,7 +172,7 @@ impl<'de, T: Deserialize<'de>, const MIN: usize, const MAX: usize> Deserialize<'
             fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Self::Value, A::Error> {
                 let mut items = Vec::new();
                 while let Some(item) = seq.next_element()? {
-                    // A longer list is refused before its tail is built.
+                    // Reject an oversized list before parsing the rest of it.
                     if items.len() == MAX {
                         return Err(de::Error::custom("list length"));
                     }
@@ -199,16 +200,16 @@ impl<T: JsonSchema, const MIN: usize, const MAX: usize> JsonSchema for List<T, M
     }
 }
 
-/// A member that is `true` or absent, never `false`: for use with serde's `with` on a `bool`.
+/// A field that is `true` or absent, never `false`. Use with serde's `with` on a `bool`.
 pub mod only_true {
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    /// Reads `true`; anything else is a misshape.
+    /// Deserializes `true` and rejects anything else.
     pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
         if bool::deserialize(deserializer)? { Ok(true) } else { Err(de::Error::custom("false")) }
     }
 
-    /// Writes the flag; an absent member is the field's `skip_serializing_if`.
+    /// Serializes the flag. The field's `skip_serializing_if` must omit `false`.
     pub fn serialize<S: Serializer>(flag: &bool, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bool(*flag)
     }
@@ -220,7 +221,7 @@ pub(crate) fn unset(flag: &bool) -> bool {
     !*flag
 }
 
-/// The JSON Schema of a member that can only be `true`.
+/// Returns the JSON Schema of a field that can only be `true`.
 pub(crate) fn true_schema(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "const": true })
 }

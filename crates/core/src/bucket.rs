@@ -1,4 +1,4 @@
-//! The token bucket: every budget of the protocol is one.
+//! The token bucket, which implements every rate limit in the protocol.
 //! Spec: §2
 
 use crate::time::Mono;
@@ -16,7 +16,8 @@ pub struct TokenBucket {
 }
 
 impl TokenBucket {
-    /// A full bucket of `capacity` tokens refilled over `period_ms`; both at least 1.
+    /// Creates a full bucket of `capacity` tokens that refills over `period_ms`. Both are raised to
+    /// at least 1.
     #[must_use]
     pub fn new(capacity: u64, period_ms: u64, now: Mono) -> Self {
         let capacity = capacity.max(1);
@@ -24,9 +25,9 @@ impl TokenBucket {
         Self { capacity, period_ms, level: Self::full(capacity, period_ms), at: now }
     }
 
-    /// Takes `tokens`, or says how many ms until they are there (at least 1).
+    /// Consumes `tokens`, or returns the milliseconds until they are available (at least 1).
     ///
-    /// More tokens than the bucket holds are never there: the answer is then the time until it is full.
+    /// If `tokens` exceeds the capacity, returns the time until the bucket is full.
     pub fn take(&mut self, tokens: u64, now: Mono) -> Result<(), u64> {
         self.refill(now);
         let need = u128::from(tokens).saturating_mul(u128::from(self.period_ms));
@@ -37,7 +38,7 @@ impl TokenBucket {
         Err(self.wait(need))
     }
 
-    /// Milliseconds until `tokens` are there, 0 when they are now.
+    /// Returns the milliseconds until `tokens` are available, or 0 if they already are.
     #[must_use]
     pub fn wait_for(&self, tokens: u64, now: Mono) -> u64 {
         let mut later = *self;

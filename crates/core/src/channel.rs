@@ -1,9 +1,9 @@
-//! A channel's record, and what an operation that arrives makes of it.
+//! Channel records, and how incoming operations change them.
 //! Spec: §6.8 "Receiver rules"
 //!
-//! [`judge`] takes an operation as it arrived and what this machine knows, checks every rule in order, and answers what
-//! changes here: nothing is to be stored when it refuses. The methods of [`ChannelRecord`] are the same rules one by
-//! one, for the changes that start on this machine.
+//! [`judge`] checks an incoming operation against local state, rule by rule, and returns the change
+//! to apply. If it refuses, nothing must be stored. The methods of [`ChannelRecord`] apply the same
+//! rules individually, for changes that originate on this device.
 //!
 //! ```text
 //! let verdict = judge(&conv, &Facts { own, sender, admin, held, left, count, taken: &|name| …, admissible: &|person| … })?;
@@ -25,55 +25,58 @@ use crate::conv::{ChannelConv, ChannelOp};
 use crate::ids::{ChannelName, PersonId, Ulid};
 use crate::limits::{CHANNEL_PERSONS, CHANNELS};
 
-/// A channel, as one machine holds it.
+/// A channel as stored on one device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChannelRecord {
     /// The id, which its creator chose.
     pub id: Ulid,
-    /// The channel's own name, which every envelope carries. A machine may show it under another.
+    /// The channel's original name, which every envelope carries. A device may show a different
+    /// local name.
     pub name: ChannelName,
-    /// Who created it; perhaps not a member any more.
+    /// The creator, who may no longer be a member.
     pub creator: PersonId,
-    /// The members, in the order in which they came.
+    /// The members, in the order in which they joined.
     pub persons: Vec<PersonId>,
 }
 
-/// What a machine knows when an operation arrives.
+/// The local state needed to validate an incoming operation.
 #[derive(Clone, Copy)]
 pub struct Facts<'a> {
-    /// This machine's person.
+    /// This device's person.
     pub own: &'a PersonId,
     /// The verified sender's person.
     pub sender: &'a PersonId,
-    /// Whether the sending machine is an admin of the team on the verified roster; never in a directory realm.
+    /// Whether the sending device is a team admin on the verified roster. Always false in a
+    /// directory realm.
     pub admin: bool,
-    /// The channel of the operation's id, when this machine holds it.
+    /// The stored channel with the operation's id, if any.
     pub held: Option<&'a ChannelRecord>,
-    /// Whether this person left the id, or was removed from it, within the last [`FORGET_MS`].
+    /// Whether this person left the channel, or was removed from it, within the last [`FORGET_MS`].
     pub left: bool,
-    /// How many channels this machine holds.
+    /// The number of channels stored on this device.
     pub count: usize,
-    /// Whether a channel is held here under this local name.
+    /// Whether a stored channel already uses this local name.
     pub taken: &'a dyn Fn(&ChannelName) -> bool,
-    /// Whether a person can be a member: in a roster realm one with a current machine, in a directory realm a hosted id.
+    /// Whether a person can be a member. A roster realm requires a current device; a directory
+    /// realm requires a hosted id.
     pub admissible: &'a dyn Fn(&PersonId) -> bool,
 }
 
-/// What an operation changes here.
+/// The local effect of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// A channel is new on this machine.
+    /// The channel is new on this device.
     Created {
         /// The channel.
         record: ChannelRecord,
-        /// The name under which this machine holds it.
+        /// The channel's local name on this device.
         local: ChannelName,
     },
     /// Members joined.
     Invited {
         /// The channel afterwards.
         record: ChannelRecord,
-        /// Those who were no members before; empty when two members invited the same persons.
+        /// The new members. Empty if two members invited the same persons.
         added: Vec<PersonId>,
     },
     /// The sender left.
@@ -85,23 +88,25 @@ pub enum Verdict {
     Removed {
         /// The channel afterwards.
         record: ChannelRecord,
-        /// Who.
+        /// The removed members.
         removed: Vec<PersonId>,
     },
-    /// This machine's person left, or was removed: the channel is deleted here.
+    /// This device's person left or was removed, so the channel is deleted locally.
     Deleted,
-    /// A line of a member, for a member. The record stays.
+    /// A chat message between members. The record is unchanged.
     Post,
 }
 
-/// How long a channel that was left is remembered, so that a `create` under way does not bring it back, ms.
+/// How long a channel is remembered after leaving it, in ms, so that an in-flight `create` does not
+/// restore it.
 pub const FORGET_MS: u64 = crate::limits::TTL_MS + crate::limits::CLOCK_SKEW_MS;
 
-/// Judges an operation that arrived; the first rule that fails decides the code.
+/// Validates an incoming operation. The first rule that fails determines the error code.
 ///
-/// Errors: `not_found` for a channel that is not held, held under another name of its own, or a person who cannot be a
-/// member; `forbidden` for what the sender may not do; `invalid_request` for more than 32 members or a removal of
-/// oneself; `rate_limited` for more channels than a machine holds, or a name that is taken a hundred times.
+/// Errors: `not_found` if the channel is unknown or has a different original name, or a person
+/// cannot be a member; `forbidden` if the sender lacks permission; `invalid_request` for more than
+/// 32 members or self-removal; `rate_limited` if the device's channel limit is reached or the name
+/// and all its numbered variants are in use.
 pub fn judge(conv: &ChannelConv, facts: &Facts<'_>) -> Result<Verdict, Failure> {
     let held = match &conv.op {
         ChannelOp::Create { .. } => None,
@@ -157,7 +162,7 @@ pub fn judge(conv: &ChannelConv, facts: &Facts<'_>) -> Result<Verdict, Failure> 
     }
 }
 
-/// A channel that is new here.
+/// Validates the creation of a channel on this device.
 fn create(record: ChannelRecord, facts: &Facts<'_>) -> Result<Verdict, Failure> {
     if facts.held.is_some() || facts.left {
         return Err(Failure::new(Code::Forbidden, "conv.id"));
@@ -172,8 +177,8 @@ fn create(record: ChannelRecord, facts: &Facts<'_>) -> Result<Verdict, Failure> 
     Ok(Verdict::Created { record, local })
 }
 
-/// The name under which a machine holds a channel called `name`: its own, or when a channel is held under that one, its
-/// first 28 characters, a hyphen and the lowest free number of 2 to 99.
+/// Picks the local name for a channel: `name` if it is free, otherwise its first 28 characters, a
+/// hyphen and the lowest free number from 2 to 99.
 ///
 /// Errors: `rate_limited` when all of them are taken.
 pub fn local_name(
@@ -191,7 +196,7 @@ pub fn local_name(
         .ok_or(Failure::new(Code::RateLimited, "conv.name"))
 }
 
-/// What is left of a name when a number follows.
+/// The number of characters of a name that are kept before a numeric suffix.
 const LOCAL_NAME_CHARS: usize = 28;
 
 impl ChannelRecord {
@@ -201,9 +206,9 @@ impl ChannelRecord {
         self.persons.contains(person)
     }
 
-    /// The record after `by` invites these persons, and those of them who were no members.
+    /// Returns the record after `by` invites `persons`, and the persons who are new members.
     ///
-    /// Errors: `forbidden` when `by` is no member; `invalid_request` past 32 members.
+    /// Errors: `forbidden` if `by` is not a member; `invalid_request` for more than 32 members.
     pub fn invite(
         &self,
         by: &PersonId,
@@ -220,18 +225,18 @@ impl ChannelRecord {
         Ok((record, added))
     }
 
-    /// The record after `by` leaves.
+    /// Returns the record after `by` leaves.
     ///
-    /// Errors: `forbidden` when `by` is no member: who is out has nothing to announce here.
+    /// Errors: `forbidden` if `by` is not a member.
     pub fn leave(&self, by: &PersonId) -> Result<Self, Failure> {
         self.member(by)?;
         Ok(self.without(core::slice::from_ref(by)))
     }
 
-    /// The record after `by`, perhaps an `admin` of the team, removes these persons.
+    /// Returns the record after `by` removes `persons`. `admin` is whether `by` is a team admin.
     ///
-    /// Errors: `forbidden` for somebody who is no member, or neither the creator nor an admin; `invalid_request` when
-    /// they name themselves; `not_found` for a person who is no member.
+    /// Errors: `forbidden` if `by` is not a member, or is neither the creator nor an admin;
+    /// `invalid_request` for self-removal; `not_found` if a listed person is not a member.
     pub fn remove(
         &self,
         by: &PersonId,
@@ -251,14 +256,15 @@ impl ChannelRecord {
         Ok(self.without(persons))
     }
 
-    /// Whether a person may post, or be posted to.
+    /// Checks that a person may send or receive posts.
     ///
-    /// Errors: `forbidden` for somebody who is no member.
+    /// Errors: `forbidden` for a non-member.
     pub fn may_post(&self, person: &PersonId) -> Result<(), Failure> {
         self.member(person)
     }
 
-    /// The record without these persons: they left, were removed, or have no machine any more.
+    /// Returns the record without these persons, who left, were removed, or no longer have a
+    /// device.
     #[must_use]
     pub fn without(&self, gone: &[PersonId]) -> Self {
         let mut record = self.clone();

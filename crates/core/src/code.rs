@@ -1,9 +1,8 @@
-//! The error codes of the protocol, and the one value in which every refusal travels.
+//! The protocol's error codes, and the error type that carries them.
 //! Spec: §13
 
-use core::fmt;
-
 use alloc::string::String;
+use core::fmt;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -18,25 +17,25 @@ macro_rules! codes {
             /// Every code, wire codes first.
             pub const ALL: &'static [Code] = &[$(Code::$name,)*];
 
-            /// The code as it is written everywhere.
+            /// Returns the code's string form.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Code::$name => $text,)* }
             }
 
-            /// Whether the code may stand in a nack, an error frame or a receipt.
+            /// Whether the code may appear in a nack, an error frame or a receipt.
             #[must_use]
             pub const fn on_wire(self) -> bool {
                 match self { $(Code::$name => $wire,)* }
             }
 
-            /// What the code means, in one sentence.
+            /// Returns a one-sentence description of the code.
             #[must_use]
             pub const fn meaning(self) -> &'static str {
                 match self { $(Code::$name => $doc,)* }
             }
 
-            /// The code of a text; `None` for a text that is no code.
+            /// Parses a code. Returns `None` if it is unknown.
             #[must_use]
             pub fn parse(text: &str) -> Option<Code> {
                 match text { $($text => Some(Code::$name),)* _ => None }
@@ -103,7 +102,7 @@ impl Serialize for Code {
 }
 
 impl<'de> Deserialize<'de> for Code {
-    /// A well-formed code of a later release reads as `internal`. Spec: §2
+    /// An unknown but well-formed code from a later version is parsed as `internal`. Spec: §2
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         Code::parse(&text)
@@ -129,29 +128,30 @@ fn is_code_shaped(text: &str) -> bool {
 
 /// A refusal: its code, and the name of the field or rule that was broken.
 ///
-/// It cannot hold a value that came from outside, so it may be logged and sent.
+/// It cannot contain external input, so it is safe to log and send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Failure {
     /// The code of §13.
     pub code: Code,
-    /// The field or rule that was broken, in our own words.
+    /// The field or rule that was violated, as a static string.
     pub at: &'static str,
 }
 
 impl Failure {
-    /// A refusal with `code`, naming the field or rule `at`.
+    /// Creates a failure with `code` for the field or rule `at`.
     #[must_use]
     pub const fn new(code: Code, at: &'static str) -> Self {
         Self { code, at }
     }
 
-    /// `invalid_request` at a field or rule.
+    /// Creates an `invalid_request` failure for a field or rule.
     #[must_use]
     pub const fn invalid(at: &'static str) -> Self {
         Self::new(Code::InvalidRequest, at)
     }
 
-    /// What happened, for a person: the rule in its own words, or what the code means where only a field is named.
+    /// Returns a human-readable message: the rule's text, or the code's description if `at` is only
+    /// a field name.
     #[must_use]
     pub fn words(&self) -> &'static str {
         if self.at.contains(' ') { self.at } else { self.code.meaning() }

@@ -1,10 +1,12 @@
-//! Consent: what a person lets others send, who may say so, and what becomes of that which arrives.
+//! Consent: what a person allows others to send, who may grant that, and how incoming envelopes are
+//! handled.
 //! Spec: §6.9
 //!
-//! A [`ConsentGrant`] says it, signed by a device of the person; [`VerifiedGrant`] is one whose signature was checked.
-//! [`prefer`] tells which of two copies counts, and [`resign`] keeps what a removed device may still say. A
-//! [`ContactCard`] tells the other person what they may send. [`EffectivePolicy`] is what holds for a sender, and
-//! [`decide`] answers for one envelope: deliver, hold or refuse.
+//! A [`ConsentGrant`] records permissions and is signed by one of the person's devices; a
+//! [`VerifiedGrant`] has had its signature checked. [`prefer`] picks between two copies, and
+//! [`resign`] re-signs the part of a removed device's grant that may be kept. A [`ContactCard`]
+//! informs the other person of what they may send. [`EffectivePolicy`] is the policy that applies
+//! to a sender, and [`decide`] applies it to one envelope: deliver, hold or refuse.
 
 mod card;
 mod decide;

@@ -1,7 +1,9 @@
-//! What a message is when it is not plain mail or a direct line: the `conv` of its payload.
+//! The payload's `conv` field, which marks a message that is neither plain mail nor a direct chat
+//! message.
 //! Spec: §5 "Meaning", §6.8, §6.9
 //!
-//! Channel changes and syncs are open objects. A request's and a card's are strict: nothing can ride along in them.
+//! Channel changes and syncs allow unknown fields. Requests and cards reject them, so that they
+//! cannot carry extra data.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,25 +35,25 @@ pub enum Conv {
     /// A message request.
     #[schemars(extend("additionalProperties" = false))]
     Request {},
-    /// A contact card, or the wish for one.
+    /// A contact card, or a request for one.
     #[schemars(extend("additionalProperties" = false))]
     Card {
-        /// Which of the two.
+        /// Whether this is a card or a request.
         what: Card,
     },
 }
 
-/// What a sync between two devices of one person holds.
+/// The contents of a sync between two devices of one person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Sync {
     /// Grants that just changed.
     Grant,
-    /// Every grant, for a device that is new.
+    /// Every grant, for a new device.
     Snapshot,
 }
 
-/// What a card message is.
+/// The kind of a card message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Card {
@@ -61,14 +63,14 @@ pub enum Card {
     Get,
 }
 
-/// An operation on a channel, which is known by its id and shown by its name.
+/// An operation on a channel, with the channel's id and display name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ChannelConv {
     /// The channel's id.
     pub id: Ulid,
-    /// The channel's own name.
+    /// The channel's original name.
     pub name: ChannelName,
-    /// What happens to it.
+    /// The operation.
     #[serde(flatten)]
     pub op: ChannelOp,
 }
@@ -77,26 +79,26 @@ pub struct ChannelConv {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(tag = "op", rename_all = "lowercase")]
 pub enum ChannelOp {
-    /// The full record, for a machine that does not hold the channel.
+    /// The full record, for a device that does not have the channel yet.
     Create {
-        /// Its persons, the sender among them.
+        /// The members, including the sender.
         persons: Persons,
-        /// Who created it; perhaps not in `persons` any more.
+        /// The creator, who may no longer be in `persons`.
         creator: PersonId,
     },
     /// Persons are added.
     Invite {
-        /// Who.
+        /// The persons to add.
         persons: Persons,
     },
     /// The sender leaves.
     Leave,
     /// Persons are removed.
     Remove {
-        /// Who.
+        /// The persons to remove.
         persons: Persons,
     },
-    /// A line.
+    /// A chat message.
     Post,
 }
 
@@ -114,15 +116,15 @@ impl ChannelOp {
     }
 }
 
-/// 1 to 32 persons, none of them twice.
+/// A list of 1 to 32 distinct persons.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Persons(Vec<PersonId>);
 
 impl Persons {
-    /// Takes a list of persons.
+    /// Validates a list of persons.
     ///
-    /// Errors: `invalid_request` for none, more than 32, or one twice.
+    /// Errors: `invalid_request` for an empty list, more than 32 persons, or a duplicate.
     pub fn new(persons: Vec<PersonId>) -> Result<Self, Failure> {
         let mut sorted: Vec<&PersonId> = persons.iter().collect();
         sorted.sort_unstable();
@@ -164,7 +166,7 @@ impl JsonSchema for Persons {
 }
 
 impl<'de> Deserialize<'de> for Conv {
-    // By hand, since a member that one operation knows is just an unknown member of another.
+    // Implemented by hand, because a field of one operation must be ignored as unknown in another.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let value = Value::Object(Object::deserialize(deserializer)?);
         Self::read(&value).map_err(de::Error::custom)

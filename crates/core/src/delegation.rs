@@ -1,9 +1,10 @@
-//! Delegation: who asked whom to do what, and how far it may go; and the provenance of a message.
+//! Delegation chains, which record who asked whom to run a task and within which limits, and
+//! message provenance.
 //! Spec: §6.6, §6.7
 //!
-//! A task request carries a chain of signed grants, the root first. [`create_grant`] makes the next one and
-//! [`extend_chain`] the whole chain, checked as its receiver will; [`verify_chain`] is that check, and what is kept of a
-//! chain that passed is its [`DelegationSummary`].
+//! A task request carries a chain of signed grants, root first. [`create_grant`] creates the next
+//! grant. [`extend_chain`] builds the whole chain and checks it with [`verify_chain`], as the
+//! receiver will. A verified chain is stored as a [`DelegationSummary`].
 
 mod chain;
 mod grant;
@@ -30,36 +31,37 @@ pub use grant::{GrantRequest, create_grant, grant_hash};
 pub struct DelegationGrant {
     /// The realm.
     pub realm: Hash,
-    /// The task asked for.
+    /// The requested task.
     pub task: Ulid,
-    /// Who asks.
+    /// The requesting session.
     pub from: SessionAddress,
-    /// Who is asked.
+    /// The session that is asked to run the task.
     pub to: SessionAddress,
-    /// The machine that signs: the one `from` names.
+    /// The signing device, which must be the one in `from`.
     pub by: MachineId,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// Ends at.
+    /// The expiry time.
     pub exp: Ms,
-    /// The most grants that a chain through this one may hold, 1 to 4.
+    /// The maximum length of a chain that includes this grant, 1 to 4.
     #[serde(deserialize_with = "depth")]
     #[schemars(schema_with = "depth_schema")]
     pub max_depth: u8,
-    /// What the work is for. Absent is unrestricted, empty the narrowest; a label twice counts once.
+    /// Labels that limit the work's purpose. Absent means unrestricted, and empty is the narrowest
+    /// scope. Duplicates count once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<List<ScopeLabel, 0, DELEGATION_SCOPES>>,
-    /// The hash of the grant before, except on a root.
+    /// The hash of the previous grant. Absent on a root.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub parent: Option<Hash>,
-    /// `by`'s signature of the rest.
+    /// `by`'s signature over the other fields.
     pub sig: Sig,
 }
 
 /// A chain of grants, root first.
 pub type Chain = List<DelegationGrant, 1, DELEGATION_DEPTH>;
 
-/// What is kept and shown of a verified chain. It never travels.
+/// The summary of a verified chain, for storage and display. It is never sent to peers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DelegationSummary {
@@ -67,17 +69,17 @@ pub struct DelegationSummary {
     pub addresses: Vec<SessionAddress>,
     /// The number of grants.
     pub depth: u8,
-    /// The smallest of the grants' bounds.
+    /// The smallest `max_depth` of any grant.
     pub max_depth: u8,
     /// The last grant's scope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub scope: Option<Vec<ScopeLabel>>,
-    /// The earliest end.
+    /// The earliest expiry time.
     pub exp: Ms,
 }
 
 impl DelegationSummary {
-    /// The summary of a chain, whose grants are not verified here; `None` for an empty one.
+    /// Summarizes a chain without verifying it. Returns `None` for an empty chain.
     #[must_use]
     pub fn of(grants: &[DelegationGrant]) -> Option<Self> {
         let root = grants.first()?;
@@ -94,20 +96,21 @@ impl DelegationSummary {
         })
     }
 
-    /// Whose sessions the chain went through: the root's person first, the executor's last, repeated where a person is.
+    /// Returns the person of each session in the chain, from the root to the executor. A person may
+    /// appear more than once.
     pub fn persons(&self) -> impl Iterator<Item = &str> {
         self.addresses.iter().map(SessionAddress::person)
     }
 }
 
-/// Who sent a message, as this machine verified it.
+/// The sender of a message, as verified by this device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Provenance {
     /// The sender.
     pub person: PersonId,
-    /// The sending machine.
+    /// The sending device.
     pub device: MachineId,
-    /// That machine's label.
+    /// The sending device's label.
     pub label: Label,
     /// The agent that wrote it; absent when the person did.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -116,7 +119,7 @@ pub struct Provenance {
     pub from: From,
 }
 
-/// The end that [`Provenance`] names.
+/// The sender address in a [`Provenance`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum From {
@@ -126,11 +129,11 @@ pub enum From {
     Person(PersonId),
 }
 
-/// Where provenance stands in a message's metadata.
+/// The metadata key under which a message's provenance is stored.
 pub const PROVENANCE: &str = "urn:messaging:ext:provenance:v1";
 
 impl Provenance {
-    /// The provenance of a message that `person`'s `device` sent.
+    /// Creates the provenance of a message sent by `person`'s `device`.
     #[must_use]
     pub fn new(
         person: PersonId,
@@ -145,9 +148,9 @@ impl Provenance {
         Self { person, device, label, agent, from }
     }
 
-    /// Writes itself into a message's metadata, over whatever the sender put there.
+    /// Writes the provenance into a message's metadata, overwriting any value from the sender.
     ///
-    /// A message that is no object stays as it is; metadata that is no object is replaced.
+    /// Does nothing if the message is not an object. Replaces metadata that is not an object.
     pub fn stamp(&self, message: &mut Value) {
         let (Some(message), Ok(own)) = (message.as_object_mut(), serde_json::to_value(self)) else {
             return;

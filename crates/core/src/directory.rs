@@ -1,21 +1,21 @@
-//! The key directory: who a hosted person is, which devices are theirs, and the proofs that the directory cannot
-//! tell two people two different stories.
+//! The key directory: hosted persons, their devices, and the proofs that stop the directory from
+//! giving different people different answers.
 //! Spec: §15.1-§15.8, §15.2
 //!
-//! Everything here is a value or a verdict: a program that audits a directory needs this crate and nothing else.
+//! This module has only data types and checks. A directory auditor needs no other crate.
 //!
 //! # Persons
-//! [`person_id`] derives an account's id, [`DirectoryRealm`] names the realm, [`hosted_handle`] and [`email_org`] say
-//! how a person is called and found.
+//! [`person_id`] derives an account's id, and [`DirectoryRealm`] identifies the realm.
+//! [`hosted_handle`] and [`email_org`] derive a person's handle and organisation.
 //! # Devices
-//! [`JellyToken`] is the account service's word for a device and [`JellyKeys`] finds the key it is signed with
-//! ([`JellyKeyring`] says what to fetch for it);
-//! [`DeviceLog`] is the person's append-only chain, [`LinkRequest`] a device that asks to be let in, and
-//! [`KeysStatement`] the key to seal to.
+//! [`JellyToken`] is the account service's attestation of a device. [`JellyKeys`] looks up its
+//! signing key, and [`JellyKeyring`] decides which documents to fetch for that. [`DeviceLog`] is
+//! the person's append-only chain, [`LinkRequest`] is a new device's request for approval, and
+//! [`KeysStatement`] publishes a device's encryption key.
 //! # Proofs
-//! [`PersonMap`] commits to every person and [`MapProof`] shows what it holds of one; [`MerkleLog`] is the history of
-//! the map, [`TreeHead`] the signed word for it, and [`adopt_tree_head`] takes a newer one for an older.
-//! [`verify_person_view`] puts all of it together.
+//! [`PersonMap`] commits to every person, and [`MapProof`] proves one person's value. [`MerkleLog`]
+//! is the map's history, [`TreeHead`] is its signed root, and [`adopt_tree_head`] replaces an older
+//! head with a newer one. [`verify_person_view`] combines all of these checks.
 
 mod device_log;
 mod jelly_keys;

@@ -1,7 +1,7 @@
 //! Signing prefixes: a signature made for one purpose never verifies for another.
 //! Spec: §2 "Signatures"
 
-/// What a signature is for.
+/// The purpose of a signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Domain {
     /// An envelope. §5
@@ -12,7 +12,7 @@ pub enum Domain {
     RelayAuth,
     /// The redemption of an invite. §4
     Invite,
-    /// The reading of a team's log with an invite. §4
+    /// A request to read a team's log with an invite. §4
     InviteJoin,
     /// A delegation grant. §6.7
     Delegation,
@@ -82,7 +82,7 @@ impl Domain {
         }
     }
 
-    /// The domain of a prefix.
+    /// Returns the domain with this prefix.
     #[must_use]
     pub fn of_prefix(prefix: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|domain| domain.prefix() == prefix)

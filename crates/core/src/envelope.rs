@@ -1,4 +1,5 @@
-//! The envelope: a header that everybody on the way reads, and a body that only its recipient opens.
+//! The envelope: a header that intermediaries can read, and a body that only the recipient can
+//! decrypt.
 //! Spec: §5
 //!
 //! ```text
@@ -6,8 +7,9 @@
 //!               ─ less body, sig ▶ the header: what the seal authenticates
 //! ```
 //!
-//! An envelope from outside becomes [`Checked`]: its shape holds, and the exact value that arrived is kept. Whether it
-//! is to be believed is [`verify`](crate::verify)'s question, what it says is [`seal`](crate::seal)'s.
+//! An incoming envelope is first parsed into a [`Checked`], which validates its structure and keeps
+//! the exact value received. [`verify`](crate::verify) then authenticates it, and
+//! [`seal`](crate::seal) decrypts it.
 
 mod checked;
 #[cfg(test)]
@@ -31,28 +33,28 @@ pub(crate) use shape::{Encoding, Shape};
 pub use shape::{EnvelopeType, To};
 pub use written::Written;
 
-/// The header of an envelope whose shape was checked, and what kind of body it has.
+/// The header of a well-formed envelope, and the kind of its body.
 ///
-/// Members that this protocol does not know are not here; they are signed and authenticated all the same.
+/// Unknown fields are omitted here, but are still signed and authenticated.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Envelope {
-    /// Its id, unique per sending machine.
+    /// The envelope id, unique per sending device.
     pub id: Ulid,
     /// The realm of the sender.
     pub realm: Hash,
-    /// Who sent it.
+    /// The sender.
     pub from: End,
-    /// When.
+    /// The send time.
     pub ts: Ms,
-    /// Until when it is of use.
+    /// The expiry time.
     pub exp: Ms,
-    /// What its sender had seen of the realm.
+    /// The latest realm state that the sender had seen.
     pub anchor: Anchor,
-    /// What it carries.
+    /// The kind of content.
     pub content: Content,
 }
 
-/// What an envelope carries.
+/// The content of an envelope.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Content {
     /// A sealed payload for one device.
@@ -61,25 +63,25 @@ pub enum Content {
     Presence(PresencePayload),
 }
 
-/// The header members that only a sealed envelope has.
+/// The header fields that only a sealed envelope has.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sealed {
     /// The type of the payload.
     pub kind: SealedType,
-    /// The device it is sealed to.
+    /// The recipient.
     pub to: End,
-    /// How its two ends stand to each other.
+    /// The relation between the sender and the recipient.
     pub class: Class,
     /// The envelope it answers or belongs to.
     pub reply_to: Option<Ulid>,
-    /// The public half of the key that was made for this seal.
+    /// The ephemeral public key.
     pub epk: EncKey,
     /// The seal's nonce.
     pub nonce: Nonce12,
 }
 
 impl Envelope {
-    /// The type as the wire has it.
+    /// Returns the envelope's wire type.
     #[must_use]
     pub fn kind(&self) -> EnvelopeType {
         match &self.content {
@@ -88,7 +90,7 @@ impl Envelope {
         }
     }
 
-    /// The members of a sealed envelope.
+    /// Returns the fields of a sealed envelope, or `None` for presence.
     #[must_use]
     pub fn sealed(&self) -> Option<&Sealed> {
         match &self.content {
@@ -97,14 +99,14 @@ impl Envelope {
         }
     }
 
-    /// Whom a sealed envelope is for.
+    /// Returns the recipient of a sealed envelope.
     #[must_use]
     pub fn to(&self) -> Option<&End> {
         self.sealed().map(|sealed| &sealed.to)
     }
 }
 
-/// One end of an envelope: a device of a person, and perhaps an agent's session on it.
+/// An envelope's sender or recipient: a person's device, and optionally an agent session on it.
 ///
 /// Without `agent` it is the person, or the device acting for the person.
 #[derive(
@@ -115,12 +117,12 @@ pub struct End {
     pub person: PersonId,
     /// The device.
     pub device: MachineId,
-    /// The session that wrote, or is addressed.
+    /// The sending or receiving session.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent: Option<SessionName>,
 }
 
-/// How the two ends of a sealed envelope stand to each other.
+/// The relation between the sender and the recipient of a sealed envelope.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -150,15 +152,15 @@ impl Class {
 /// The type of a sealed envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SealedType {
-    /// Mail, a task request, or anything a person or an agent says.
+    /// Mail, a task request, or any other message from a person or an agent.
     Message,
-    /// How far an envelope came.
+    /// An envelope's delivery status.
     Receipt,
     /// A task's state.
     TaskStatus,
     /// A task's result.
     TaskArtifact,
-    /// A task's end, wished for.
+    /// A request to cancel a task.
     TaskCancel,
 }
 
@@ -179,20 +181,21 @@ impl SealedType {
         }
     }
 
-    /// The type of a name; `None` for `presence` and for any other text.
+    /// Parses a type name. Returns `None` for `presence` and for unknown names.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// Whether a refusal of it is answered with a receipt. Spec: §5
+    /// Whether refusing an envelope of this type sends a receipt. Spec: §5
     #[must_use]
     pub const fn is_answered(self) -> bool {
         !matches!(self, Self::Receipt)
     }
 }
 
-/// Whether the ends of a sealed envelope agree with its type and class. Spec: §5
+/// Checks that a sealed envelope's sender and recipient are consistent with its type and
+/// class. Spec: §5
 ///
 /// Errors: `invalid_request`.
 pub(crate) fn check_ends(

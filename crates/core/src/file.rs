@@ -1,4 +1,5 @@
-//! Stored files: a message carries a file's key and hash, and its ciphertext travels apart.
+//! Stored files: a message carries a file's key and hash, and the ciphertext is transferred
+//! separately.
 //! Spec: §6.10
 
 mod cipher;
@@ -20,7 +21,7 @@ pub use cipher::{FileCipher, Layout, SEGMENT_BYTES, TAG_BYTES};
 pub use hex::Hex;
 pub use token::Token;
 
-/// The name of the A2A extension, which is its member of a part's `metadata`.
+/// The name of the A2A extension, which is also its key in a part's `metadata`.
 pub const EXTENSION: &str = "urn:messaging:ext:file:v1";
 /// Where a relay serves files.
 pub const PATH: &str = "/v1/files/";
@@ -28,11 +29,11 @@ pub const PATH: &str = "/v1/files/";
 pub const DEFAULT_MAX_BYTES: u64 = 2 << 30;
 /// The largest size that the format allows.
 pub const MAX_BYTES: u64 = 1 << 40;
-/// The most files of a chat message.
+/// The maximum number of files in a chat message.
 pub const FILES_PER_LINE: usize = 8;
 const SCHEME: &str = "messaging-file:";
 
-/// A file's random id. Whoever knows it, and is a device of its realm, may fetch the ciphertext.
+/// A file's random id. Any device in the file's realm that knows the id may fetch the ciphertext.
 pub type FileId = Hex<16>;
 
 /// What a recipient needs to fetch and verify a file.
@@ -55,7 +56,7 @@ pub struct StoredFile {
 }
 
 impl StoredFile {
-    /// Returns the members of its A2A file part.
+    /// Returns the fields of the file's A2A part.
     #[must_use]
     pub fn to_part(&self) -> Object {
         let mut part = Object::new();
@@ -104,7 +105,8 @@ pub fn with_note(parts: Value) -> Value {
     noted(parts, "Upgrade messaging to save attachments of this kind.")
 }
 
-/// Does the same for a chat message. A client without the extension stores only its text, so an upgrade is not enough.
+/// Like `with_note`, for a chat message. A client without the extension stores only the text, so
+/// upgrading does not recover the files.
 #[must_use]
 pub fn with_chat_note(parts: Value) -> Value {
     noted(

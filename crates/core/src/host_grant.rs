@@ -1,10 +1,11 @@
-//! What a supervising host signs: grants for single calls, grants for its own, and tickets for sessions.
+//! Tokens signed by a supervising host: single-call grants, host-scope grants and session tickets.
 //! Spec: §8.11 "Action grants", "Host-scope grants", "Session tickets", "Wake tickets"
 //!
-//! On such a host every program can open the daemon's sockets, so the host's key stands for a person's consent to one
-//! call: to a method, with these very parameters, within a minute.
+//! On such a host, any program can open the daemon's sockets. A signature by the host's key
+//! therefore represents a person's consent to one call: one method, with exact parameters, within a
+//! minute.
 //!
-//! A refusal's `at` is one fixed word, the one that logs show: which rule was broken. Spec: §8.11
+//! A refusal's `at` is a fixed word that names the violated rule and appears in logs. Spec: §8.11
 
 mod ledger;
 mod ticket;
@@ -28,19 +29,19 @@ pub use ledger::GrantLedger;
 pub use ticket::SessionTicket;
 pub use wake_url::woken_host;
 
-/// Largest key file, bytes.
+/// The maximum size of a key file, in bytes.
 const KEY_BYTES: usize = 4_096;
-/// Largest grant or ticket, bytes.
+/// The maximum size of a grant or ticket, in bytes.
 const JWS_BYTES: usize = 8_192;
-/// Clock difference that is tolerated, s.
+/// The tolerated clock skew, in seconds.
 const SKEW_S: u64 = 5;
-/// Longest life of a method grant, s.
+/// The maximum lifetime of a method grant, in seconds.
 const METHOD_LIFE_S: u64 = 60;
-/// Longest life of a host-scope grant, s.
+/// The maximum lifetime of a host-scope grant, in seconds.
 const HOST_LIFE_S: u64 = 600;
-/// Longest name of a grant, characters.
+/// The maximum length of a grant id, in characters.
 const JTI_CHARS: usize = 128;
-/// Whom grants and tickets are for.
+/// The audience of grants and tickets.
 const AUDIENCE: &str = "@joe-broadhead/opencode-messaging#service";
 
 /// A host's public action key.
@@ -68,7 +69,8 @@ struct KeyFile {
 impl ActionKey {
     /// Reads a key file.
     ///
-    /// Errors: `invalid_request` for anything but a public Ed25519 JWK with a usable key, a private one included.
+    /// Errors: `invalid_request` unless the file is a public Ed25519 JWK with a usable key. A
+    /// private JWK is rejected.
     pub fn read(text: &[u8]) -> Result<Self, Failure> {
         let file: KeyFile = json::decode(&json::parse(text, KEY_BYTES)?)
             .map_err(|_| Failure::invalid("action key"))?;
@@ -78,7 +80,8 @@ impl ActionKey {
         Self::new(&file.x, file.kid)
     }
 
-    /// The key of an id, and the name that headers must give it.
+    /// Creates an action key from a public key and the key id, if any, that token headers must
+    /// carry.
     ///
     /// Errors: `invalid_request` for a key that is not usable.
     pub fn new(x: &MachineId, kid: Option<String>) -> Result<Self, Failure> {
@@ -86,7 +89,8 @@ impl ActionKey {
         Ok(Self { key, kid })
     }
 
-    /// Reads a token that this key signed: its claims, when `typ` is what the header says. Otherwise which rule was broken.
+    /// Parses a token, and checks its signature and that its header has type `typ`. The error names
+    /// the violated rule.
     fn open<'a>(&self, text: &'a str, typ: &str) -> Result<Jws<'a>, &'static str> {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
@@ -104,7 +108,7 @@ impl ActionKey {
         if jws.is_signed_by(&self.key) { Ok(jws) } else { Err("signature") }
     }
 
-    /// Verifies a grant for a call. Whether it was spent is the [`GrantLedger`]'s question.
+    /// Verifies a grant for a call. [`GrantLedger`] separately checks whether it was already used.
     ///
     /// Cost: one signature check. Errors: `grant_required` without a grant, `grant_invalid` otherwise.
     pub fn verify_grant(&self, grant: Option<&str>, call: &Call<'_>) -> Result<Grant, Failure> {
@@ -149,42 +153,42 @@ impl ActionKey {
     }
 }
 
-/// The method name that stands for the host's own scope.
+/// The method name that denotes a host-scope grant.
 const HOST_ACT: &str = "host";
 
-/// A call that wants a grant.
+/// A call that requires a grant.
 #[derive(Clone, Copy, Debug)]
 pub struct Call<'a> {
     /// The method.
     pub method: &'a str,
-    /// Its action class, as grants write it.
+    /// The method's action class, as written in grants.
     pub class: &'a str,
-    /// Whether a host-scope grant admits it.
+    /// Whether a host-scope grant authorizes the call.
     pub in_host_scope: bool,
     /// The parameters as sent; absent ones count as `{}`.
     pub params: Option<&'a Value>,
-    /// The clock.
+    /// The current time.
     pub now: Ms,
 }
 
-/// What a grant is for.
+/// The scope of a grant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GrantScope {
     /// One call.
     Method,
-    /// The host's own methods, on one connection, until it ends.
+    /// The host's own methods, on one connection, until the grant expires.
     Host,
 }
 
 /// A grant that the host's key signed for a call.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Grant {
-    /// What it is for.
+    /// The grant's scope.
     pub scope: GrantScope,
-    /// Its name, by which it is spent.
+    /// The grant's unique id, used to detect reuse.
     pub jti: String,
-    /// When it ends, Unix seconds.
+    /// The expiry time, in Unix seconds.
     pub exp: u64,
     /// The host's device, for the log; it gives no authority.
     pub dev: Option<String>,
@@ -193,7 +197,8 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// From when on no clock would take it any more, so that nobody needs to remember that it was spent.
+    /// Returns the time from which the grant is rejected even with clock skew, so that its use can
+    /// be forgotten.
     #[must_use]
     pub fn is_over_at(&self) -> Ms {
         Ms(self.exp.saturating_add(SKEW_S).saturating_add(1).saturating_mul(1_000))
@@ -219,7 +224,7 @@ struct Claims {
     mbr: Option<String>,
 }
 
-/// The digest of a call's parameters that a method grant names.
+/// Computes the digest of a call's parameters, which a method grant must match.
 ///
 /// Errors: `invalid_request` for parameters that do not canonicalize.
 pub fn params_digest(params: Option<&Value>) -> Result<Hash, Failure> {
@@ -230,7 +235,8 @@ pub fn params_digest(params: Option<&Value>) -> Result<Hash, Failure> {
     Ok(text.hash())
 }
 
-/// A life of one second to `most`, begun and not over by a clock that may be off by five seconds.
+/// Whether the lifetime is 1 to `most` seconds and includes `now`, allowing five seconds of clock
+/// skew.
 fn is_in_time(iat: u64, exp: u64, most: u64, now: Ms) -> bool {
     let now = now.0 / 1_000;
     (1..=most).contains(&exp.saturating_sub(iat))

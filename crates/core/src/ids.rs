@@ -1,7 +1,8 @@
-//! Names, keys and ids as types: holding one means that its grammar was checked.
+//! Validated types for names, keys and ids.
 //! Spec: §2, §3
 //!
-//! Every type here but [`Reference`] has a private field, one constructor (`parse`), and an order and equality by its text.
+//! Every type here except [`Reference`] has a private field and one constructor (`parse`), and is
+//! compared by its text.
 
 mod address;
 mod encoded;
@@ -18,7 +19,7 @@ pub use named::{
 pub use reference::Reference;
 pub use ulid::Ulid;
 
-/// Serde, schema, text and order for an id that is stored as its text.
+/// Implements serde, schema and string traits for an id that is stored as text.
 macro_rules! text_id_traits {
     ($name:ident, $schema:expr) => {
         impl core::fmt::Display for $name {
@@ -64,7 +65,8 @@ macro_rules! text_id_traits {
 }
 pub(crate) use text_id_traits;
 
-/// Reads an id from where its text stands: an envelope has a dozen, and none needs a copy first.
+/// A visitor that parses an id from borrowed text. An envelope has a dozen ids, so this avoids
+/// copying each one.
 pub(crate) struct FromText<T>(pub(crate) core::marker::PhantomData<T>);
 
 impl<T: core::str::FromStr<Err = crate::code::Failure>> serde::de::Visitor<'_> for FromText<T> {

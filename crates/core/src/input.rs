@@ -1,8 +1,9 @@
 //! Readers for values as people type, paste and save them, shared by every program.
 //! Spec: §11
 //!
-//! An ordinary form gives the same result as the clean one, and an ambiguous one gives an error that names the cause. Nothing
-//! that arrives over a socket is read here: the protocol's own parsers stay strict.
+//! Common variants parse to the same result as the clean form, and ambiguous input gives an error
+//! that names the cause. These readers never handle socket input: the protocol's own parsers stay
+//! strict.
 
 mod duration;
 mod pasted;

@@ -1,9 +1,10 @@
-//! Invites: a secret that admits one machine of one person, and the two proofs of holding it.
+//! Invites: a secret that admits one device of one person, and the two proofs of possessing it.
 //! Spec: §4 "Invites", §2
 //!
-//! The secret is an Ed25519 seed that only the ticket carries; the team's chain holds its public
-//! key. Who holds the seed proves it to the relay to read the chain (the *join proof*, bound to
-//! one connection), and to the team to join (the *redeem proof*, bound to the joining machine).
+//! The secret is an Ed25519 seed that appears only in the ticket; the team's chain stores its
+//! public key. The holder proves possession to the relay in order to read the chain (the *join
+//! proof*, bound to one connection), and to the team in order to join (the *redeem proof*, bound to
+//! the joining device).
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -27,15 +28,15 @@ pub struct NewInvite {
     pub op: Op,
     /// The invite's id.
     pub id: Ulid,
-    /// When the invite ends.
+    /// The expiry time.
     pub expires: Ms,
     /// The secret. It goes into the ticket and nowhere else.
     pub secret: Secret32Text,
 }
 
-/// Makes an invite for a machine of `person`, open for `ttl_ms` milliseconds from `now`.
+/// Creates an invite for a device of `person`, valid for `ttl_ms` milliseconds from `now`.
 ///
-/// Errors: `invalid_request` for a life of nothing or of more than 7 days.
+/// Errors: `invalid_request` if the lifetime is zero or more than 7 days.
 pub fn create(
     person: &RosterPerson,
     ttl_ms: u64,
@@ -54,8 +55,7 @@ pub fn create(
 }
 
 impl InviteTicket {
-    /// The operation by which this ticket's holder joins `team` as `label`, to be signed with the
-    /// same identity.
+    /// Builds the operation that joins `team` as `label`. It must be signed with the same identity.
     ///
     /// Errors: `invite_invalid` for a ticket of another team.
     pub fn redeem(&self, team: &Hash, identity: &Identity, label: &Label) -> Result<Op, Failure> {
@@ -74,7 +74,8 @@ impl InviteTicket {
         Ok(Op::InviteRedeem { invite_id: self.invite_id, proof, member })
     }
 
-    /// The proof by which this ticket's holder reads the chain on the connection of `challenge`.
+    /// Signs the proof that lets the ticket's holder read the chain on the connection of
+    /// `challenge`.
     ///
     /// Errors: none for a challenge that was received as a frame.
     pub fn join_proof(&self, challenge: &Challenge) -> Result<Sig, Failure> {
@@ -82,7 +83,7 @@ impl InviteTicket {
         join_proof(&self.secret_key(), relay, &self.team, &self.invite_id, nonce)
     }
 
-    /// The public key of the ticket's secret, as the chain holds it.
+    /// Returns the public key of the ticket's secret, as stored in the chain.
     #[must_use]
     pub fn invite_pub(&self) -> MachineId {
         *self.secret_key().machine()
@@ -93,7 +94,7 @@ impl InviteTicket {
     }
 }
 
-/// Signs the redeem proof for `member`, exactly as the entry will hold it.
+/// Signs the redeem proof for `member`, which must be exactly as it will appear in the entry.
 ///
 /// Errors: `invalid_request` for a member that is not I-JSON.
 pub fn redeem_proof(
@@ -118,7 +119,7 @@ pub fn redeem_is_proven(
         .is_ok_and(|text| invite_pub.verify(Domain::Invite, &text, proof))
 }
 
-/// What the redeem proof signs.
+/// Returns the text that the redeem proof signs.
 ///
 /// Errors: `invalid_request` for a member that is not I-JSON.
 pub fn redeem_text(team: &Hash, invite_id: &Ulid, member: &Value) -> Result<Canonical, Failure> {
@@ -138,7 +139,7 @@ pub fn join_proof(
     Ok(secret.sign(Domain::InviteJoin, &join_text(relay, team, invite_id, nonce)?))
 }
 
-/// Whether `proof` shows that whoever is on this connection holds the invite's secret.
+/// Whether `proof` shows that the client on this connection has the invite's secret.
 #[must_use]
 pub fn join_is_proven(
     invite_pub: &PublicKey,
@@ -152,7 +153,7 @@ pub fn join_is_proven(
         .is_ok_and(|text| invite_pub.verify(Domain::InviteJoin, &text, proof))
 }
 
-/// What the join proof signs.
+/// Returns the text that the join proof signs.
 ///
 /// Errors: none for a text that came from JSON.
 pub fn join_text(

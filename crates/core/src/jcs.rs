@@ -16,7 +16,7 @@ use crate::ids::Hash;
 
 pub(crate) use recognise::spans;
 
-/// Text made by canonicalization (RFC 8785), and nothing else: signing and hashing accept no other.
+/// Canonical JSON text (RFC 8785). Signing and hashing accept only this type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Canonical(String);
 
@@ -33,39 +33,40 @@ impl Canonical {
         &self.0
     }
 
-    /// The text itself.
+    /// Returns the inner string.
     #[must_use]
     pub fn into_string(self) -> String {
         self.0
     }
 
-    /// Its length in bytes, the "bytes of JCS" of every size limit.
+    /// Returns the length in bytes. This is the "bytes of JCS" that size limits refer to.
     #[must_use]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Never: canonical text holds at least one character.
+    /// Always false: canonical text has at least one character.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The text of an object without the members at `spans`, which are in order and each followed by another member.
+    /// Returns the object's text without the fields at `spans`. The spans must be in order, and
+    /// another field must follow each.
     #[must_use]
     pub(crate) fn cut(&self, spans: &[Range<usize>]) -> Self {
         let mut text = String::with_capacity(self.len());
         let mut from = 0;
         for span in spans {
             text.push_str(self.0.get(from..span.start).unwrap_or_default());
-            // The comma that follows the member goes with it.
+            // Also drop the comma that follows the field.
             from = span.end.saturating_add(1);
         }
         text.push_str(self.0.get(from..).unwrap_or_default());
         Self(text)
     }
 
-    /// Canonical text that was put together from canonical pieces.
+    /// Wraps text that was assembled from canonical pieces.
     pub(crate) fn assembled(text: String) -> Self {
         Self(text)
     }
@@ -85,8 +86,8 @@ impl Canonical {
 
 /// Canonicalizes a value.
 ///
-/// Cost: linear, but for sorting member names. Errors: `invalid_request` for a value nested more than 32 deep or with a
-/// whole number outside ±(2^53 − 1).
+/// Cost: linear, apart from sorting field names. Errors: `invalid_request` for a value nested more
+/// than 32 deep or with an integer outside ±(2^53 − 1).
 pub fn canonical(value: &Value) -> Result<Canonical, Failure> {
     let mut text = String::new();
     write::value(value, &mut text)?;
@@ -95,7 +96,8 @@ pub fn canonical(value: &Value) -> Result<Canonical, Failure> {
 
 /// Canonicalizes an object without one of its members.
 ///
-/// This is what a signature covers: unknown members stay in. Errors: as [`canonical`], and for a value that is no object.
+/// This is what a signature covers, so unknown fields are kept. Errors: as [`canonical`], and if
+/// the value is not an object.
 pub fn canonical_without(value: &Value, member: &str) -> Result<Canonical, Failure> {
     let members = value.as_object().ok_or(Failure::invalid("object"))?;
     let mut text = String::new();
@@ -103,9 +105,10 @@ pub fn canonical_without(value: &Value, member: &str) -> Result<Canonical, Failu
     Ok(written(text))
 }
 
-/// Canonicalizes an object and tells where each of `names` stands in the text: `"name":value`, without a comma.
+/// Canonicalizes an object and returns the span of each of `names` in the text: `"name":value`,
+/// without a comma.
 ///
-/// A member that is not there stands nowhere, `0..0`. Errors: as [`canonical`].
+/// A missing field has the span `0..0`. Errors: as [`canonical`].
 pub fn canonical_spans<const N: usize>(
     members: &Map<String, Value>,
     names: [&str; N],
@@ -115,16 +118,17 @@ pub fn canonical_spans<const N: usize>(
     Ok((written(text), spans))
 }
 
-/// Text as the writer left it.
+/// Wraps the canonical writer's output.
 fn written(text: String) -> Canonical {
     #[cfg(test)]
     crate::work::add(|work| work.bytes += text.len());
     Canonical(text)
 }
 
-/// A value of our own as JSON, absent members left out.
+/// Serializes one of our own types to a JSON value, omitting absent fields.
 ///
-/// Errors: `internal` for a type that JSON cannot hold; wire types hold no floating point numbers, so none is such.
+/// Errors: `internal` for a value that JSON cannot represent. Wire types never cause this, because
+/// they have no floating-point numbers.
 pub fn to_value(value: &impl Serialize) -> Result<Value, Failure> {
     serde_json::to_value(value).map_err(|_| Failure::new(crate::code::Code::Internal, "json"))
 }

@@ -1,7 +1,7 @@
-//! Strict wire JSON: the only way from outside bytes to a value, and from a value to a type.
+//! Strict wire JSON: the only path from external bytes to a value, and from a value to a type.
 //! Spec: §2 "Wire JSON"
 //!
-//! [`parse`] reads a text, [`decode`] reads a value. Neither error can hold a part of the input.
+//! [`parse`] reads text and [`decode`] reads a value. Their errors never contain any of the input.
 
 mod scan;
 mod typed;
@@ -40,7 +40,8 @@ pub fn utf16_len(text: &str) -> usize {
     if text.is_ascii() { text.len() } else { text.encode_utf16().count() }
 }
 
-/// The longest start of `text` of at most `units` UTF-16 units that splits no character.
+/// Returns the longest prefix of `text` that has at most `units` UTF-16 units and splits no
+/// character.
 #[must_use]
 pub fn utf16_cut(text: &str, units: usize) -> &str {
     let mut left = units;
@@ -59,10 +60,11 @@ pub fn print(value: &Value) -> String {
     alloc::format!("{value}")
 }
 
-/// About the memory that a value holds, bytes: its texts, and a price for each value, member and object.
+/// Estimates a value's memory use in bytes: its strings, plus a fixed overhead for each value,
+/// field and object.
 ///
-/// A text of a given length can become a value a hundred times as large (`{"":0}`), so whoever keeps values of others
-/// counts them by this and not by the length of what came. Cost: one walk.
+/// A parsed value can be a hundred times as large as its text (`{"":0}`), so use this rather than
+/// the input's length to account for untrusted values. Cost: one pass.
 #[must_use]
 pub fn weight(value: &Value) -> usize {
     let inner = match value {
@@ -78,9 +80,9 @@ pub fn weight(value: &Value) -> usize {
     inner.saturating_add(VALUE_COST)
 }
 
-/// A value and its name, as they stand in a container.
+/// The overhead of a value and its name in a container.
 const VALUE_COST: usize = 64;
-/// The first leaf of a map.
+/// The overhead of a map's first leaf node.
 const OBJECT_COST: usize = 640;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Compact JWS with Ed25519: the format of the account service's tokens.
 //! Spec: §15.2, §8.11, §2
 //!
-//! Such a token signs its own base64url text, not canonical JSON under a prefix. What the header and the claims must
-//! be is the business of whoever reads the token.
+//! A token's signature covers its own base64url text, not prefixed canonical JSON. The caller must
+//! validate the header and the claims.
 
 use alloc::format;
 use alloc::string::String;
@@ -15,7 +15,7 @@ use crate::ids::Sig;
 use crate::json;
 use crate::keys::{PublicKey, SigningKey};
 
-/// A token of a header and claims, signed by `key`.
+/// Signs a header and claims with `key`, and returns the token.
 #[must_use]
 pub fn sign(header: &Value, claims: &Value, key: &SigningKey) -> String {
     let segment = |value: &Value| b64::encode(format!("{value}").as_bytes());
@@ -24,7 +24,7 @@ pub fn sign(header: &Value, claims: &Value, key: &SigningKey) -> String {
     format!("{signed}.{sig}")
 }
 
-/// A token's three segments, decoded. Nothing is said yet about its signature.
+/// A token's three segments, decoded. The signature has not been checked.
 #[derive(Clone)]
 pub struct Jws<'a> {
     /// The header.
@@ -38,8 +38,8 @@ pub struct Jws<'a> {
 impl<'a> Jws<'a> {
     /// Reads a token of at most `max_bytes`.
     ///
-    /// `None` for other than three segments of canonical base64url, a header or claims that are no strict JSON
-    /// objects, or a signature of another size.
+    /// Returns `None` unless there are three canonical base64url segments, the header and claims
+    /// are strict JSON objects, and the signature has the right size.
     #[must_use]
     pub fn read(text: &'a str, max_bytes: usize) -> Option<Self> {
         if text.len() > max_bytes {

@@ -1,4 +1,4 @@
-//! Keys: signatures that a purpose bounds, key agreement, and a machine's identity.
+//! Keys: domain-separated signatures, key agreement, and a device's identity.
 //! Spec: §2 "Signatures", §3
 
 mod multiples;
@@ -29,7 +29,7 @@ pub struct SigningKey {
 }
 
 impl SigningKey {
-    /// The key of a 32-byte seed.
+    /// Derives the key from a 32-byte seed.
     #[must_use]
     pub fn from_seed(seed: &[u8; 32]) -> Self {
         let key = ed25519_dalek::SigningKey::from_bytes(seed);
@@ -37,13 +37,13 @@ impl SigningKey {
         Self { key, machine }
     }
 
-    /// The seed. It leaves this process only into the identity's own file or an invite's ticket.
+    /// Returns the seed. It must only be written to the identity file or an invite ticket.
     #[must_use]
     pub fn seed(&self) -> Zeroizing<[u8; 32]> {
         Zeroizing::new(self.key.to_bytes())
     }
 
-    /// The public half, as the id it is.
+    /// Returns the public key as a device id.
     #[must_use]
     pub fn machine(&self) -> &MachineId {
         &self.machine
@@ -55,7 +55,7 @@ impl SigningKey {
         Sig::from_bytes(&self.key.sign(&signed_text(domain, text)).to_bytes())
     }
 
-    /// Signs raw bytes. Only formats that are not ours (compact JWS) need it.
+    /// Signs raw bytes. Only needed for external formats (compact JWS).
     pub(crate) fn sign_bytes(&self, bytes: &[u8]) -> Sig {
         Sig::from_bytes(&self.key.sign(bytes).to_bytes())
     }
@@ -76,12 +76,12 @@ impl fmt::Debug for SigningKey {
 
 /// A *usable* Ed25519 public key: canonical, on the curve, not of small order. Spec: §3
 ///
-/// It is held decoded, since decoding costs a tenth of a verification.
+/// It is stored decoded, since decoding costs a tenth of a verification.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct PublicKey(ed25519_dalek::VerifyingKey);
 
 impl PublicKey {
-    /// The key of an id, when it is usable.
+    /// Decodes an id as a public key. Returns `None` if the key is not usable.
     #[must_use]
     pub fn of(id: &MachineId) -> Option<Self> {
         let bytes = id.to_bytes();
@@ -99,7 +99,7 @@ impl PublicKey {
         MachineId::from_bytes(self.0.as_bytes())
     }
 
-    /// Whether `sig` is this key's signature of `text` for a purpose. Never fails otherwise than false.
+    /// Whether `sig` is this key's signature of `text` in `domain`. Any error yields false.
     ///
     /// Cost: one strict Ed25519 verification (S < L, canonical A, no small-order A or R, no cofactor).
     #[must_use]
@@ -107,7 +107,8 @@ impl PublicKey {
         self.verify_bytes(&signed_text(domain, text), sig)
     }
 
-    /// Whether `sig` is this key's signature of raw bytes. Only formats that are not ours (compact JWS) need it.
+    /// Whether `sig` is this key's signature of raw bytes. Only needed for external formats
+    /// (compact JWS).
     #[must_use]
     pub fn verify_bytes(&self, bytes: &[u8], sig: &Sig) -> bool {
         #[cfg(test)]
@@ -116,7 +117,7 @@ impl PublicKey {
         self.0.verify_strict(bytes, &sig).is_ok()
     }
 
-    /// Whether the member `sig` of `value` signs the rest of it for a purpose.
+    /// Whether the `sig` field of `value` is a valid signature of the other fields in `domain`.
     #[must_use]
     pub fn verify_value(&self, domain: Domain, value: &Value) -> bool {
         let sig = value.get("sig").and_then(Value::as_str).and_then(|text| Sig::parse(text).ok());
@@ -133,7 +134,7 @@ impl fmt::Debug for PublicKey {
     }
 }
 
-/// A key in a form that two people can compare: twelve hex digits in three groups.
+/// Returns a key's fingerprint for people to compare: twelve hex digits in three groups.
 ///
 /// Spec: §2, §15.3
 #[must_use]
@@ -155,7 +156,7 @@ pub fn signed_text(domain: Domain, text: &Canonical) -> Vec<u8> {
     out
 }
 
-/// y < 2^255 − 19, the sign bit cleared.
+/// Whether y < 2^255 − 19, ignoring the sign bit.
 fn is_canonical(bytes: &[u8; 32]) -> bool {
     const P: [u8; 32] = {
         let mut p = [0xff; 32];
@@ -178,7 +179,7 @@ pub struct EncSecret {
 }
 
 impl EncSecret {
-    /// The key of 32 private bytes.
+    /// Creates the key from 32 private bytes.
     #[must_use]
     pub fn from_bytes(bytes: [u8; 32]) -> Self {
         let secret = StaticSecret::from(bytes);
@@ -186,7 +187,7 @@ impl EncSecret {
         Self { secret, public }
     }
 
-    /// The private bytes. They leave this process only into the identity's own file.
+    /// Returns the private bytes. They must only be written to the identity file.
     #[must_use]
     pub fn to_bytes(&self) -> Zeroizing<[u8; 32]> {
         Zeroizing::new(self.secret.to_bytes())
@@ -198,7 +199,8 @@ impl EncSecret {
         &self.public
     }
 
-    /// The secret shared with `other`; `None` when `other` is a low-order point, which would share zero with anyone.
+    /// Computes the shared secret with `other`. Returns `None` if `other` is a low-order point, for
+    /// which the secret is always zero.
     #[must_use]
     pub fn agree(&self, other: &EncKey) -> Option<Zeroizing<[u8; 32]>> {
         let shared = self.secret.diffie_hellman(&X25519Public::from(other.to_bytes()));
@@ -212,17 +214,17 @@ impl fmt::Debug for EncSecret {
     }
 }
 
-/// A machine's private keys: one to sign, one to open what was sealed to it.
+/// A device's private keys: one for signing and one for decryption.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// The signing key, whose public half is the machine's id.
+    /// The signing key. Its public key is the device id.
     pub signing: SigningKey,
     /// The current encryption key.
     pub enc: EncSecret,
 }
 
 impl Identity {
-    /// The identity of two private keys of 32 bytes each.
+    /// Creates an identity from two 32-byte private keys.
     #[must_use]
     pub fn from_secrets(mut signing: [u8; 32], mut enc: [u8; 32]) -> Self {
         let identity =
@@ -232,9 +234,9 @@ impl Identity {
         identity
     }
 
-    /// The identity of two private keys that were stored beside their public halves.
+    /// Loads an identity from two private keys and their stored public keys.
     ///
-    /// Errors: `invalid_request` when a public half is another key's.
+    /// Errors: `invalid_request` if a public key does not match its private key.
     pub fn import(
         machine: &MachineId,
         enc: &EncKey,
@@ -257,7 +259,7 @@ impl Identity {
         Self::from_secrets(crate::random::bytes(rng), crate::random::bytes(rng))
     }
 
-    /// The machine's id.
+    /// Returns the device id.
     #[must_use]
     pub fn machine(&self) -> &MachineId {
         self.signing.machine()

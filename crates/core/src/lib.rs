@@ -1,31 +1,38 @@
-//! Pure values and verdicts of the protocol `messaging/1`.
+//! The data types and validation rules of the `messaging/1` protocol.
 //!
-//! This crate knows nothing of files, sockets, clocks, threads or randomness sources: bytes, a clock
-//! reading and random bytes go in; a value or a named refusal comes out. It is `no_std`, so the
-//! compiler keeps the world outside.
+//! This crate uses no files, sockets, clocks, threads or randomness sources. Callers pass in bytes,
+//! the time and random bytes, and get a value or an error code. It is `no_std`, so the compiler
+//! enforces this.
 //!
 //! # Encodings
-//! [`json`] strict wire JSON and the typed step, [`jcs`] canonical bytes, [`b64`] base64.
+//! [`json`] parses and decodes strict wire JSON, [`jcs`] canonicalizes it, and [`b64`] handles
+//! base64.
 //! # Values
 //! [`ids`] names and keys as text, [`version`] the protocol's name, [`url`] relay addresses, [`bounded`] texts and lists
 //! of a longest length, [`time`] clock readings, [`bucket`] budgets, [`backoff`] retries, [`limits`] every constant, [`code`] refusals.
 //! # Keys
-//! [`domain`] signing prefixes, [`keys`] signatures and key agreement, [`random`] lent randomness.
+//! [`domain`] (signing prefixes), [`keys`] (signatures and key agreement) and [`random`]
+//! (caller-supplied randomness).
 //! # Trust
-//! [`realm`] who is who, [`roster`] the team's chain, [`invite`], [`ticket`] and [`relay_auth`] the ways in.
-//! [`directory`] the other kind of realm: persons of an issuer, their devices, and the proofs of both; [`jws`] the
-//! issuer's tokens as texts.
+//! [`realm`] maps devices to persons, and [`roster`] is a team's membership chain. [`invite`],
+//! [`ticket`] and [`relay_auth`] cover joining and authentication. [`directory`] is the other kind
+//! of realm: an issuer's persons, their devices, and proofs for both. [`jws`] is the format of the
+//! issuer's tokens.
 //! # Messages
-//! [`envelope`] the unit that travels, [`seal`] and [`verify`] its two ends, [`payload`], [`conv`] and [`meaning`] what it
-//! holds, [`receipt`] and [`stage`] how far it came, [`presence`] who is there, [`channel`] who is in it, [`a2a`] and
-//! [`task`] work, [`delegation`] and [`consent`] who may ask for it.
+//! [`envelope`] is the unit of transport, which [`seal`] encrypts and [`verify`] authenticates.
+//! [`payload`], [`conv`] and [`meaning`] describe its contents, and [`receipt`] and [`stage`] track
+//! its delivery. [`presence`] lists sessions and [`channel`] tracks channel members. [`a2a`] and
+//! [`task`] model work, and [`delegation`] and [`consent`] control who may request it.
 //! # Hosts
-//! [`host_grant`] what a supervising host signs for a call or a session.
+//! [`host_grant`] verifies the grants and tickets that a supervising host signs for a call or a
+//! session.
 //! # Guards
-//! [`secrets`] credentials that must not leave, [`loop_guard`] agents that answer each other without end, [`window`] the
-//! count behind it, [`prefilter`] flags on a message's text, [`peek`] an agent's turns without its mail.
+//! [`secrets`] detects credentials in outgoing text. [`loop_guard`] stops agents from replying to
+//! each other forever, using the counter in [`window`]. [`prefilter`] flags message text, and
+//! [`peek`] shows an agent's turns without its mail.
 //! # For readers elsewhere
-//! [`schema`] JSON Schemas, [`peer_text`] other people's words, safe to show, [`input`] values as people type and save them.
+//! [`schema`] generates JSON Schemas, [`peer_text`] displays untrusted text safely, and [`input`]
+//! parses values as people type and save them.
 #![no_std]
 #![forbid(unsafe_code)]
 #![warn(clippy::indexing_slicing)]

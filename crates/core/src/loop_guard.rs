@@ -1,4 +1,4 @@
-//! The loop guard: how many messages one agent takes from another before somebody should look.
+//! The loop guard, which limits how many messages one agent accepts from another.
 //! Spec: §8.3 "Loop guard"
 
 use crate::code::{Code, Failure};
@@ -7,12 +7,14 @@ use crate::limits::{LOOP_GUARD_MAX, LOOP_GUARD_WINDOW_MS};
 use crate::time::Mono;
 use crate::window::Windows;
 
-/// Counts messages between two agents: 30 in ten minutes for each pair of sessions, 60 for all sessions of one machine
-/// to one session, since a sender's session is a name that it claims.
+/// Limits messages between agents to 30 in ten minutes for each pair of sessions. Because a sender
+/// can claim any session name, it also allows at most 60 from all sessions of one device to one
+/// session.
 ///
-/// Who counts is the caller's matter: `message` envelopes between two sessions of which neither is a `cli`; not lines,
-/// and a held request only when it is released. It lives in memory; a restart starts it again. Its size is bounded: a
-/// machine has at most 60 counted messages for each session here.
+/// The caller decides what to count: `message` envelopes between two sessions, neither of which is
+/// a `cli`. Chat messages do not count, and a held request counts only when it is released. The
+/// counts are in memory and reset on restart. Memory is bounded at 60 messages per device for each
+/// local session.
 #[derive(Clone, Debug)]
 pub struct LoopGuard {
     pairs: Windows<(MachineId, SessionName, SessionName)>,
@@ -20,7 +22,7 @@ pub struct LoopGuard {
 }
 
 impl LoopGuard {
-    /// A guard that has counted nothing.
+    /// Creates an empty guard.
     #[must_use]
     pub fn new() -> Self {
         let most = usize::try_from(LOOP_GUARD_MAX).unwrap_or(usize::MAX);
@@ -30,9 +32,9 @@ impl LoopGuard {
         }
     }
 
-    /// Counts a message from session `sender` of machine `device` to the session `recipient` of this machine.
+    /// Counts a message from session `sender` on `device` to the local session `recipient`.
     ///
-    /// Errors: `loop_guard` when either count is full; then neither counts it.
+    /// Errors: `loop_guard` if either limit is reached. The message then counts toward neither.
     pub fn count(
         &mut self,
         device: &MachineId,
@@ -81,15 +83,17 @@ mod tests {
             assert_eq!(guard.count(&device, &name("a"), &here, Mono(5)), Ok(()));
         }
         assert_eq!(guard.count(&device, &name("a"), &here, Mono(5)), full);
-        // Another name on the same machine has the rest of the machine's sixty, alternating or not.
+        // Other session names on the same device share the rest of its limit of sixty, even if they
+        // alternate.
         for n in 0..30 {
             assert_eq!(guard.count(&device, &name(["b", "c"][n % 2]), &here, Mono(5)), Ok(()));
         }
         assert_eq!(guard.count(&device, &name("d"), &here, Mono(5)), full);
-        // Other machines and other sessions here are not touched.
+        // Other devices and other local sessions are unaffected.
         assert_eq!(guard.count(&machine(2), &name("a"), &here, Mono(5)), Ok(()));
         assert_eq!(guard.count(&device, &name("a"), &name("other"), Mono(5)), Ok(()));
-        // Refused messages were not counted: all is free again ten minutes after the last that was taken.
+        // Refused messages were not counted, so the limit resets ten minutes after the last
+        // accepted one.
         let later = Mono(5 + LOOP_GUARD_WINDOW_MS);
         assert_eq!(guard.count(&device, &name("a"), &here, Mono(later.0 - 1)), full);
         assert_eq!(guard.count(&device, &name("a"), &here, later), Ok(()));

@@ -1,4 +1,4 @@
-//! What a message is, told from its ends and its `conv`, and the rules that come with it.
+//! Classifies a message by its sender, recipient and `conv`, and checks the rules for each kind.
 //! Spec: §5 "Meaning", §6.8
 //!
 //! | `to.agent` | `conv`    | meaning                                    |
@@ -10,7 +10,7 @@
 //! | absent     | `request` | a message request                          |
 //! | absent     | `card`    | a contact card, or the wish for one        |
 //!
-//! The same function judges what is about to be sealed and what was opened.
+//! The same function checks outgoing messages before sealing and incoming ones after opening.
 
 use serde_json::Value;
 
@@ -25,14 +25,14 @@ use crate::json::utf16_len;
 use crate::limits::{GRANTS_PER_SYNC, REQUEST_CHARS};
 use crate::payload::{MessageKind, MessagePayload};
 
-/// What a message is.
+/// The kind of a message.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Meaning<'a> {
     /// From an agent to an agent; with a `taskId`, it continues that task.
     Mail {
         /// The agent that wrote it.
         from: &'a SessionName,
-        /// The agent it is for.
+        /// The recipient agent.
         to: &'a SessionName,
     },
     /// A request to run a task, from an agent to an agent.
@@ -43,16 +43,17 @@ pub enum Meaning<'a> {
         to: &'a SessionName,
         /// The task.
         task: Ulid,
-        /// Who asked whom; its signatures are not verified yet.
+        /// The delegation chain. Its signatures are not verified yet.
         chain: &'a Chain,
     },
-    /// A direct line to the person.
+    /// A direct chat message to the person.
     Line,
-    /// A channel's change, or a line in it.
+    /// A channel change, or a chat message in a channel.
     Channel(&'a ChannelConv),
-    /// Grants from another device of the same person: 1 to 100 objects, each to be verified for itself.
+    /// Grants from another device of the same person: 1 to 100 objects, each of which must be
+    /// verified separately.
     Sync {
-        /// Whether they are all of them.
+        /// Whether this is a full snapshot or only changes.
         what: Sync,
         /// The grants as they arrived.
         grants: &'a [Value],
@@ -62,27 +63,28 @@ pub enum Meaning<'a> {
         /// Its text, 1 to 500 UTF-16 units.
         text: &'a str,
     },
-    /// A contact card as it arrived: its shape holds, its signature is not verified yet.
+    /// A well-formed contact card as received. Its signature is not verified yet.
     Card(&'a Value),
-    /// The wish for a contact card.
+    /// A request for a contact card.
     CardWanted,
 }
 
-/// The ends of a message, as its header has them.
+/// The sender and recipient from a message's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ends<'a> {
-    /// Who sent it.
+    /// The sender.
     pub from: &'a End,
-    /// Whom it is for.
+    /// The recipient.
     pub to: &'a End,
-    /// How the two stand to each other.
+    /// The relation between the sender and the recipient.
     pub class: Class,
 }
 
-/// Tells what a message is.
+/// Classifies and validates a message.
 ///
-/// `raw` is the value that `payload` was read from: some forms allow no member beside their own. That the class fits the
-/// persons was checked with the header. Errors: `invalid_request`.
+/// `raw` is the value that `payload` was parsed from, which is needed because some kinds reject
+/// unknown fields. The header check has already matched the class to the persons. Errors:
+/// `invalid_request`.
 pub fn check<'a>(
     ends: Ends<'a>,
     payload: &'a MessagePayload,
@@ -114,7 +116,8 @@ pub fn check<'a>(
     }
 }
 
-/// A message to no agent: a line, or something that two daemons say to each other.
+/// Classifies a message that is not addressed to an agent: a chat message, or a message between
+/// daemons.
 fn to_person<'a>(
     ends: Ends<'a>,
     payload: &'a MessagePayload,
@@ -144,7 +147,8 @@ fn to_person<'a>(
     }
 }
 
-/// What every message to a person keeps: no task, and ids that fit a transcript.
+/// Checks the rules for every message to a person: it has no task, and its ids are ULIDs, as a
+/// transcript requires.
 fn check_line(payload: &MessagePayload) -> Result<(), Failure> {
     let Message { message_id, context_id, task_id, .. } = &payload.message;
     if payload.kind != MessageKind::Message {
@@ -169,9 +173,10 @@ fn from_person_of_class(ends: Ends<'_>, class: Class) -> Result<(), Failure> {
     if ends.class == class { Ok(()) } else { Err(Failure::invalid("class")) }
 }
 
-/// The payload is `{kind, message, conv}` and the message `{messageId, role, parts}`, and nothing else.
+/// Checks that the payload is exactly `{kind, message, conv}` and the message exactly `{messageId,
+/// role, parts}`.
 fn only_form(raw: &Value) -> Result<(), Failure> {
-    // All of these members were read already: counting them is enough.
+    // These fields were all parsed already, so counting them is enough.
     let counts = |value: Option<&Value>| value.and_then(Value::as_object).map(Object::len);
     if counts(Some(raw)) == Some(3) && counts(raw.get("message")) == Some(3) {
         Ok(())
@@ -180,7 +185,7 @@ fn only_form(raw: &Value) -> Result<(), Failure> {
     }
 }
 
-/// The one part of the message, with its one member.
+/// Returns the message's only part, which must have exactly one field.
 fn only_part(raw: &Value) -> Result<&Object, Failure> {
     let parts =
         raw.get("message").and_then(|message| message.get("parts")).and_then(Value::as_array);
@@ -190,7 +195,7 @@ fn only_part(raw: &Value) -> Result<&Object, Failure> {
     }
 }
 
-/// The one member, called `name`, of the data of the one part.
+/// Returns the field `name`, which must be the only field in the data of the message's only part.
 fn only_data<'a>(raw: &'a Value, name: &str) -> Result<&'a Value, Failure> {
     match only_part(raw)?.get("data") {
         Some(Value::Object(data)) if data.len() == 1 => data.get(name),

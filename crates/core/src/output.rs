@@ -5,11 +5,12 @@ use alloc::string::String;
 
 use crate::secrets;
 
-/// The most bytes of output in a worker's result. Escaped as JSON, they must fit one task update.
+/// The maximum bytes of output in a worker's result. Escaped as JSON, they must fit in one task
+/// update.
 pub const RESULT_BYTES: usize = 131_072;
-/// The most bytes of a running worker's output that are kept for peeks.
+/// The maximum bytes of a running worker's output that are kept for peeks.
 pub const OUTPUT_BYTES: usize = 16_384;
-/// The most bytes of a worker's standard error that are kept.
+/// The maximum bytes of a worker's standard error that are kept.
 pub const STDERR_BYTES: usize = 1_024;
 
 /// Removes escape sequences and control characters, keeps what a carriage return left visible in

@@ -1,4 +1,4 @@
-//! What is sealed in an envelope of each type.
+//! The payload types of sealed envelopes.
 //! Spec: §6.1, §6.2
 //!
 //! Presence is the one payload that is not sealed: see [`presence`](crate::presence).
@@ -21,22 +21,22 @@ use crate::receipt::Receipt;
 /// The payload of a sealed envelope.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Payload {
-    /// Of a `message`.
+    /// The payload of a `message`.
     Message(MessagePayload),
-    /// Of a `receipt`.
+    /// The payload of a `receipt`.
     Receipt(Receipt),
-    /// Of a `task.status`.
+    /// The payload of a `task.status`.
     TaskStatus(TaskStatusUpdate),
-    /// Of a `task.artifact`.
+    /// The payload of a `task.artifact`.
     TaskArtifact(TaskArtifactUpdate),
-    /// Of a `task.cancel`.
+    /// The payload of a `task.cancel`.
     TaskCancel(TaskCancel),
 }
 
 impl Payload {
     /// Reads the payload of an envelope of this type.
     ///
-    /// What a message means, and whether it may, is a further question: see [`meaning`](crate::meaning). Errors:
+    /// Does not classify or validate a message: see [`meaning`](crate::meaning). Errors:
     /// `invalid_request`.
     pub fn read(kind: SealedType, value: &Value) -> Result<Self, Failure> {
         Ok(match kind {
@@ -49,7 +49,7 @@ impl Payload {
     }
 }
 
-/// Mail, a task request, a line, a channel operation, a sync, a request or a card.
+/// Mail, a task request, a chat message, a channel operation, a sync, a message request or a card.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(transform = chain_with_task)]
 pub struct MessagePayload {
@@ -60,10 +60,10 @@ pub struct MessagePayload {
     /// The sender's hint that the recipient's agent should be woken.
     #[serde(default, skip_serializing_if = "unset")]
     pub wake: bool,
-    /// Who asked whom: with a task always, otherwise never.
+    /// The delegation chain. Required for a task, and absent otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub delegation: Option<Chain>,
-    /// What it is when it is no mail, task or direct line.
+    /// The message's kind, unless it is mail, a task or a direct chat message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conv: Option<Conv>,
 }
@@ -82,13 +82,13 @@ fn chain_with_task(schema: &mut Schema) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MessageKind {
-    /// It does not.
+    /// A plain message.
     Message,
-    /// It does.
+    /// A task request.
     Task,
 }
 
-/// The executor's word on a task's state: an A2A event.
+/// An A2A event in which the executor reports a task's state.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskStatusUpdate {
@@ -98,7 +98,7 @@ pub struct TaskStatusUpdate {
     pub context_id: A2aId,
     /// Its state.
     pub status: TaskStatus,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
 }
@@ -113,27 +113,27 @@ pub struct TaskArtifactUpdate {
     pub context_id: A2aId,
     /// The result.
     pub artifact: Artifact,
-    /// Its parts follow those sent before under the same `artifactId`.
+    /// Whether to append the parts to those already sent under the same `artifactId`.
     #[serde(default, skip_serializing_if = "unset")]
     pub append: bool,
-    /// Nothing follows.
+    /// Whether this is the last chunk.
     #[serde(default, skip_serializing_if = "unset")]
     pub last_chunk: bool,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
 }
 
-/// The requester's wish that a task end.
+/// The requester's request to cancel a task.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskCancel {
     /// The task.
     pub task_id: Ulid,
-    /// Why.
+    /// The reason for canceling.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Str<0, CANCEL_REASON_CHARS>>,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
 }
@@ -171,7 +171,8 @@ mod tests {
                 assert_eq!(
                     Payload::read(kind, payload).is_ok(),
                     payload == own || {
-                        // A cancel is open: a status or an artifact holds all that it needs.
+                        // A cancel ignores unknown fields, so a status or artifact payload also
+                        // parses as one.
                         kind == SealedType::TaskCancel && payload.get("taskId").is_some()
                     },
                     "{kind:?} {payload}"

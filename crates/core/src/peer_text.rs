@@ -1,4 +1,4 @@
-//! Text that another person chose: it can only be read through a view that makes it safe to show.
+//! Untrusted text from another person. It can be displayed only through methods that sanitize it.
 //! Spec: §12
 
 mod brackets;
@@ -26,10 +26,11 @@ pub use brackets::HOST_TAGS;
 pub use fence::{AFTER_STEER, FenceKind, Lineage, fence, fence_with, neutral};
 pub use hidden::is_hidden;
 
-/// A string from another person or their agent, exactly as it came.
+/// A string from another person or their agent, exactly as received.
 ///
-/// It has no `Display`: showing it is a choice between [`terminal_safe`](Self::terminal_safe) and
-/// [`one_line`](Self::one_line) for a person, and [`fenced`](Self::fenced) for a model. `Debug` shows its length only, so it cannot reach a log.
+/// It has no `Display`. Use [`terminal_safe`](Self::terminal_safe) or [`one_line`](Self::one_line)
+/// to show it to a person, and [`fenced`](Self::fenced) for a model. `Debug` shows only its length,
+/// so it cannot reach a log.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(transparent)]
 #[schemars(inline)]
@@ -42,13 +43,13 @@ impl PeerText {
         Self(text.into())
     }
 
-    /// The exact text, for comparing, storing and passing on; never for showing.
+    /// Returns the exact text for comparing, storing or forwarding. Never display it.
     #[must_use]
     pub fn as_untrusted(&self) -> &str {
         &self.0
     }
 
-    /// The exact text itself, for storing and passing on; never for showing.
+    /// Returns the inner string for storing or forwarding. Never display it.
     #[must_use]
     pub fn into_untrusted(self) -> String {
         self.0
@@ -109,15 +110,17 @@ impl fmt::Debug for PeerText {
     }
 }
 
-/// Text that cannot steer a terminal or hide from its reader: CR LF becomes a line feed, a tab a space, and every
-/// hidden code point, ESC included, is written as `[U+XXXX]`. Line feeds stay, and so do the joiners and selectors of
-/// well-formed emoji and of scripts that need them. Only a leading byte-order mark is deleted.
+/// Sanitizes text so that it cannot control a terminal or hide content. CR LF becomes a line feed,
+/// a tab becomes a space, and every hidden code point, including ESC, is written as `[U+XXXX]`.
+/// Line feeds are kept, as are the joiners and selectors of well-formed emoji and of scripts that
+/// need them. Only a leading byte-order mark is deleted.
 #[must_use]
 pub fn terminal_safe(text: &str) -> String {
     shown(text, '\n')
 }
 
-/// As [`terminal_safe`], line feeds as spaces, and at most `units` UTF-16 units; a cut text ends with `…`.
+/// Like [`terminal_safe`], but turns line feeds into spaces and truncates to `units` UTF-16 units.
+/// Truncated text ends with `…`.
 #[must_use]
 pub fn one_line(text: &str, units: usize) -> String {
     let line = shown(text, ' ');
@@ -131,7 +134,7 @@ pub fn one_line(text: &str, units: usize) -> String {
     }
 }
 
-/// `text` with hidden code points written out and line feeds as `line_feed`.
+/// Escapes the hidden code points in `text` and replaces line feeds with `line_feed`.
 fn shown(text: &str, line_feed: char) -> String {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut out = String::with_capacity(text.len());

@@ -1,4 +1,5 @@
-//! Labels a message's text by fixed patterns. A flag refuses nothing and promises nothing.
+//! Flags a message's text by fixed patterns. Flags are advisory: they block nothing and guarantee
+//! nothing.
 //! Spec: §11 "Pre-filter and judge"
 
 mod personal;

@@ -1,4 +1,4 @@
-//! Presence: the sessions that a machine tells its realm about, readable by the relay.
+//! Presence: the sessions that a device announces to its realm. The relay can read it.
 //! Spec: §6.5, §6.1
 
 mod fit;
@@ -13,18 +13,19 @@ use crate::time::Ms;
 
 pub use fit::Draft;
 
-/// What a machine says about its sessions. Its size, as canonical text, is at most 64 KiB.
+/// A device's announcement of its sessions. Its canonical text is at most 64 KiB.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PresencePayload {
-    /// Rises with every presence of the machine; the highest counts.
+    /// A sequence number that increases with every update from the device. The highest wins.
     pub seq: PresenceSeq,
-    /// The machine's label; a presence with another than its realm says is ignored.
+    /// The device's label. The presence is ignored if this differs from the label in the realm.
     pub label: Label,
     /// Live sessions, then kept ones.
     pub sessions: List<PresenceSession, 0, PRESENCE_SESSIONS>,
-    /// What the machine can do; unknown names mean nothing.
+    /// The device's capabilities. Unknown names are ignored.
     pub features: Features,
-    /// No window of the device's person is visible on it. Only a device under a host says so.
+    /// Whether the person has no visible window on the device. Only a device supervised by a host
+    /// sets this.
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub away: bool,
@@ -33,10 +34,10 @@ pub struct PresencePayload {
 /// Names of optional capabilities; this protocol defines [`TASKS`].
 pub type Features = List<Str<1, FEATURE_CHARS>, 0, FEATURES>;
 
-/// The feature of a machine that takes tasks.
+/// The feature name for a device that accepts tasks.
 pub const TASKS: &str = "tasks";
 
-/// The number of a presence.
+/// The sequence number of a presence update.
 #[derive(
     Clone,
     Copy,
@@ -57,50 +58,50 @@ pub struct PresenceSeq(pub u64);
 /// `repo`, `branch` or `doing`: 1 to 200 UTF-16 units that an agent wrote.
 pub type PresenceText = Str<1, PRESENCE_TEXT>;
 
-/// One session of a machine.
+/// One session on a device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PresenceSession {
     /// Its name.
     pub agent: SessionName,
     /// The kind of its client.
     pub client: ClientKind,
-    /// Whether it is at work.
+    /// Whether the session is idle or busy.
     pub state: Activity,
     /// How messages reach it.
     pub tier: Tier,
     /// When `state` began.
     pub since: Ms,
-    /// The session is offline; its machine keeps its mail.
+    /// Whether the session is offline, with its device storing its mail.
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub kept: bool,
-    /// Its machine would act on a wake hint now.
+    /// Whether the device would currently act on a wake hint.
     #[serde(default, with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub wake: bool,
-    /// Its machine would act on a wake hint now, but only from its own person or a trusted one.
-    /// Our addition: a peer that ignores it expects no wake.
+    /// Whether the device would currently act on a wake hint, but only from its own person or a
+    /// trusted one. This is our extension: a peer that ignores it expects no wake.
     #[serde(default, rename = "wakeTrusted", with = "only_true", skip_serializing_if = "unset")]
     #[schemars(schema_with = "true_schema")]
     pub wake_trusted: bool,
-    /// The repository it works in, where its machine shares it.
+    /// The session's repository, if the device shares it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repo: Option<PresenceText>,
-    /// The branch, where its machine shares it.
+    /// The session's branch, if the device shares it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<PresenceText>,
-    /// What it does, where its machine shares it.
+    /// The session's current activity, if the device shares it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub doing: Option<PresenceText>,
 }
 
-/// Whether a session is at work.
+/// Whether a session is idle or busy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Activity {
-    /// It waits.
+    /// The session is waiting.
     Idle,
-    /// It works.
+    /// The session is working.
     Busy,
 }
 
@@ -108,9 +109,9 @@ pub enum Activity {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Tier {
-    /// They are put before it.
+    /// Messages are pushed to the session.
     Push,
-    /// It looks for them.
+    /// The session polls for messages.
     Pull,
 }
 

@@ -1,9 +1,9 @@
-//! A realm as a receiver has verified it: who its devices are, and how far its history goes.
+//! A receiver's verified view of a realm: its devices and its history.
 //! Spec: §5 "Realm and anchor", §9 `RealmView`
 //!
-//! There are two kinds of realm: a *roster realm* is a team, whose authority is its
-//! [`Roster`](crate::roster::Roster); a *directory realm* is a key directory, whose authority is
-//! its log of epochs. Whoever verifies an envelope sees neither, but a [`RealmView`].
+//! There are two kinds of realm. A *roster realm* is a team, defined by its
+//! [`Roster`](crate::roster::Roster). A *directory realm* is a key directory, defined by its log of
+//! epochs. Envelope verification uses [`RealmView`] to abstract over both.
 
 mod anchor;
 mod directory;

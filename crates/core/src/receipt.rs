@@ -1,4 +1,4 @@
-//! Receipts: the recipient's signed word on how far an envelope came.
+//! Receipts: the recipient's signed report of an envelope's delivery stage.
 //! Spec: §6.4, §6.1
 
 use schemars::{JsonSchema, Schema};
@@ -17,9 +17,10 @@ pub struct Receipt {
     /// The id of the envelope it is about.
     #[serde(rename = "ref")]
     pub reference: Ulid,
-    /// How far that envelope came.
+    /// The stage that the envelope reached.
     pub stage: ReceiptStage,
-    /// Why it was refused: with `rejected` always, otherwise never. A code of a later release reads as `internal`.
+    /// The reason for a refusal. Required with `rejected`, and absent otherwise. An unknown code
+    /// from a later version is parsed as `internal`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<Code>,
 }
@@ -39,7 +40,7 @@ fn code_with_rejected(schema: &mut Schema) {
 pub enum ReceiptStage {
     /// Stored durably.
     Delivered,
-    /// Held for the person to answer.
+    /// Waiting for the person's approval.
     Held,
     /// Handed to the agent.
     HandedToAgent,
@@ -62,7 +63,8 @@ impl From<ReceiptStage> for Stage {
 }
 
 impl Receipt {
-    /// A receipt of a stage other than `rejected`; with `Rejected` it says `internal`.
+    /// Creates a receipt for a stage other than `rejected`. Passing `Rejected` gives the code
+    /// `internal`.
     #[must_use]
     pub fn of(reference: Ulid, stage: ReceiptStage) -> Self {
         match stage {
@@ -71,7 +73,7 @@ impl Receipt {
         }
     }
 
-    /// A refusal. A code that may not travel says `internal`.
+    /// Creates a rejection receipt. A code that is not allowed on the wire becomes `internal`.
     #[must_use]
     pub fn rejected(reference: Ulid, code: Code) -> Self {
         let code = if code.on_wire() { code } else { Code::Internal };

@@ -1,9 +1,9 @@
-//! Who is on a connection: the relay's challenge, and the proofs that answer it.
+//! Relay authentication: the relay's challenge and the proofs that answer it.
 //! Spec: §7 "Connecting", "Relay id", §2
 //!
-//! Every proof signs the relay's origin and the nonce of its challenge, so a hostile relay can
-//! pass none of them on, and none is good on a second connection. The signed members that the
-//! challenge already holds are not sent again.
+//! Every proof signs the relay's origin and the challenge's nonce, so a hostile relay cannot
+//! forward it and it cannot be replayed on another connection. Signed fields that are already in
+//! the challenge are not sent again.
 
 mod hello;
 #[cfg(test)]
@@ -23,7 +23,7 @@ use crate::version::Version;
 
 pub use hello::{Hello, HostedHello, RosterHello};
 
-/// What a relay sends first on a connection, and every proof on it signs.
+/// The first frame that a relay sends on a connection. Every proof on that connection signs it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Challenge {
     /// The relay's id: its origin, without a path.
@@ -51,7 +51,7 @@ impl DirReadProof {
         Ok(Self { device, sig: key.sign(Domain::DirRead, &text) })
     }
 
-    /// Checks the signature. Whether the device is one of the realm's is the caller's question.
+    /// Checks the signature. The caller must check that the device is in the realm.
     ///
     /// Errors: `bad_signature`.
     pub fn verify(&self, challenge: &Challenge, realm: &Hash) -> Result<(), Failure> {
@@ -63,7 +63,7 @@ impl DirReadProof {
         )
     }
 
-    /// What the proof signs.
+    /// Returns the text that the proof signs.
     ///
     /// Errors: none for a challenge that was received as a frame.
     pub fn text(
@@ -89,7 +89,7 @@ fn canonical(signed: &impl Serialize) -> Result<Canonical, Failure> {
     jcs::canonical(&jcs::to_value(signed)?)
 }
 
-/// Whether `id` is a usable key that made the signature.
+/// Checks that `id` is a usable key and made the signature.
 fn signed(id: &MachineId, domain: Domain, text: &Canonical, sig: &Sig) -> Result<(), Failure> {
     match PublicKey::of(id) {
         Some(key) if key.verify(domain, text, sig) => Ok(()),

@@ -1,20 +1,21 @@
-//! The roster: who is in a team, as an append-only chain of signed entries.
+//! The roster: a team's membership, as an append-only chain of signed entries.
 //! Spec: §4
 //!
-//! A team's first entry is its *genesis*, and the hash of it is the team's id. Every later entry
-//! names the team, the number after its predecessor's, and the predecessor's hash, so that one
-//! head commits to everything before it:
+//! A team's first entry is its *genesis*, whose hash is the team's id. Every later entry contains
+//! the team id, the next sequence number and the previous entry's hash, so a head commits to
+//! everything before it:
 //!
 //! ```text
 //! genesis (seq 0) ◀─prev─ invite.create (1) ◀─prev─ invite.redeem (2) ◀─prev─ …
 //!    └ hash = team id
 //! ```
 //!
-//! A [`Roster`] is the verified chain and what it says. [`Roster::apply`] is the only way in, for
-//! entries of an append, a broadcast, a page or a store alike; one that fails changes nothing.
+//! A [`Roster`] is the verified chain and the state derived from it. Every entry goes through
+//! [`Roster::apply`], whether it comes from an append, a broadcast, a page or the database. A
+//! rejected entry changes nothing.
 //!
-//! Signatures and hashes cover the exact value that was signed, members of later versions
-//! included; such members never become state.
+//! Signatures and hashes cover the exact signed value, including fields from later versions. Such
+//! fields never affect the state.
 
 mod entry;
 mod sign;
@@ -40,76 +41,77 @@ pub use state::{Invite, Rekey};
 use entry::Reading;
 use state::State;
 
-/// A team's verified entries, and the state they give.
+/// A team's verified entries and the resulting state.
 ///
-/// An empty roster is a team that does not exist yet: it takes a genesis. A clone costs one count
-/// per entry and one copy of the members; to try something, clone, apply, and swap.
+/// An empty roster is a team that does not exist yet, and accepts only a genesis. Cloning costs one
+/// reference count increment per entry, plus a copy of the members. To apply entries tentatively,
+/// clone, apply and swap.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roster {
     chain: Vec<Arc<Entry>>,
     state: State,
 }
 
-/// The clock that a live entry is held against. Spec: §4 "Live entries"
+/// The clock against which a live entry's time is checked. Spec: §4 "Live entries"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Live {
     /// The wall clock now.
     pub now: Ms,
-    /// How far the entry's time may be from it, ms.
+    /// The maximum difference between the entry's time and `now`, in ms.
     pub skew_ms: u64,
 }
 
 impl Live {
-    /// An append, as the relay takes it: within the clock skew.
+    /// Returns the relay's check for an append, which allows the standard clock skew.
     #[must_use]
     pub fn append(now: Ms) -> Self {
         Self { now, skew_ms: CLOCK_SKEW_MS }
     }
 
-    /// A broadcast, as a daemon takes it: within twice the clock skew, since the relay judged the
-    /// entry by a clock of its own.
+    /// Returns a daemon's check for a broadcast. It allows twice the clock skew, since the relay
+    /// checked the entry against its own clock.
     #[must_use]
     pub fn broadcast(now: Ms) -> Self {
         Self { now, skew_ms: 2 * CLOCK_SKEW_MS }
     }
 }
 
-/// What an entry did when it was applied.
+/// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
     /// The entry, now the head.
     pub entry: Arc<Entry>,
-    /// The member it removed, as it was.
+    /// The member that the entry removed, if any.
     pub removed: Option<Member>,
 }
 
-/// How a head stands to a chain. Spec: §5 "Roster head check"
+/// How a head relates to a chain. Spec: §5 "Roster head check"
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeadRelation {
-    /// Its number is past this chain's head: there are entries we have not seen.
+    /// The head is past the end of this chain, so there are entries that we have not seen.
     Ahead,
-    /// It is an entry of this chain, the head or an older one.
+    /// The head matches an entry of this chain.
     Consistent,
-    /// This chain has another entry at its number.
+    /// This chain has a different entry at that sequence number.
     Diverged {
         /// The hash of that entry.
         ours: Hash,
     },
 }
 
-/// How a valid entry stands to the chain it was checked against.
+/// How a valid entry relates to the chain that it was checked against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryStanding {
-    /// The chain holds this very entry.
+    /// The chain already contains this entry.
     Held,
-    /// It would extend the chain.
+    /// The entry would extend the chain.
     Next,
-    /// The chain holds another valid entry at its number: a proof that the history was forked.
+    /// The chain has a different valid entry at that sequence number, which proves a fork.
     Fork,
 }
 
 impl Roster {
-    /// The roster of a team that does not exist yet.
+    /// Creates an empty roster, for a team that does not exist yet.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -117,12 +119,13 @@ impl Roster {
 
     /// Verifies a whole chain, from its genesis.
     ///
-    /// Cost: one signature check an entry. Errors: those of the first entry that fails, and
-    /// `invalid_request` when the first one is no genesis or there is none.
+    /// Cost: one signature check per entry. Errors: those of the first entry that fails, and
+    /// `invalid_request` if the chain is empty or does not start with a genesis.
     pub fn from_entries<'a>(entries: impl IntoIterator<Item = &'a Value>) -> Result<Self, Failure> {
         let mut roster = Self::new();
         for raw in entries {
-            // An empty roster would call a later entry a conflict; a replay has no other history.
+            // Report a missing genesis as invalid rather than as a conflict, since a replay has no
+            // other history to conflict with.
             if roster.chain.is_empty() && Entry::read(raw)?.seq() != 0 {
                 return Err(Failure::invalid("genesis"));
             }
@@ -134,10 +137,10 @@ impl Roster {
         Ok(roster)
     }
 
-    /// Verifies an entry and takes it in as the new head. One that fails changes nothing.
+    /// Verifies an entry and appends it. On failure, the roster is unchanged.
     ///
-    /// Entries that arrive live are held against the clock; stored and fetched ones (`live` is
-    /// `None`) are bounded by the chain alone.
+    /// Live entries are checked against the clock. The times of stored and fetched entries (`live`
+    /// is `None`) are checked only against the chain.
     ///
     /// Errors, in this order: `invalid_request` (shape, or a key that is not usable), `too_large`,
     /// `roster_conflict` (does not extend the head), `invalid_request` (another team, or a time
@@ -152,10 +155,11 @@ impl Roster {
         Ok(Applied { entry, removed })
     }
 
-    /// Checks an entry against the state before its own number, without taking it in.
+    /// Checks an entry against the state before its sequence number, without applying it.
     ///
-    /// A valid entry that differs from the stored one proves a fork; one that fails is junk.
-    /// Cost: below the head, the chain up to there is folded again (without its signatures).
+    /// A valid entry that differs from the stored one proves a fork; an invalid one proves nothing.
+    /// Cost: for an entry at or below the head, replays the chain up to that point, without
+    /// signature checks.
     ///
     /// Errors: `roster_conflict` for an entry more than one past the head and for a genesis that
     /// is not this team's; otherwise those of [`apply`](Self::apply).
@@ -202,13 +206,13 @@ impl Roster {
         }
     }
 
-    /// The newest entry's place.
+    /// Returns the newest entry's sequence number and hash.
     #[must_use]
     pub fn head(&self) -> Option<RosterHead> {
         self.chain.last().map(|entry| entry.head())
     }
 
-    /// How a head that somebody committed to stands to this chain.
+    /// Compares another party's head with this chain.
     #[must_use]
     pub fn relation(&self, head: &RosterHead) -> HeadRelation {
         let held = usize::try_from(head.seq).ok().and_then(|seq| self.chain.get(seq));
@@ -264,13 +268,13 @@ impl Roster {
         self.state.seats.get(machine).map(|seat| &seat.key)
     }
 
-    /// Whether the machine was a member once and can never be one again.
+    /// Whether the device was removed. A removed device can never rejoin.
     #[must_use]
     pub fn was_removed(&self, machine: &MachineId) -> bool {
         self.state.removed.contains(machine)
     }
 
-    /// The removed machines, in the order of their ids.
+    /// Iterates over the removed devices in id order.
     pub fn removed(&self) -> impl ExactSizeIterator<Item = &MachineId> {
         self.state.removed.iter()
     }
@@ -281,8 +285,8 @@ impl Roster {
         self.state.invites.get(id)
     }
 
-    /// The invites that were neither redeemed nor revoked, in the order of their ids. The time of
-    /// one may have passed.
+    /// Iterates over the invites that were neither redeemed nor revoked, in id order. Some may have
+    /// expired.
     pub fn open_invites(&self) -> impl Iterator<Item = &Invite> {
         self.state.invites.values().filter(|invite| invite.open)
     }
@@ -294,7 +298,7 @@ impl Roster {
     }
 }
 
-/// Judges an entry of the right shape against the chain that `last` ends. Spec: §4
+/// Validates a well-formed entry against the chain that ends with `last`. Spec: §4
 fn judge(
     state: &State,
     last: Option<&Entry>,
@@ -327,7 +331,7 @@ fn judge(
     {
         return Err(Failure::new(Code::Expired, "ts"));
     }
-    // A current member's key is at hand; another one is decoded.
+    // A current member's key is already decoded. Decode any other key.
     let key = match state.seats.get(entry.by()) {
         Some(seat) => Some(seat.key),
         None => PublicKey::of(entry.by()),

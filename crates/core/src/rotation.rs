@@ -1,4 +1,4 @@
-//! When an encryption key is replaced, and how long the replaced one still opens.
+//! When encryption keys are rotated, and how long replaced keys are kept for decryption.
 //! Spec: §4 "Encryption-key rotation"
 
 use sha2::{Digest as _, Sha256};
@@ -7,13 +7,14 @@ use crate::ids::MachineId;
 use crate::limits::{CLOCK_SKEW_MS, TTL_MS};
 use crate::time::Ms;
 
-/// How long a replaced key is kept: whatever was sealed before everybody saw the new one has expired by then.
+/// How long a replaced key is kept. By then, everything encrypted before all peers saw the new key
+/// has expired.
 pub const WINDOW_MS: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
-/// When the key that was published at `published` is due, with a period of `days`.
+/// Returns when a key published at `published` is due for rotation, given a period of `days`.
 ///
-/// Every machine adds a fixed part of six hours of its own, so that a team whose machines started together does not rotate
-/// at one moment.
+/// Each device adds its own fixed offset of up to six hours, so that devices that started together
+/// do not all rotate at once.
 #[must_use]
 pub fn due(machine: &MachineId, published: Ms, days: u16) -> Ms {
     published.plus(u64::from(days) * DAY_MS).plus(offset_ms(machine))

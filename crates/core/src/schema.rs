@@ -1,8 +1,9 @@
 //! JSON Schemas of the wire shapes, derived from the types that read them.
 //! Spec: §2
 //!
-//! A schema describes; the types decide. What a schema cannot say (text lengths in UTF-16 units, order, sizes in bytes
-//! of JCS, signatures) is left out, so that a schema never refuses what the types take.
+//! The schemas are descriptive; the types are authoritative. Rules that a schema cannot express
+//! (text lengths in UTF-16 units, order, sizes in bytes of JCS, signatures) are omitted, so a
+//! schema never rejects what the types accept.
 
 use alloc::collections::BTreeMap;
 
@@ -30,7 +31,7 @@ use crate::ticket::{AdmitCard, InviteTicket, Pinned, TeamCard};
 use crate::time::Ms;
 use crate::version::Version;
 
-/// Every schema by the name of its shape, JSON Schema 2020-12.
+/// Returns every schema by name, in JSON Schema 2020-12.
 #[must_use]
 pub fn schemas() -> BTreeMap<&'static str, Value> {
     BTreeMap::from([
@@ -76,8 +77,8 @@ pub fn schemas() -> BTreeMap<&'static str, Value> {
 
 /// The schema of one type of this protocol.
 ///
-/// Member names are the wire's. An optional member is absent or of its type, never `null`, and no `format` is written:
-/// validators do not know those of integers.
+/// Field names are the wire names. An optional field may be absent but never `null`. `format` is
+/// omitted, because validators do not know the integer formats.
 #[must_use]
 pub fn of<T: JsonSchema>() -> Value {
     let mut schema = SchemaSettings::draft2020_12().into_generator().into_root_schema_for::<T>();
@@ -85,7 +86,7 @@ pub fn of<T: JsonSchema>() -> Value {
     schema.to_value()
 }
 
-/// Takes out what the derivation writes and the wire does not mean.
+/// Removes the parts of a derived schema that do not apply to the wire format.
 fn plain(schema: &mut Schema) {
     schema.remove("format");
     let Some(members) = schema.as_object_mut() else { return };
@@ -113,7 +114,7 @@ fn plain(schema: &mut Schema) {
     }
 }
 
-/// An entry of a roster: the members that every entry has, and those of its operation.
+/// The schema of a roster entry: the common fields and those of its operation.
 struct RosterEntry;
 
 impl JsonSchema for RosterEntry {
@@ -140,7 +141,7 @@ impl JsonSchema for RosterEntry {
     }
 }
 
-/// An entry of a device log, whose operation decides which members there are.
+/// The schema of a device log entry, whose fields depend on its operation.
 struct DeviceLogEntry;
 
 impl JsonSchema for DeviceLogEntry {
@@ -188,7 +189,7 @@ mod tests {
     use alloc::string::String;
     use alloc::vec::Vec;
 
-    /// Every object in `value` with its path.
+    /// Visits every value inside `value`, with its path.
     fn walk(value: &Value, path: &str, visit: &mut impl FnMut(&str, &Value)) {
         visit(path, value);
         match value {

@@ -1,7 +1,8 @@
-//! Sealing: a payload becomes an envelope that one device can open; and opening it there.
+//! Sealing encrypts and signs a payload for one device, and opening decrypts it there.
 //! Spec: §5 "Sealing", "Presence", §2
 //!
-//! The same request, ephemeral secret and nonce give the same envelope: randomness is an argument, fresh each time.
+//! Sealing is deterministic given the request, ephemeral secret and nonce. The caller must pass
+//! fresh randomness each time.
 
 mod cipher;
 mod open;
@@ -30,7 +31,7 @@ use crate::version::Version;
 
 pub use open::{Opened, reopen};
 
-/// Everything that a sealed envelope is made of, but for its randomness.
+/// All inputs to a sealed envelope except its randomness.
 #[derive(Clone, Debug)]
 pub struct SealRequest<'a> {
     /// Its id.
@@ -39,27 +40,27 @@ pub struct SealRequest<'a> {
     pub kind: SealedType,
     /// The realm.
     pub realm: Hash,
-    /// Who sends it; the device is the identity's.
+    /// The sender. Its device must match `identity`.
     pub from: &'a End,
-    /// The device it is for.
+    /// The recipient.
     pub to: &'a End,
     /// When it is sent.
     pub ts: Ms,
-    /// Until when it is of use; senders take `ts` + [`TTL_MS`] unless less was asked for.
+    /// The expiry time. Senders use `ts` + [`TTL_MS`] unless a shorter time was requested.
     pub exp: Ms,
-    /// What the sender has seen of the realm.
+    /// The latest realm state that the sender has seen.
     pub anchor: Anchor,
     /// The envelope it answers or belongs to.
     pub reply_to: Option<Ulid>,
-    /// What it says.
+    /// The payload to encrypt.
     pub payload: &'a Value,
-    /// The key of the device it is for.
+    /// The recipient device's encryption key.
     pub recipient: EncKey,
-    /// Who signs.
+    /// The sender's signing key.
     pub identity: &'a SigningKey,
 }
 
-/// An envelope of this machine, ready to be sent.
+/// An outgoing envelope, ready to be sent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SealedEnvelope {
     /// The envelope.
@@ -69,7 +70,7 @@ pub struct SealedEnvelope {
 }
 
 impl SealedEnvelope {
-    /// The envelope as a recipient on this machine takes it.
+    /// Converts the envelope for delivery to a recipient on this device.
     ///
     /// Errors: none for an envelope that was sealed here.
     pub fn into_checked(self) -> Result<Checked, Failure> {
@@ -79,11 +80,12 @@ impl SealedEnvelope {
 
 /// Seals a payload.
 ///
-/// `ephemeral` and `nonce` are fresh random bytes, never used twice. The class follows from the ends and the payload.
+/// `ephemeral` and `nonce` must be fresh random bytes, never reused. The class is derived from the
+/// sender, the recipient and the payload.
 ///
-/// Cost: two X25519 and one signature, then linear in the payload. Errors: `invalid_request` for a payload, ends or times
-/// that break a rule, another identity than the sender's, or a recipient key of low order; `too_large` for a payload over
-/// [`PLAINTEXT_BYTES`].
+/// Cost: two X25519 operations and one signature, plus time linear in the payload. Errors:
+/// `invalid_request` for an invalid payload, sender, recipient or time, an identity that is not the
+/// sender's, or a low-order recipient key; `too_large` for a payload over [`PLAINTEXT_BYTES`].
 pub fn seal(
     request: &SealRequest<'_>,
     ephemeral: [u8; 32],
@@ -102,7 +104,7 @@ pub fn seal(
     })
 }
 
-/// Signs this machine's presence. It is not sealed: the relay reads it.
+/// Signs this device's presence. It is not encrypted, because the relay reads it.
 ///
 /// Errors: `invalid_request` for times or an identity that break a rule; `too_large` over [`PRESENCE_BYTES`].
 pub fn presence(
@@ -132,22 +134,22 @@ pub fn presence(
     Ok(SealedEnvelope { envelope, text })
 }
 
-/// Everything that a presence envelope is made of.
+/// All inputs to a presence envelope.
 #[derive(Clone, Debug)]
 pub struct PresenceRequest<'a> {
     /// Its id.
     pub id: Ulid,
     /// The realm.
     pub realm: Hash,
-    /// Who sends it, no agent.
+    /// The sender, which must have no agent.
     pub from: &'a End,
     /// When it is sent.
     pub ts: Ms,
-    /// Until when it is of use.
+    /// The expiry time.
     pub exp: Ms,
-    /// What the sender has seen of the realm.
+    /// The latest realm state that the sender has seen.
     pub anchor: Anchor,
-    /// What it says; see [`Draft::fit`](crate::presence::Draft::fit).
+    /// The payload; see [`Draft::fit`](crate::presence::Draft::fit).
     pub payload: &'a PresencePayload,
 }
 
@@ -182,7 +184,7 @@ fn check_times(ts: Ms, exp: Ms) -> Result<(), Failure> {
     if ts <= exp && exp.since(ts) <= TTL_MS { Ok(()) } else { Err(Failure::invalid("exp")) }
 }
 
-/// The members of a sealed envelope less `body` and `sig`.
+/// Builds the fields of a sealed envelope other than `body` and `sig`.
 fn header(
     request: &SealRequest<'_>,
     class: Class,
@@ -233,8 +235,8 @@ fn insert(
 
 /// Encrypts with the header as associated data, and signs.
 ///
-/// The header is canonicalized once; the signed text and the whole are that text with a member put in. In the order of
-/// the names, `body` stands right before `class` and `sig` right before `to`.
+/// The header is canonicalized once. The signed text and the final text are built by inserting
+/// fields into it: `body` sorts directly before `class`, and `sig` directly before `to`.
 fn finish(
     mut header: Map<String, Value>,
     identity: &SigningKey,
@@ -253,7 +255,7 @@ fn finish(
     Ok(SealedEnvelope { envelope: Value::Object(header), text: Canonical::assembled(text) })
 }
 
-/// A member of base64url text, which needs no escapes, with the comma that follows it.
+/// Formats a JSON field and its trailing comma. The value is base64url, so it needs no escaping.
 fn member(name: &str, text: &str) -> String {
     let mut out = String::with_capacity(text.len().saturating_add(16));
     for piece in ["\"", name, "\":\"", text, "\","] {

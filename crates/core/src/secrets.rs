@@ -1,9 +1,10 @@
-//! Credentials in what is about to be sent: which kind, and in which field.
+//! Detects credentials in outgoing data, and reports their kind and field.
 //! Spec: §8.7
 //!
-//! The detector is a guard against accidents. It knows the formats that providers issue: a fixed prefix, an alphabet
-//! and a length, and for most a tail that mixes digits, lower and upper case as an issued key does and a placeholder
-//! does not. It has no model, keeps nothing, and never gives back what it found.
+//! The detector guards against accidents. It matches the formats that providers issue: a fixed
+//! prefix, an alphabet and a length. Most formats also require a mix of digits, lowercase and
+//! uppercase, which real keys have and placeholders do not. It uses no model, stores nothing, and
+//! never returns the credential itself.
 
 mod detect;
 mod kinds;
@@ -25,12 +26,13 @@ use crate::code::Failure;
 pub use kinds::Kind;
 pub use redact::redact;
 
-/// A credential stands in a field. Its `Display` is the message to the sender: the field and the kind, never the value.
+/// A credential found in a field. Its `Display` is the error shown to the sender, which names the
+/// field and the kind but never the value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     /// The field that holds it: the name of a parameter, or `parts[1]`.
     pub field: String,
-    /// What it is.
+    /// The kind of credential.
     pub kind: Kind,
 }
 
@@ -40,35 +42,36 @@ impl fmt::Display for Found {
     }
 }
 
-/// Looks for a credential in the parameters of a call, but for those named in `skip`.
+/// Scans a call's parameters for a credential, except those named in `skip`.
 ///
-/// Every string is read, values and names of members at any depth, and the bytes of every `raw` as lossy UTF-8. The
-/// parameters are read by name, a string by the detectors in their order; the first that is found counts. The names of
-/// the parameters themselves are taken to be declared ones: call this after the shape was checked.
+/// Scans every string, including field names, at any depth, and the bytes of every `raw` as lossy
+/// UTF-8. Parameters are scanned in name order and detectors run in their own order; the first
+/// match is returned. Parameter names are assumed to be declared ones, so call this after
+/// validating the structure.
 ///
-/// A `raw` that is no standard base64 is `invalid_request`, except inside `data` and `metadata`: there the name is the
-/// sender's own and may stand for anything. Cost: linear in the size of the parameters; they are nested no deeper than
-/// wire JSON may be.
+/// A `raw` that is not standard base64 is `invalid_request`, except inside `data` and `metadata`,
+/// where the sender chooses the field names. Cost: linear in the size of the parameters, whose
+/// depth is limited as for wire JSON.
 pub fn scan(params: &Value, skip: &[&str]) -> Result<Option<Found>, Failure> {
     let Value::Object(members) = params else {
-        let kind = walk(params, Ground::Ours)?;
+        let kind = walk(params, FieldNamespace::Ours)?;
         return Ok(kind.map(|kind| Found { field: "params".to_owned(), kind }));
     };
     for (name, value) in members.iter().filter(|(name, _)| !skip.contains(&name.as_str())) {
-        // A name that is itself a credential must not become the field that is told.
+        // If the name itself is a credential, do not report it as the field.
         if let Some(kind) = find(name) {
             return Ok(Some(Found { field: "params".to_owned(), kind }));
         }
         match value {
             Value::Array(parts) if name == "parts" => {
                 for (index, part) in parts.iter().enumerate() {
-                    if let Some(kind) = walk(part, Ground::Ours)? {
+                    if let Some(kind) = walk(part, FieldNamespace::Ours)? {
                         return Ok(Some(Found { field: format!("parts[{index}]"), kind }));
                     }
                 }
             }
             value => {
-                if let Some(kind) = member(name, value, Ground::Ours)? {
+                if let Some(kind) = member(name, value, FieldNamespace::Ours)? {
                     return Ok(Some(Found { field: name.clone(), kind }));
                 }
             }
@@ -77,7 +80,8 @@ pub fn scan(params: &Value, skip: &[&str]) -> Result<Option<Found>, Failure> {
     Ok(None)
 }
 
-/// The credential in a text, if it holds one: of several kinds the first in the order of [`Kind`].
+/// Finds a credential in a text. If there are several kinds, returns the first in the order of
+/// [`Kind`].
 ///
 /// Cost: linear in the text.
 #[must_use]
@@ -85,22 +89,22 @@ pub fn find(text: &str) -> Option<Kind> {
     detect::find(text.as_bytes())
 }
 
-/// The same for bytes that may not be UTF-8.
+/// Like `find`, for bytes that may not be UTF-8.
 #[must_use]
 pub fn find_in_bytes(bytes: &[u8]) -> Option<Kind> {
     detect::find(bytes)
 }
 
-/// Whose names the members have.
+/// The party that defines the field names at a position.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Ground {
-    /// The protocol's.
+enum FieldNamespace {
+    /// The protocol.
     Ours,
-    /// The sender's, inside `data` or `metadata`.
+    /// The sender, inside `data` or `metadata`.
     Theirs,
 }
 
-fn walk(value: &Value, ground: Ground) -> Result<Option<Kind>, Failure> {
+fn walk(value: &Value, ground: FieldNamespace) -> Result<Option<Kind>, Failure> {
     match value {
         Value::String(text) => Ok(find(text)),
         Value::Array(items) => {
@@ -126,8 +130,8 @@ fn walk(value: &Value, ground: Ground) -> Result<Option<Kind>, Failure> {
     }
 }
 
-/// Reads the value of a member.
-fn member(name: &str, value: &Value, ground: Ground) -> Result<Option<Kind>, Failure> {
+/// Scans the value of a field.
+fn member(name: &str, value: &Value, ground: FieldNamespace) -> Result<Option<Kind>, Failure> {
     match value {
         Value::String(text) if name == "raw" => {
             if let Some(kind) = find(text) {
@@ -135,11 +139,11 @@ fn member(name: &str, value: &Value, ground: Ground) -> Result<Option<Kind>, Fai
             }
             match b64::decode_standard(text) {
                 Ok(bytes) => Ok(find(&String::from_utf8_lossy(&bytes))),
-                Err(_) if ground == Ground::Theirs => Ok(None),
+                Err(_) if ground == FieldNamespace::Theirs => Ok(None),
                 Err(_) => Err(Failure::invalid("raw")),
             }
         }
-        value if name == "data" || name == "metadata" => walk(value, Ground::Theirs),
+        value if name == "data" || name == "metadata" => walk(value, FieldNamespace::Theirs),
         value => walk(value, ground),
     }
 }

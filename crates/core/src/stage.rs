@@ -1,10 +1,10 @@
-//! How far an envelope that was sent has come, as its sender sees it.
+//! The delivery stages of a sent envelope, as its sender sees them.
 //! Spec: §8.4, §6.4
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The delivery stage of an envelope that this machine sent.
+/// The delivery stage of an envelope that this device sent.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -14,9 +14,9 @@ pub enum Stage {
     Accepted,
     /// Stored by the relay.
     Relayed,
-    /// Stored by the recipient's machine.
+    /// Stored by the recipient's device.
     Delivered,
-    /// Waits for the recipient's person.
+    /// Waiting for approval by the recipient's person.
     Held,
     /// Handed to the agent.
     HandedToAgent,
@@ -26,14 +26,14 @@ pub enum Stage {
     Replied,
     /// Refused, with a code. Final.
     Rejected,
-    /// Its time ran out. Final.
+    /// Expired. Final.
     Expired,
 }
 
-/// What the envelope was, which decides the order of its stages.
+/// The kind of envelope, which determines the order of its stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Track {
-    /// Mail, a task, a line: a hold comes after delivery.
+    /// Mail, a task or a chat message, which is delivered first and may then be held.
     Mail,
     /// One copy of a message request: it is held first, and delivered when the person accepts it.
     Request,
@@ -53,7 +53,7 @@ impl Stage {
         Self::Expired,
     ];
 
-    /// The name on the wire and in the store.
+    /// Returns the name used on the wire and in the database.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -69,19 +69,20 @@ impl Stage {
         }
     }
 
-    /// The stage of a name; `None` for any other text.
+    /// Parses a stage name. Returns `None` if it is unknown.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|stage| stage.as_str() == text)
     }
 
-    /// Whether nothing changes the stage any more.
+    /// Whether the stage can no longer change.
     #[must_use]
     pub const fn is_final(self) -> bool {
         matches!(self, Self::Rejected | Self::Expired)
     }
 
-    /// Whether the stage moves from this one to `next`: only forward, and never out of a final stage.
+    /// Whether this stage may change to `next`. Stages only move forward, and never leave a final
+    /// stage.
     #[must_use]
     pub const fn advances_to(self, next: Self, track: Track) -> bool {
         match (self.rank(track), next.rank(track)) {
@@ -91,7 +92,8 @@ impl Stage {
         }
     }
 
-    /// The place in the order of a track; none for a final stage, which follows every other.
+    /// Returns the stage's position in a track, or `None` for a final stage, which may follow any
+    /// other.
     #[must_use]
     pub const fn rank(self, track: Track) -> Option<u8> {
         Some(match (self, track) {

@@ -14,13 +14,13 @@ pub enum TaskState {
     /// Recorded on both sides, not begun.
     #[serde(rename = "TASK_STATE_SUBMITTED")]
     Submitted,
-    /// Under way; reported again for progress.
+    /// In progress. May be reported repeatedly.
     #[serde(rename = "TASK_STATE_WORKING")]
     Working,
-    /// Waits for the requester to say more.
+    /// Waiting for more input from the requester.
     #[serde(rename = "TASK_STATE_INPUT_REQUIRED")]
     InputRequired,
-    /// Waits for an authorization.
+    /// Waiting for authorization.
     #[serde(rename = "TASK_STATE_AUTH_REQUIRED")]
     AuthRequired,
     /// Done.
@@ -65,19 +65,19 @@ impl TaskState {
         }
     }
 
-    /// The state of a name; `None` for any other text.
+    /// Parses a state name. Returns `None` if it is unknown.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|state| state.as_str() == text)
     }
 
-    /// Whether no state follows.
+    /// Whether the state is final.
     #[must_use]
     pub const fn is_terminal(self) -> bool {
         matches!(self, Self::Completed | Self::Failed | Self::Canceled | Self::Rejected)
     }
 
-    /// Whether the task waits for somebody, and ends by itself when nobody comes.
+    /// Whether the task is waiting for input or authorization. Such a task eventually times out.
     #[must_use]
     pub const fn is_interrupted(self) -> bool {
         matches!(self, Self::InputRequired | Self::AuthRequired)

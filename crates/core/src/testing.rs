@@ -58,13 +58,13 @@ pub struct SeededRandom {
 }
 
 impl SeededRandom {
-    /// A source whose bytes follow from `seed`.
+    /// Creates a source from `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { seed, block: 0, buffer: [0; 32], used: 32 }
     }
 
-    /// An independent source, for a party of its own.
+    /// Derives an independent source, for another party.
     #[must_use]
     pub fn fork(&mut self) -> Self {
         Self::new(u64::from_le_bytes(crate::random::bytes(self)))

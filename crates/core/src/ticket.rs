@@ -1,4 +1,4 @@
-//! The texts that people carry from one machine to another: tickets and cards.
+//! Tickets and cards: text that people copy from one device to another.
 //! Spec: §4 "Invites" 2
 //!
 //! Each is a prefix that names its kind, then base64url of canonical JSON, on one line.
@@ -22,29 +22,28 @@ use crate::limits::TICKET_CHARS;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// A value that people carry as one line of text.
+/// A value that people copy as one line of text.
 pub trait TextForm: Serialize + DeserializeOwned {
-    /// What the text begins with, its dot included.
+    /// The text's prefix, including the dot.
     const PREFIX: &'static str;
 
-    /// The text.
+    /// Encodes the value as text.
     ///
-    /// Errors: `invalid_request` for one past [`TICKET_CHARS`].
+    /// Errors: `invalid_request` if the text is longer than [`TICKET_CHARS`].
     fn encode(&self) -> Result<String, Failure> {
         let canonical = jcs::canonical(&jcs::to_value(self)?)?;
         let text = format!("{}{}", Self::PREFIX, b64::encode(canonical.as_bytes()));
         if text.len() > TICKET_CHARS { Err(Failure::invalid("ticket size")) } else { Ok(text) }
     }
 
-    /// Reads a text, white space around it aside.
+    /// Decodes a text, ignoring surrounding white space.
     ///
-    /// Errors: `invalid_request`, and never a word of the text.
+    /// Errors: `invalid_request`. The error never includes any of the text.
     fn decode(text: &str) -> Result<Self, Failure> {
         Self::decode_raw(text).map(|(value, _)| value)
     }
 
-    /// Reads a text, and gives the exact value beside the typed one: members of later versions are
-    /// only there.
+    /// Decodes a text and also returns the raw value, which keeps fields from later versions.
     ///
     /// Errors: as [`decode`](Self::decode).
     fn decode_raw(text: &str) -> Result<(Self, Value), Failure> {
@@ -59,11 +58,11 @@ pub trait TextForm: Serialize + DeserializeOwned {
     }
 }
 
-/// What an invited person needs to join: where, which team, and the secret of the invite.
+/// The data that an invited person needs to join: the relay, the team and the invite's secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct InviteTicket {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The relay's connect URL.
     pub relay: RelayUrl,
@@ -75,7 +74,7 @@ pub struct InviteTicket {
     pub secret: Secret32Text,
     /// The person the invite is for.
     pub person: RosterPerson,
-    /// When the invite ends.
+    /// The expiry time.
     pub expires: Ms,
     /// The team's name, to show before joining.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,10 +85,10 @@ impl TextForm for InviteTicket {
     const PREFIX: &'static str = "messaging1.";
 }
 
-/// What names a team, without a secret.
+/// A card that identifies a team. It contains no secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TeamCard {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The relay's connect URL.
     pub relay: RelayUrl,
@@ -103,12 +102,12 @@ impl TextForm for TeamCard {
     const PREFIX: &'static str = "messaging-team.";
 }
 
-/// A ticket or a team card with its optional member `relayKey`.
+/// A ticket or a team card with its optional `relayKey` field.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Pinned<T> {
-    /// The other members.
+    /// The other fields.
     #[serde(flatten)]
     pub inner: T,
     /// The SHA-256 of the SubjectPublicKeyInfo of the relay's certificate. With it, only that key is accepted.
@@ -137,18 +136,18 @@ impl<T: TextForm> TextForm for Pinned<T> {
     const PREFIX: &'static str = T::PREFIX;
 }
 
-/// What an admin needs to add a machine: its keys, and who it says it is.
+/// The data that an admin needs to add a device: its keys and its claimed identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AdmitCard {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
-    /// The key to seal to.
+    /// The public key to encrypt to.
     pub enc: EncKey,
     /// The person.
     pub person: RosterPerson,
-    /// The machine's label.
+    /// The device's label.
     pub label: Label,
 }
 

@@ -1,4 +1,4 @@
-//! Clock readings, which callers lend: the wall clock in Unix milliseconds and a monotonic one.
+//! Caller-supplied clock readings: the wall clock in Unix milliseconds, and a monotonic clock.
 //! Spec: §2
 
 use core::fmt;
@@ -49,7 +49,7 @@ impl Ms {
         self.0.abs_diff(other.0)
     }
 
-    /// The reading as the signed integer that the store keeps.
+    /// Converts the time to the signed integer stored in the database.
     #[must_use]
     pub fn as_i64(self) -> i64 {
         i64::try_from(self.0).unwrap_or(i64::MAX)
@@ -61,7 +61,7 @@ impl Ms {
         self.as_i64() / 1_000
     }
 
-    /// A reading from the store; a negative one is the epoch.
+    /// Converts a time from the database. A negative value becomes the Unix epoch.
     #[must_use]
     pub fn from_i64(value: i64) -> Self {
         Self(u64::try_from(value).unwrap_or(0))
@@ -74,7 +74,7 @@ impl fmt::Display for Ms {
     }
 }
 
-/// A reading of a clock that never goes back, milliseconds from an unnamed start.
+/// A monotonic clock reading, in milliseconds from an arbitrary start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Mono(pub u64);
 
@@ -92,7 +92,8 @@ impl Mono {
     }
 }
 
-/// Both clocks, read once per turn. Windows of the protocol use `wall`, timers use `mono`.
+/// Both clocks, read once per turn. The protocol's validity periods use `wall`, and timers use
+/// `mono`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
     /// The wall clock.

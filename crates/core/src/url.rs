@@ -1,4 +1,5 @@
-//! Addresses of relays and account services: which ones may be dialled, and the origin that names a relay.
+//! URLs of relays and account services: which ones are allowed, and the origin that identifies a
+//! relay.
 //! Spec: §7 "TLS", "Relay id", §15.8, §2
 
 use alloc::string::String;
@@ -8,7 +9,7 @@ use ::url::{Host, Origin, Url};
 use crate::json::utf16_len;
 use crate::limits::RELAY_URL_CHARS;
 
-/// Whether a client may connect to this URL: `wss` to any host, or `ws` to this machine itself
+/// Whether a client may connect to this URL: `wss` to any host, or `ws` to a loopback address
 /// (`localhost`, 127.0.0.0/8 or `[::1]`).
 ///
 /// The text is read as a browser reads it (WHATWG), so `ws://127.1/` names loopback too.
@@ -17,16 +18,17 @@ pub fn is_allowed_relay_url(text: &str) -> bool {
     Url::parse(text).is_ok_and(|url| may_dial(&url))
 }
 
-/// Whether the URL names this machine itself, so that no other machine reaches what it names.
+/// Whether the URL's host is a loopback address, which other computers cannot reach.
 #[must_use]
 pub fn is_loopback_url(text: &str) -> bool {
     Url::parse(text).is_ok_and(|url| is_loopback(&url))
 }
 
-/// The origin of a URL as ASCII text: scheme, host, and the port unless it is the scheme's own.
+/// Returns a URL's origin as ASCII text: the scheme, the host, and the port unless it is the
+/// default.
 ///
-/// This is the relay id of a challenge. `None` for a text that is no URL, and for a URL whose
-/// scheme has no origin.
+/// This is the relay id in a challenge. Returns `None` for an invalid URL, or a scheme that has no
+/// origin.
 #[must_use]
 pub fn origin(text: &str) -> Option<String> {
     match Url::parse(text).ok()?.origin() {
@@ -50,8 +52,9 @@ pub fn is_same_relay(url: &str, relay_id: &str) -> bool {
     dialled == relay_id || is_alias(&dialled, relay_id) || is_alias(relay_id, &dialled)
 }
 
-/// The URL that clients dial, of a relay as people name it. A bare origin, which is what a relay says of itself, gets the path
-/// below which it serves them; every other text stays as it is, be it a URL or not.
+/// Returns the connect URL for a relay address. A bare origin, which is how a relay identifies
+/// itself, gets the connect path appended. Any other text is returned unchanged, even if it is not
+/// a URL.
 #[must_use]
 pub fn dialled(text: &str) -> String {
     let origin = text.strip_suffix('/').unwrap_or(text);
@@ -59,8 +62,8 @@ pub fn dialled(text: &str) -> String {
     if is_origin { alloc::format!("{origin}/v1/connect") } else { String::from(text) }
 }
 
-/// Whether the text may stand where a relay URL is kept or shared: one that may be dialled, of at
-/// most 512 characters, without user, password or fragment.
+/// Whether the text is a relay URL that may be stored or shared: an allowed URL of at most 512
+/// characters, without a user name, password or fragment.
 #[must_use]
 pub fn is_relay_url(text: &str) -> bool {
     utf16_len(text) <= RELAY_URL_CHARS
@@ -72,8 +75,9 @@ pub fn is_relay_url(text: &str) -> bool {
         })
 }
 
-/// Whether the text may name an account service, or one of its routes: `https` to any host, or `http` to this machine
-/// itself, without user, password, query or fragment. Spec: §15.8
+/// Whether the text is a valid URL for an account service or one of its endpoints: `https` to any
+/// host or `http` to a loopback address, without a user name, password, query or fragment. Spec:
+/// §15.8
 #[must_use]
 pub fn is_issuer_url(text: &str) -> bool {
     utf16_len(text) <= RELAY_URL_CHARS
@@ -103,7 +107,7 @@ fn is_loopback(url: &Url) -> bool {
     match url.host() {
         Some(Host::Domain(name)) => name == "localhost",
         Some(Host::Ipv4(address)) => address.is_loopback(),
-        // Not an IPv4 address written as IPv6: `[::ffff:127.0.0.1]` is another host.
+        // An IPv4-mapped address such as `[::ffff:127.0.0.1]` does not count as loopback.
         Some(Host::Ipv6(address)) => address.is_loopback(),
         None => false,
     }

@@ -1,4 +1,4 @@
-//! The ordered verifier: whether an envelope is to be believed.
+//! Envelope verification, in the order that the protocol requires.
 //! Spec: §5 "Receiver verification order" steps 1–6, §9 `verifyEnvelope`
 //!
 //! | step | what                                        | refusal                           |
@@ -19,7 +19,8 @@ use crate::presence::PresencePayload;
 use crate::realm::{RealmKind, RealmView};
 use crate::time::Ms;
 
-/// An envelope that passed every step, against one view of the realm at one time. There is no other way to make one:
+/// An envelope that passed every step, against one view of the realm at one time. Only verification
+/// can construct it:
 ///
 /// ```compile_fail
 /// use messaging_core::{envelope::Checked, verify::Verified};
@@ -43,12 +44,13 @@ pub struct SelfRef<'a> {
 
 /// Verifies an envelope; the first step that fails decides the code.
 ///
-/// - `own` is the receiving device. A receiver gives it always; presence, which everyone receives, ignores it.
-/// - `verdict` is that of [`Checked::signature_verdict`] under the key of `from.device`, when somebody worked it out
-///   already; otherwise the signature is checked here.
+/// - `own` is the receiving device, which a receiver must always pass. It is ignored for presence,
+///   which everyone receives.
+/// - `verdict` is the precomputed result of [`Checked::signature_verdict`] for the key of
+///   `from.device`, if available. Otherwise the signature is checked here.
 ///
-/// A view that is behind the envelope's anchor catches up first; dedupe, rate and policy come after. Errors: as the
-/// table above.
+/// If the view is behind the envelope's anchor, the caller must catch up first. Deduplication, rate
+/// limits and policy are applied afterwards. Errors: as the table above.
 pub fn verify<'a>(
     checked: &'a Checked,
     view: &dyn RealmView,
@@ -75,7 +77,8 @@ pub fn verify<'a>(
     Ok(Verified { checked })
 }
 
-/// The time window of envelopes and delegation grants: `ts ≤ exp`, `ts ≤ now + skew`, `exp > now`, `exp − ts ≤ 7 d`.
+/// Checks the validity period of an envelope or delegation grant: `ts ≤ exp`, `ts ≤ now + skew`,
+/// `exp > now`, `exp − ts ≤ 7 d`.
 ///
 /// Errors: `expired`. Spec: §5 step 3
 pub fn check_window(ts: Ms, exp: Ms, now: Ms) -> Result<(), Failure> {
@@ -123,9 +126,9 @@ impl<'a> Verified<'a> {
         self.checked
     }
 
-    /// What a presence says; `None` for a sealed envelope.
+    /// Returns the presence payload, or `None` for a sealed envelope.
     ///
-    /// Whether its label and number are the right ones is the receiver's matter. Errors: `too_large` over
+    /// The receiver must check the label and the sequence number. Errors: `too_large` over
     /// [`PRESENCE_BYTES`] of canonical text.
     pub fn presence(&self) -> Result<Option<&'a PresencePayload>, Failure> {
         match &self.checked.envelope().content {

@@ -1,4 +1,4 @@
-//! The protocol's name and version, as every object writes it.
+//! The protocol's name and version, as written in every object.
 //! Spec: §14, §2
 
 use alloc::borrow::Cow;
@@ -7,8 +7,8 @@ use core::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// The text `messaging/1`: the member `v` of entries, envelopes, tickets and cards, and the
-/// member `proto` of a challenge. A value with any other text does not read.
+/// The text `messaging/1`, used in the `v` field of entries, envelopes, tickets and cards, and the
+/// `proto` field of a challenge. Any other text fails to parse.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Version;
 

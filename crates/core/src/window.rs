@@ -1,14 +1,15 @@
-//! Sliding windows: so many events within any stretch of time, counted exactly and in bounded memory.
+//! Sliding-window rate limits, counted exactly and in bounded memory.
 //! Spec: §8.3
 //!
-//! A token bucket lets a burst through again as soon as it has refilled; a window does not: in no stretch of its length
-//! do more events happen than it allows.
+//! A token bucket allows another burst as soon as it refills. A window never allows more than its
+//! limit in any interval of its length.
 
 use alloc::collections::{BTreeMap, VecDeque};
 
 use crate::time::Mono;
 
-/// At most so many events within any stretch of a length. It starts empty and keeps the times of what it counted.
+/// A limit on the number of events in any interval of a given length. It starts empty and stores
+/// the time of each event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Window {
     most: usize,
@@ -23,22 +24,23 @@ impl Window {
         Self { most: most.max(1), span_ms: span_ms.max(1), times: VecDeque::new() }
     }
 
-    /// Milliseconds until one more event fits, 0 when it does now.
+    /// Returns the milliseconds until another event is allowed, or 0 if it is allowed now.
     #[must_use]
     pub fn wait(&self, now: Mono) -> u64 {
-        // The event that must have left before another may come.
+        // This event must leave the window before another is allowed.
         match self.times.len().checked_sub(self.most).and_then(|at| self.times.get(at)) {
             Some(time) => time.plus(self.span_ms).since(now),
             None => 0,
         }
     }
 
-    /// Counts one event, or says how many ms until it fits (at least 1) and counts nothing.
+    /// Counts one event. If the window is full, counts nothing and returns the milliseconds to wait
+    /// (at least 1).
     pub fn take(&mut self, now: Mono) -> Result<(), u64> {
         match self.wait(now) {
             0 => {
                 self.forget(now);
-                // A reading that lags behind the last one counts as that one: the times stay in order.
+                // Clamp the time to that of the last event, so that the times stay sorted.
                 let at = self.times.back().map_or(now, |last| now.max(*last));
                 self.times.push_back(at);
                 Ok(())
@@ -47,7 +49,7 @@ impl Window {
         }
     }
 
-    /// Whether nothing that it counted still matters, so that it may be forgotten.
+    /// Whether all counted events have expired, so that the window can be dropped.
     #[must_use]
     pub fn is_idle(&self, now: Mono) -> bool {
         self.times.back().is_none_or(|last| last.plus(self.span_ms) <= now)
@@ -60,18 +62,20 @@ impl Window {
     }
 }
 
-/// One window for each key, all of the same measure. Keys that fell idle are forgotten as others are counted.
+/// One window per key, all with the same limit and length. Idle keys are dropped while counting
+/// other events.
 #[derive(Clone, Debug)]
 pub struct Windows<K> {
     most: usize,
     span_ms: u64,
     by_key: BTreeMap<K, Window>,
-    /// When idle keys are looked for again.
+    /// The time of the next sweep for idle keys.
     sweep_at: Mono,
 }
 
 impl<K: Ord> Windows<K> {
-    /// Windows of at most `most` events in `span_ms` milliseconds a key; both at least 1.
+    /// Creates windows that allow `most` events per key in `span_ms` milliseconds. Both are raised
+    /// to at least 1.
     #[must_use]
     pub fn new(most: usize, span_ms: u64) -> Self {
         let most = most.max(1);
@@ -79,13 +83,15 @@ impl<K: Ord> Windows<K> {
         Self { most, span_ms, by_key: BTreeMap::new(), sweep_at: Mono(0) }
     }
 
-    /// Milliseconds until one more event of `key` fits, 0 when it does now.
+    /// Returns the milliseconds until another event for `key` is allowed, or 0 if it is allowed
+    /// now.
     #[must_use]
     pub fn wait(&self, key: &K, now: Mono) -> u64 {
         self.by_key.get(key).map_or(0, |window| window.wait(now))
     }
 
-    /// Counts one event of `key`, or says how many ms until it fits (at least 1) and counts nothing.
+    /// Counts one event for `key`. If its window is full, counts nothing and returns the
+    /// milliseconds to wait (at least 1).
     ///
     /// Memory: a key is kept for at most two spans after its last event.
     pub fn take(&mut self, key: K, now: Mono) -> Result<(), u64> {
@@ -103,7 +109,7 @@ impl<K: Ord> Windows<K> {
         self.by_key.remove(key);
     }
 
-    /// How many keys are kept.
+    /// Returns the number of tracked keys.
     #[must_use]
     pub fn keys(&self) -> usize {
         self.by_key.len()
@@ -151,7 +157,8 @@ mod tests {
     }
 
     proptest! {
-        /// Against the plain definition: an event fits when fewer than `most` lie less than a span back.
+        /// Compares with the definition: an event is allowed if fewer than `most` events occurred
+        /// within the last span.
         #[test]
         fn it_counts_as_the_definition_does(
             most in 1..6_usize,
@@ -172,7 +179,7 @@ mod tests {
                     }
                     Err(refused) => {
                         prop_assert!(recent >= most && refused == wait && wait > 0);
-                        // The named wait is exact.
+                        // The reported wait is exact.
                         prop_assert_eq!(window.wait(now.plus(wait)), 0);
                         prop_assert!(window.wait(now.plus(wait - 1)) > 0);
                     }

@@ -1,10 +1,10 @@
-//! How much a verifier does, by kind: what tests hold it to linear time with.
+//! Operation counters, which tests use to check that verifiers run in linear time.
 //!
-//! A time differs from machine to machine and from run to run; these numbers do not.
+//! Unlike timings, these counts are the same on every computer and in every run.
 
 use std::cell::Cell;
 
-/// What was done on this thread.
+/// The operation counts of this thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Work {
     /// Signatures checked.
@@ -20,7 +20,7 @@ pub(crate) struct Work {
 impl Work {
     const NONE: Self = Self { signatures: 0, nodes: 0, bytes: 0, devices: 0 };
 
-    /// Whether it is, in every kind, at most so many times the other.
+    /// Whether every count is at most `times` the corresponding count in `other`.
     pub(crate) fn at_most(self, times: usize, other: Self) -> bool {
         self.signatures <= other.signatures * times
             && self.nodes <= other.nodes * times
@@ -33,7 +33,7 @@ std::thread_local! {
     static DONE: Cell<Work> = const { Cell::new(Work::NONE) };
 }
 
-/// Counts something.
+/// Updates this thread's counters.
 pub(crate) fn add(one: impl FnOnce(&mut Work)) {
     DONE.with(|done| {
         let mut work = done.get();
@@ -42,7 +42,7 @@ pub(crate) fn add(one: impl FnOnce(&mut Work)) {
     });
 }
 
-/// What is done while `run` runs, on this thread.
+/// Counts this thread's operations while `run` runs.
 pub(crate) fn counted(run: impl FnOnce()) -> Work {
     DONE.with(|done| {
         done.set(Work::NONE);

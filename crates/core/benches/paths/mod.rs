@@ -1,9 +1,10 @@
-//! What the benches of the map share: the bound of an update, and two threads.
+//! Helpers for the map benchmarks: the lower bound on an update's cost, and a two-thread splitter.
 
-use messaging_core::directory::{MapKey, NodeHash, Split};
 use std::thread;
 
-/// How many nodes the paths of these keys have, each counted once: what an update of them must hash.
+use messaging_core::directory::{MapKey, NodeHash, Split};
+
+/// Counts the distinct nodes on the paths of these keys, which an update of the keys must hash.
 pub(crate) fn nodes(changes: &[(MapKey, NodeHash)]) -> usize {
     let mut keys: Vec<NodeHash> = changes.iter().map(|(key, _)| key.to_bytes()).collect();
     keys.sort_unstable();
@@ -16,7 +17,7 @@ pub(crate) fn nodes(changes: &[(MapKey, NodeHash)]) -> usize {
     keys.iter().zip(keys.iter().skip(1)).map(|(a, b)| 256 - shared(a, b)).sum::<usize>() + first
 }
 
-/// Halves on two threads.
+/// A splitter that runs the two halves on two threads.
 pub(crate) struct Threads;
 
 impl Split for Threads {

@@ -15,25 +15,25 @@ use crate::b64;
 use crate::bounded::Str;
 use crate::code::Failure;
 
-/// A part: exactly one content, and what is said about it.
+/// A part: exactly one content value, plus metadata.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Part {
     /// The content.
     #[serde(flatten)]
     pub content: Content,
-    /// Free members.
+    /// Arbitrary metadata.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub metadata: Option<Object>,
-    /// A file's name, as its sender calls it.
+    /// The file name given by the sender.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub filename: Option<Str<1, 255>>,
-    /// The content's media type, as its sender calls it.
+    /// The media type given by the sender.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub media_type: Option<Str<1, 127>>,
 }
 
-/// What a part holds.
+/// The content of a part.
 #[derive(Clone, Debug, PartialEq, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Content {
@@ -41,14 +41,14 @@ pub enum Content {
     Text(String),
     /// Bytes.
     Raw(Base64),
-    /// A link. Nobody follows it unasked.
+    /// A link. It is never fetched automatically.
     Url(Str<1, 2048>),
     /// Any JSON, `null` included.
     Data(Value),
 }
 
 impl Part {
-    /// A part that is only a text.
+    /// Creates a text part.
     #[must_use]
     pub fn text(text: impl Into<String>) -> Self {
         Content::Text(text.into()).into()
@@ -61,7 +61,7 @@ impl From<Content> for Part {
     }
 }
 
-/// The members that a part is read from.
+/// The JSON fields of a part.
 const FIELDS: &[&str] = &["text", "raw", "url", "data", "metadata", "filename", "mediaType"];
 
 impl<'de> Deserialize<'de> for Part {
@@ -89,7 +89,7 @@ impl<'de> Visitor<'de> for PartVisitor {
                 "text" => Content::Text(map.next_value()?),
                 "raw" => Content::Raw(map.next_value()?),
                 "url" => Content::Url(map.next_value()?),
-                // `data: null` is content: a member is present or it is not.
+                // `data: null` counts as content, because only the field's presence matters.
                 "data" => Content::Data(map.next_value()?),
                 "metadata" => {
                     metadata = Some(map.next_value()?);
@@ -117,19 +117,19 @@ impl<'de> Visitor<'de> for PartVisitor {
     }
 }
 
-/// Bytes as a part carries them: standard base64 with padding, in its one canonical form.
+/// Bytes encoded as canonical standard base64 with padding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Base64(String);
 
 impl Base64 {
-    /// The text of these bytes.
+    /// Encodes `bytes`.
     #[must_use]
     pub fn encode(bytes: &[u8]) -> Self {
         Self(b64::encode_standard(bytes))
     }
 
-    /// Takes a text.
+    /// Validates base64 text.
     ///
     /// Errors: `invalid_request` for the URL-safe alphabet, missing padding, whitespace, or unused bits that are set.
     pub fn parse(text: impl Into<String>) -> Result<Self, Failure> {
@@ -138,7 +138,7 @@ impl Base64 {
         Ok(Self(text))
     }
 
-    /// The bytes.
+    /// Returns the decoded bytes.
     #[must_use]
     pub fn decode(&self) -> Vec<u8> {
         b64::decode_standard(&self.0).unwrap_or_default()

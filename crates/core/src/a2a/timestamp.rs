@@ -1,4 +1,4 @@
-//! The one time that is written as text: when a task's state began.
+//! The time at which a task's state began. This is the only timestamp that is written as text.
 //! Spec: §6.1
 
 use alloc::format;
@@ -11,15 +11,15 @@ use serde::{Deserialize, Deserializer, Serialize, de};
 use crate::code::Failure;
 use crate::time::Ms;
 
-/// A time in UTC as RFC 3339 writes it, `2026-01-01T01:00:00.000Z`.
+/// A UTC time in RFC 3339 format, such as `2026-01-01T01:00:00.000Z`.
 ///
-/// This machine writes three digits of a second; a peer may write none, or up to nine.
+/// This implementation writes three fractional digits; a peer may write zero to nine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Timestamp(String);
 
 impl Timestamp {
-    /// The text of a clock reading; the last moment of the year 9999 for a later one.
+    /// Formats a time, clamped to the end of the year 9999.
     #[must_use]
     pub fn of(at: Ms) -> Self {
         const END: u64 = 253_402_300_799_999;
@@ -33,7 +33,8 @@ impl Timestamp {
         Self(format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z"))
     }
 
-    /// Takes a text: upper-case `T` and `Z`, a day that exists, at most nine digits of a second.
+    /// Parses a timestamp. Requires upper-case `T` and `Z`, a valid date, and at most nine
+    /// fractional digits.
     ///
     /// Errors: `invalid_request`.
     pub fn parse(text: &str) -> Result<Self, Failure> {
@@ -74,7 +75,7 @@ impl JsonSchema for Timestamp {
     }
 }
 
-/// The year, month and day of a day number since 1970, in the Gregorian calendar.
+/// Converts days since 1970 to a Gregorian year, month and day.
 ///
 /// The calendar repeats every 400 years; counting years from March puts the leap day last.
 fn civil(days: u64) -> (u64, u64, u64) {
@@ -133,7 +134,7 @@ fn fits(text: &str) -> bool {
         && (number(17, 19) < 60 || head.ends_with(b"23:59:60"))
 }
 
-/// The days of a month, 0 for a month that does not exist.
+/// Returns the number of days in a month, or 0 for an invalid month.
 fn days_in(year: u32, month: u32) -> u32 {
     let leap = year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));
     match month {

@@ -49,7 +49,7 @@ fn create(names: &[&str]) -> ChannelConv {
     conv(json!({"op": "create", "persons": names, "creator": "alice"}))
 }
 
-/// What Bob's machine knows; Zoe is nobody's person.
+/// The state of Bob's device. Zoe is not in the realm.
 struct Here {
     own: PersonId,
     sender: PersonId,
@@ -227,7 +227,7 @@ fn the_creator_or_an_admin_of_the_team_removes() {
     assert_eq!(dave.judge(&op), Err(Code::Forbidden));
     dave.admin = true;
     assert!(dave.judge(&op).is_ok());
-    // Neither an admin nor a creator who is no member.
+    // A non-member is refused, even if they are an admin or the creator.
     let eve = Here { admin: true, ..bob("eve", Some(eng())) };
     assert_eq!(eve.judge(&op), Err(Code::Forbidden));
     let gone = eng().without(&persons(&["alice"]));
@@ -254,7 +254,8 @@ fn a_post_is_from_a_member_to_a_member() {
 }
 
 proptest! {
-    /// Whatever comes in whatever order, a record stays one: no member twice, at most 32, name and creator as they were.
+    /// A record stays valid under any sequence of operations: no duplicate members, at most 32, and
+    /// the same name and creator.
     #[test]
     fn a_record_stays_well_formed(ops in prop::collection::vec((0u8..3, 0u8..40, prop::collection::vec(0u8..40, 1..6)), 0..40)) {
         let someone = |n: u8| person(&format!("p{n}"));

@@ -1,42 +1,41 @@
-//! A contact card as a shape, and what a card says of a grant.
+//! The contact card format, and how a card is derived from a grant.
 //! Spec: §6.9 "Contact cards"
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::AgentMailLevel;
-use super::{AskLevel, ConsentGrant, EffectiveChat, EffectivePolicy, Relation};
+use super::{AgentMailLevel, AskLevel, ConsentGrant, EffectiveChat, EffectivePolicy, Relation};
 use crate::code::Failure;
 use crate::ids::{Hash, MachineId, PersonId, Sig, Ulid};
 use crate::json;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// What one person tells another they may send. Signed over the raw value.
+/// A person's statement of what another person may send them. The signature covers the raw value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ContactCard {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
-    /// Whose card it is.
+    /// The card's issuer.
     pub from: PersonId,
-    /// Whom it is for.
+    /// The card's recipient.
     pub to: PersonId,
     /// The device of `from` that signed it.
     pub by: MachineId,
-    /// Rises with every card of the pair.
+    /// A sequence number that increases with every card from `from` to `to`.
     pub seq: CardSeq,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// The grant it tells about.
+    /// The grant that the card describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant_id: Option<Ulid>,
     /// What `to` may send.
     pub can: CardCan,
-    /// `by`'s signature of the rest.
+    /// `by`'s signature over the other fields.
     pub sig: Sig,
 }
 
@@ -44,18 +43,19 @@ pub struct ContactCard {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct CardCan {
-    /// Lines.
+    /// Chat messages.
     pub chat: bool,
-    /// Lines by their agents.
+    /// Chat messages from the holder's agents.
     pub agent_mail: bool,
     /// Mail and tasks to agents.
     pub ask: AskLevel,
-    /// Until when asks run unattended.
+    /// The time until which asks run unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
 }
 
-/// The number of a card, which rises with every card that a person's devices send to another person.
+/// A card's sequence number. It increases with every card that a person's devices send to another
+/// person.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -63,9 +63,9 @@ pub struct CardCan {
 pub struct CardSeq(pub u64);
 
 impl ContactCard {
-    /// Reads a card and checks the rules of its shape.
+    /// Parses a card and validates its structure.
     ///
-    /// Neither the size nor the signature is looked at. Errors: `invalid_request`.
+    /// Does not check the size or the signature. Errors: `invalid_request`.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         let card: Self = json::decode(value)?;
         if card.from == card.to {
@@ -78,9 +78,10 @@ impl ContactCard {
     }
 }
 
-/// What a card says to somebody of this relation under this grant about them.
+/// Computes a card's permissions from the recipient's relation and the grant about them.
 ///
-/// The grants of channels are not on a card, since who it is for knows their own channels; trust that ended is left out.
+/// Channel grants are omitted, since the recipient knows their own channels. Expired trust is
+/// omitted too.
 #[must_use]
 pub fn card_can(relation: Relation, grant: Option<&ConsentGrant>, now: Ms) -> CardCan {
     let policy = EffectivePolicy::of(relation, grant, &[], now);

@@ -1,4 +1,4 @@
-//! What becomes of an envelope that arrived: deliver, hold, or refuse with a code.
+//! Decides whether to deliver, hold or refuse an incoming envelope.
 //! Spec: §6.9 "Evaluation"
 //!
 //! | what                                 | outcome                                                                |
@@ -18,17 +18,19 @@ use serde::{Deserialize, Serialize};
 use super::{AgentMailLevel, AskLevel, EffectiveChat, EffectivePolicy, Relation};
 use crate::code::Code;
 
-/// What arrived.
+/// The kind of an incoming envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Arrived<'a> {
-    /// An answer to what this person or their agents sent: a receipt, a word on a task, a reply, a follow-up.
+    /// A response to something that this person or their agents sent: a receipt, a task update, a
+    /// reply or a follow-up.
     ///
-    /// A line, a change or a request never is one, whatever it replies to.
+    /// A chat message, channel change or message request never counts as a response, even if it is
+    /// a reply.
     Answer {
-        /// The persons of a task request's chain; nobody for anything else.
+        /// The persons in a task request's chain. Empty for anything else.
         chain: &'a [&'a str],
     },
-    /// A direct line, or a post in a channel.
+    /// A direct chat message, or a post in a channel.
     Line {
         /// Whether an agent wrote it.
         agent: bool,
@@ -37,17 +39,17 @@ pub enum Arrived<'a> {
     Change,
     /// Mail or a task for one of the person's agents.
     Ask {
-        /// The persons of its chain; nobody, or the sender alone, for mail.
+        /// The persons in the request's chain. For mail, empty or only the sender.
         chain: &'a [&'a str],
     },
-    /// A message request. A roster realm refuses it before this.
+    /// A message request. A roster realm refuses these at an earlier step.
     Request,
 }
 
-/// Who sent it to whom, and what the receiver accepts from them.
+/// The sender and receiver of an envelope, and the receiver's policy for that sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender<'a> {
-    /// How the sender stands to the receiver.
+    /// The sender's relation to the receiver.
     pub relation: Relation,
     /// What the receiver accepts from them.
     pub policy: EffectivePolicy,
@@ -57,21 +59,21 @@ pub struct Sender<'a> {
     pub receiver: &'a str,
 }
 
-/// How far a delivered item may be acted on. It is the receiver's own word, never the peer's.
+/// The trust level of a delivered item. The receiver always sets it, never the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ConsentClass {
     /// From the person's own agents.
     #[serde(rename = "self")]
     Own,
-    /// Delivered, to be answered with care.
+    /// Delivered, but to be treated with caution.
     Guarded,
     /// From someone the person trusts.
     Trusted,
 }
 
 impl ConsentClass {
-    /// Its name, as it is stored and shown.
+    /// Returns the name used for storage and display.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -81,38 +83,38 @@ impl ConsentClass {
         }
     }
 
-    /// The class of a name.
+    /// Parses a class name.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         [Self::Own, Self::Guarded, Self::Trusted].into_iter().find(|class| class.as_str() == name)
     }
 }
 
-/// What becomes of it.
+/// The decision for an incoming envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// It is delivered.
+    /// Deliver the envelope.
     Deliver {
-        /// As what.
+        /// The trust level.
         class: ConsentClass,
-        /// Without a sound.
+        /// Whether to suppress the notification.
         silent: bool,
     },
-    /// It waits for the person.
+    /// Hold the envelope for the person's approval.
     Hold,
-    /// It is refused with this code.
+    /// Refuse the envelope with this code.
     Refuse(Code),
 }
 
-/// Decides. There is an answer for everything.
+/// Decides how to handle an envelope. Never fails.
 #[must_use]
 pub fn decide(what: &Arrived<'_>, sender: &Sender<'_>) -> Decision {
     let policy = &sender.policy;
     if sender.relation == Relation::Own {
-        return loud(ConsentClass::Own);
+        return deliver_with_notification(ConsentClass::Own);
     }
     if let Arrived::Answer { chain } = what {
-        return loud(sender.class(chain));
+        return deliver_with_notification(sender.class(chain));
     }
     if policy.chat == EffectiveChat::Blocked {
         return Decision::Refuse(Code::Refused);
@@ -133,9 +135,9 @@ pub fn decide(what: &Arrived<'_>, sender: &Sender<'_>) -> Decision {
         Arrived::Change if sender.relation == Relation::Stranger => {
             Decision::Refuse(Code::RequestRequired)
         }
-        Arrived::Change => loud(ConsentClass::Guarded),
+        Arrived::Change => deliver_with_notification(ConsentClass::Guarded),
         Arrived::Ask { chain } | Arrived::Answer { chain } => match policy.ask {
-            AskLevel::Open => loud(sender.class(chain)),
+            AskLevel::Open => deliver_with_notification(sender.class(chain)),
             AskLevel::Request => Decision::Hold,
             AskLevel::No => {
                 let outside = matches!(sender.relation, Relation::Contact | Relation::Stranger);
@@ -147,14 +149,14 @@ pub fn decide(what: &Arrived<'_>, sender: &Sender<'_>) -> Decision {
 }
 
 impl Sender<'_> {
-    /// Trust holds only while every person who passed the request on is the sender or the receiver: a third person's
-    /// request is not laundered by somebody who is trusted.
+    /// Returns `Trusted` only if the sender is trusted and every person in the chain is the sender
+    /// or the receiver. This prevents a trusted person from laundering a third person's request.
     fn class(&self, chain: &[&str]) -> ConsentClass {
         let between = chain.iter().all(|person| *person == self.person || *person == self.receiver);
         if self.policy.trusted && between { ConsentClass::Trusted } else { ConsentClass::Guarded }
     }
 
-    /// A line that is delivered, silently from somebody who is muted.
+    /// Delivers a chat message as guarded, silently if the sender is muted.
     fn guarded(&self) -> Decision {
         Decision::Deliver {
             class: ConsentClass::Guarded,
@@ -163,6 +165,6 @@ impl Sender<'_> {
     }
 }
 
-fn loud(class: ConsentClass) -> Decision {
+fn deliver_with_notification(class: ConsentClass) -> Decision {
     Decision::Deliver { class, silent: false }
 }

@@ -1,4 +1,4 @@
-//! A consent grant as a shape: its members, whom it is about, its levels, and the rules that are part of it.
+//! The consent grant format: its fields, subject, levels and validation rules.
 //! Spec: §6.9 "Grants"
 
 use schemars::JsonSchema;
@@ -12,49 +12,50 @@ use crate::limits::TRUST_MAX_MS;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// What a person lets another person, or a channel's members, send. Signed over the raw value.
+/// The permissions that a person gives another person or a channel's members. The signature covers
+/// the raw value.
 ///
-/// A grant without any level clears what an earlier one said.
+/// A grant with no levels clears the earlier grant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConsentGrant {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
-    /// The grant's id, kept when another device signs it anew.
+    /// The grant's id, which is kept when another device re-signs it.
     pub id: Ulid,
-    /// Whose grant it is.
+    /// The grant's issuer.
     pub person: PersonId,
     /// The device of that person that signed it.
     pub by: MachineId,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// Whom it is about.
+    /// The person or channel that the grant applies to.
     pub subject: Subject,
-    /// Lines from the subject.
+    /// The level for chat messages from the subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chat: Option<ChatLevel>,
-    /// Lines from the subject's agents.
+    /// The level for chat messages from the subject's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMailLevel>,
     /// Mail and tasks to the person's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskLevel>,
-    /// Until when asks run unattended.
+    /// The time until which asks run unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
     /// Whether others may find the person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub discoverable: Option<bool>,
-    /// When another device signed it anew.
+    /// The time at which another device re-signed the grant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resigned_at: Option<Ms>,
-    /// `by`'s signature of the rest.
+    /// `by`'s signature over the other fields.
     pub sig: Sig,
 }
 
-/// Whom a grant is about: exactly one member.
+/// The subject of a grant. Its JSON form has exactly one field.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Subject {
@@ -64,19 +65,19 @@ pub enum Subject {
     Channel(Ulid),
 }
 
-/// How lines are taken.
+/// How chat messages are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ChatLevel {
     /// Shown.
     Open,
-    /// Filed without a sound.
+    /// Stored without a notification.
     Muted,
-    /// Refused, with agent mail, asks and channel changes.
+    /// Refused, along with agent mail, asks and channel changes.
     Blocked,
 }
 
-/// How agents' lines are taken.
+/// How chat messages from agents are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AgentMailLevel {
@@ -86,29 +87,29 @@ pub enum AgentMailLevel {
     Blocked,
 }
 
-/// How mail and tasks to the person's agents are taken.
+/// How mail and tasks to the person's agents are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AskLevel {
     /// Delivered.
     Open,
-    /// Held for the person.
+    /// Held for the person's approval.
     Request,
     /// Refused.
     No,
 }
 
 impl ConsentGrant {
-    /// Reads a grant and checks the rules of its shape.
+    /// Parses a grant and validates its structure.
     ///
-    /// Neither the size nor the signature is looked at. Errors: `invalid_request`.
+    /// Does not check the size or the signature. Errors: `invalid_request`.
     pub fn read(value: &Value) -> Result<Self, Failure> {
         let grant: Self = json::decode(value)?;
         grant.check()?;
         Ok(grant)
     }
 
-    /// The rules of §6.9. Errors: `invalid_request`.
+    /// Checks the rules of §6.9. Errors: `invalid_request`.
     pub fn check(&self) -> Result<(), Failure> {
         let about_levels = self.chat.is_some() || self.agent_mail.is_some() || self.ask.is_some();
         let fits = match &self.subject {
@@ -135,13 +136,13 @@ impl ConsentGrant {
         Ok(())
     }
 
-    /// Whether it says nothing, and so clears what was said.
+    /// Whether the grant sets no levels, and so clears the earlier grant.
     #[must_use]
     pub fn is_clear(&self) -> bool {
         self.levels().is_empty()
     }
 
-    /// What it says.
+    /// Returns the grant's levels.
     #[must_use]
     pub fn levels(&self) -> Levels {
         Levels {
@@ -153,27 +154,27 @@ impl ConsentGrant {
         }
     }
 
-    /// Until when it trusts, unless that has passed.
+    /// Returns the time at which trust expires, unless it has passed.
     #[must_use]
     pub fn trusts_until(&self, now: Ms) -> Option<Ms> {
         self.trusted_until.filter(|until| self.ask == Some(AskLevel::Open) && *until > now)
     }
 }
 
-/// What a grant says, each level present or left to the defaults.
+/// A grant's levels. An absent level uses the default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Levels {
-    /// Lines from the subject.
+    /// The level for chat messages from the subject.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chat: Option<ChatLevel>,
-    /// Lines from the subject's agents.
+    /// The level for chat messages from the subject's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub agent_mail: Option<AgentMailLevel>,
     /// Mail and tasks to the person's agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ask: Option<AskLevel>,
-    /// Until when asks run unattended.
+    /// The time until which asks run unattended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_until: Option<Ms>,
     /// Whether others may find the person.
@@ -182,13 +183,13 @@ pub struct Levels {
 }
 
 impl Levels {
-    /// Whether there is none.
+    /// Whether no level is set.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Those that keep something out. They outlive the device that signed them.
+    /// Returns the restrictive levels. These stay in effect after the signing device is removed.
     #[must_use]
     pub fn restricting(&self) -> Self {
         Self {
@@ -200,7 +201,8 @@ impl Levels {
         }
     }
 
-    /// Those that let something in. Only a device that the person still holds may keep them.
+    /// Returns the permissive levels. These last only while the person still has the signing
+    /// device.
     #[must_use]
     pub fn widening(&self) -> Self {
         Self {

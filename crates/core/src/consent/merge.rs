@@ -1,18 +1,19 @@
-//! Which of two copies of the grant for one subject counts.
+//! Picks the winner between two copies of the grant for one subject.
 //! Spec: §6.9 "Merging" `preferGrant`
 //!
-//! Over one set of current devices the order is total, so devices that saw the same copies hold the same grant, whatever
-//! came first and however often.
+//! The order is total for a given set of current devices. Devices that saw the same copies
+//! therefore keep the same grant, regardless of arrival order or duplicates.
 
 use core::cmp::{Ordering, Reverse};
 
 use super::ConsentGrant;
 use crate::ids::MachineId;
 
-/// How two copies for one subject stand: [`Greater`](Ordering::Greater) when the first counts.
+/// Compares two copies for one subject. Returns [`Greater`](Ordering::Greater) if the first wins.
 ///
-/// The later `ts`, then the larger id; a tie is one grant signed twice, and goes to the copy whose signer is `current`,
-/// then to the smaller `by`, then to the smaller signature. Two copies that tie on all of these are one.
+/// The later `ts` wins, then the larger id. A tie means that one grant was signed twice: the copy
+/// whose signer is `current` wins, then the smaller `by`, then the smaller signature. Copies that
+/// tie on all of these are identical.
 #[must_use]
 pub fn prefer(
     a: &ConsentGrant,
@@ -25,7 +26,7 @@ pub fn prefer(
     rank(a).cmp(&rank(b))
 }
 
-/// The copy that counts of several for one subject; `None` of none.
+/// Returns the winning copy for one subject, or `None` if there are no copies.
 #[must_use]
 pub fn merge<'a, G: core::ops::Deref<Target = ConsentGrant>>(
     copies: impl IntoIterator<Item = &'a G>,

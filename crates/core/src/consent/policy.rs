@@ -1,4 +1,4 @@
-//! How two persons stand, and what one accepts from the other.
+//! The relation between two persons, and what one accepts from the other.
 //! Spec: §6.9 "Relations", "Effective policy"
 
 use serde::Serialize;
@@ -8,25 +8,26 @@ use crate::ids::PersonId;
 use crate::realm::RealmKind;
 use crate::time::Ms;
 
-/// How a sender stands to the receiver's person.
+/// A sender's relation to the receiver's person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Relation {
     /// The person themselves: their devices and agents.
     #[serde(rename = "self")]
     Own,
-    /// Of one team, or one organisation.
+    /// In the same team or organisation.
     Org,
-    /// Of another organisation, and granted something.
+    /// In another organisation, with a grant from the receiver.
     Contact,
     /// Anyone else.
     Stranger,
 }
 
-/// How `sender` stands to `own`.
+/// Returns the relation of `sender` to `own`.
 ///
-/// `same_org` is what the directory verified of both; `granted` whether a grant that counts says anything about the
-/// sender. Neither matters in a roster realm, where everybody is of the team.
+/// `same_org` is whether the directory verified that both are in one organisation. `granted` is
+/// whether an effective grant sets any level for the sender. Neither matters in a roster realm,
+/// where everyone is in the team.
 #[must_use]
 pub fn relation(
     own: &PersonId,
@@ -47,29 +48,29 @@ pub fn relation(
 /// What a person accepts from a sender at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EffectivePolicy {
-    /// Lines of the sender.
+    /// The level for chat messages from the sender.
     pub chat: EffectiveChat,
-    /// Lines of the sender's agents.
+    /// The level for chat messages from the sender's agents.
     pub agent_mail: AgentMailLevel,
     /// Mail and tasks to the person's agents.
     pub ask: AskLevel,
     /// Whether asks run unattended.
     pub trusted: bool,
-    /// Whether no grant says anything about the sender's agents' lines.
+    /// Whether `agent_mail` is the default, because no grant sets it.
     pub agent_mail_by_default: bool,
-    /// Whether no grant says anything about asks.
+    /// Whether `ask` is the default, because no grant sets it.
     pub ask_by_default: bool,
 }
 
-/// How lines are taken, when a stranger has to ask first.
+/// How chat messages are handled, including from a stranger who must send a message request first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EffectiveChat {
     /// Shown.
     Open,
-    /// Filed without a sound.
+    /// Stored without a notification.
     Muted,
-    /// Refused, with everything else.
+    /// Refused, along with everything else.
     Blocked,
     /// Refused until a message request was accepted.
     RequestRequired,
@@ -86,11 +87,12 @@ impl From<ChatLevel> for EffectiveChat {
 }
 
 impl EffectivePolicy {
-    /// The policy for a sender of this relation.
+    /// Computes the policy for a sender with this relation.
     ///
-    /// `grant` is the grant about the sender, `channels` those of the channels they are in here; each one counts, that
-    /// is, its signer is current. The sender's own grant goes first, then the most permissive channel, then the default;
-    /// lines and trust are the sender's own grant's alone.
+    /// `grant` is the grant about the sender, and `channels` are the grants of the local channels
+    /// that the sender is in. All must have a current signer. The sender's grant takes precedence,
+    /// then the most permissive channel grant, then the default. Channel grants never affect chat
+    /// or trust.
     #[must_use]
     pub fn of(
         relation: Relation,
@@ -116,7 +118,7 @@ impl EffectivePolicy {
     }
 }
 
-/// What holds where no grant says otherwise.
+/// The levels that apply when no grant overrides them.
 struct Defaults {
     chat: EffectiveChat,
     agent_mail: AgentMailLevel,
@@ -137,7 +139,7 @@ impl Defaults {
     }
 }
 
-/// How much a level lets in.
+/// Ranks a level by permissiveness.
 fn open_mail(level: &AgentMailLevel) -> u8 {
     match level {
         AgentMailLevel::Blocked => 0,
@@ -145,7 +147,7 @@ fn open_mail(level: &AgentMailLevel) -> u8 {
     }
 }
 
-/// How much a level lets in.
+/// Ranks a level by permissiveness.
 fn open_ask(level: &AskLevel) -> u8 {
     match level {
         AskLevel::No => 0,

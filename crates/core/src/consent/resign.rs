@@ -1,4 +1,4 @@
-//! A grant whose signer the person removed: what another device of theirs may keep of it.
+//! Re-signs a grant on another of the person's devices after its signer was removed.
 //! Spec: §6.9 "Signers" `resignGrant`
 
 use alloc::string::String;
@@ -12,20 +12,21 @@ use crate::keys::SigningKey;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// What a re-sign gives.
+/// The result of re-signing a grant.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Resigned {
-    /// The grant by its new signer; `None` when nothing of it is left.
+    /// The re-signed grant, or `None` if no levels remain.
     pub grant: Option<VerifiedGrant>,
-    /// The levels that lapsed and wait for the person.
+    /// The levels that lapsed and need the person's confirmation.
     pub lapsed: Levels,
 }
 
-/// Signs a grant anew with `key`, a current device of its person.
+/// Re-signs a grant with `key`, which belongs to a current device of the same person.
 ///
-/// Levels that restrict are kept and those that widen lapse: a device that was stolen may have set them. With `all`, for
-/// a device that was replaced and not lost, everything is kept, members of later versions included. The id and the time
-/// stay, so a re-sign never overrides a later change. Errors: `invalid_request` when `now` is before the grant was signed.
+/// Restrictive levels are kept. Permissive levels lapse, because a stolen device may have set them.
+/// With `all`, for a device that was replaced rather than lost, everything is kept, including
+/// fields from later versions. The id and time are unchanged, so re-signing never overrides a later
+/// change. Errors: `invalid_request` if `now` is before the grant was signed.
 pub fn resign(
     grant: &VerifiedGrant,
     key: &SigningKey,
@@ -50,10 +51,11 @@ pub fn resign(
     Ok(Resigned { grant: Some(sign_grant(Value::Object(fields), key)?), lapsed })
 }
 
-/// Signs with `key` that nothing is left of a grant: a clear in its place in the order of merging, signed anew.
+/// Re-signs a fully lapsed grant with `key` as an empty grant at the same position in the merge
+/// order.
 ///
-/// It tells the person's other devices what lapsed, since one that never heard of the grant holds what it had replaced.
-/// Errors: as [`resign`].
+/// This notifies the person's other devices of the lapse. A device that never received the grant
+/// would otherwise keep the one it replaced. Errors: as [`resign`].
 pub fn sign_lapse(
     place_of: &ConsentGrant,
     key: &SigningKey,
@@ -65,7 +67,8 @@ pub fn sign_lapse(
     sign_grant(Value::Object(fields), key)
 }
 
-/// What a grant is about and where it stands among the others, without a level.
+/// Returns the fields that give a grant's subject and its position in the merge order, without any
+/// levels.
 fn place(grant: &ConsentGrant) -> Map<String, Value> {
     let mut fields = Map::new();
     fields.insert("v".into(), json!(Version));

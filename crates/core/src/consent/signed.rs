@@ -8,7 +8,7 @@
 //! | 3    | the realm, and the person or persons             | `invalid_request` |
 //! | 4    | the signature of `by`, over the raw value        | `bad_signature`   |
 //!
-//! Whether `by` is a current device of the person is asked of the realm, by whoever uses the result.
+//! The caller must check with the realm that `by` is a current device of the person.
 
 use core::ops::Deref;
 
@@ -25,7 +25,8 @@ use crate::limits::{CARD_BYTES, GRANT_BYTES};
 use crate::time::Ms;
 use crate::version::Version;
 
-/// A grant that its signer signed, with the value that was signed: members of later versions stay covered.
+/// A grant with a verified signature. It keeps the signed raw value, so that fields from later
+/// versions stay covered.
 ///
 /// ```compile_fail
 /// use messaging_core::consent::{ConsentGrant, VerifiedGrant};
@@ -39,7 +40,7 @@ pub struct VerifiedGrant {
     raw: Value,
 }
 
-/// A card that its signer signed, with the value that was signed.
+/// A card with a verified signature, and the signed raw value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct VerifiedCard {
     card: ContactCard,
@@ -86,7 +87,7 @@ pub fn verify_card(
     Ok(VerifiedCard { card, raw })
 }
 
-/// Signs a grant, given as the object without its signature. Members of no known name are signed too.
+/// Signs a grant, given as an object without a signature. Unknown fields are signed too.
 ///
 /// Errors: `invalid_request` for a broken rule, or a `by` that is not this key; `too_large` over 2 KiB.
 pub fn sign_grant(fields: Value, key: &SigningKey) -> Result<VerifiedGrant, Failure> {
@@ -99,7 +100,7 @@ pub fn sign_grant(fields: Value, key: &SigningKey) -> Result<VerifiedGrant, Fail
     Ok(VerifiedGrant { grant, raw })
 }
 
-/// Signs a card, given as the object without its signature. Members of no known name are signed too.
+/// Signs a card, given as an object without a signature. Unknown fields are signed too.
 ///
 /// Errors: `invalid_request` for a broken rule, or a `by` that is not this key; `too_large` over 2 KiB.
 pub fn sign_card(fields: Value, key: &SigningKey) -> Result<VerifiedCard, Failure> {
@@ -112,26 +113,27 @@ pub fn sign_card(fields: Value, key: &SigningKey) -> Result<VerifiedCard, Failur
     Ok(VerifiedCard { card, raw })
 }
 
-/// What a new grant is to say. Its signer is the key that signs it.
+/// The contents of a new grant. `by` is taken from the signing key.
 #[derive(Clone, Debug, Serialize)]
 pub struct GrantDraft<'a> {
     /// The realm.
     pub realm: Hash,
     /// A fresh id.
     pub id: Ulid,
-    /// Whose grant it is.
+    /// The grant's issuer.
     pub person: &'a PersonId,
-    /// Signed at: the clock, but later than the grant it replaces, so that it wins wherever both arrive.
+    /// The signing time: the current time, but later than the grant it replaces, so that it wins a
+    /// merge.
     pub ts: Ms,
-    /// Whom it is about.
+    /// The person or channel that the grant applies to.
     pub subject: &'a Subject,
-    /// What it says; nothing is a clear.
+    /// The levels. If empty, the grant clears the earlier one.
     #[serde(flatten)]
     pub levels: Levels,
 }
 
 impl GrantDraft<'_> {
-    /// Signs it.
+    /// Signs the grant.
     ///
     /// Errors: as [`sign_grant`].
     pub fn sign(&self, key: &SigningKey) -> Result<VerifiedGrant, Failure> {
@@ -139,21 +141,21 @@ impl GrantDraft<'_> {
     }
 }
 
-/// What a new card is to say. Its signer is the key that signs it.
+/// The contents of a new card. `by` is taken from the signing key.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CardDraft<'a> {
     /// The realm.
     pub realm: Hash,
-    /// Whose card it is.
+    /// The card's issuer.
     pub from: &'a PersonId,
-    /// Whom it is for.
+    /// The card's recipient.
     pub to: &'a PersonId,
-    /// Higher than that of every card before.
+    /// A sequence number higher than that of every earlier card.
     pub seq: CardSeq,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// The grant it tells about.
+    /// The grant that the card describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub grant_id: Option<Ulid>,
     /// What `to` may send.
@@ -161,7 +163,7 @@ pub struct CardDraft<'a> {
 }
 
 impl CardDraft<'_> {
-    /// Signs it.
+    /// Signs the card.
     ///
     /// Errors: as [`sign_card`].
     pub fn sign(&self, key: &SigningKey) -> Result<VerifiedCard, Failure> {
@@ -170,9 +172,10 @@ impl CardDraft<'_> {
 }
 
 impl VerifiedGrant {
-    /// A grant that this machine verified before, as its store gives it back.
+    /// Loads a previously verified grant from the database.
     ///
-    /// Errors: `invalid_request` for a value that is no grant; a store that holds one is broken.
+    /// Errors: `invalid_request` if the value is not a grant, which means that the database is
+    /// corrupt.
     pub fn held(raw: Value) -> Result<Self, Failure> {
         Ok(Self { grant: ConsentGrant::read(&raw)?, raw })
     }
@@ -192,9 +195,10 @@ impl Deref for VerifiedGrant {
 }
 
 impl VerifiedCard {
-    /// A card that this machine verified before, as its store gives it back.
+    /// Loads a previously verified card from the database.
     ///
-    /// Errors: `invalid_request` for a value that is no card; a store that holds one is broken.
+    /// Errors: `invalid_request` if the value is not a card, which means that the database is
+    /// corrupt.
     pub fn held(raw: Value) -> Result<Self, Failure> {
         Ok(Self { card: ContactCard::read(&raw)?, raw })
     }

@@ -1,4 +1,4 @@
-//! Consent: every rule, and the properties of merging and of signing anew.
+//! Tests every consent rule, and the properties of merging and re-signing.
 //! Spec: §6.9
 
 mod decisions;

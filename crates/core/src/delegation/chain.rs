@@ -1,4 +1,4 @@
-//! The ordered verifier of chains, and the chain that a sender makes.
+//! Verifies and extends delegation chains.
 //! Spec: §6.7 "Verification"
 //!
 //! | step | what                                                                | refusal           |
@@ -32,10 +32,10 @@ use crate::realm::RealmView;
 use crate::time::Ms;
 use crate::verify::check_window;
 
-/// The hop that a chain arrived on, as the envelope and its payload say.
+/// The hop on which a chain arrived, according to the envelope and its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hop<'a> {
-    /// The machine that sent it.
+    /// The sending device.
     pub device: &'a MachineId,
     /// The session that asks.
     pub from: &'a SessionAddress,
@@ -47,8 +47,8 @@ pub struct Hop<'a> {
 
 /// Verifies a chain; the first step that fails decides the code.
 ///
-/// `chain` is the raw value: signatures and hashes cover members that this release does not know. Cost: one signature
-/// check a grant. Errors: as the table above.
+/// `chain` is the raw value, because signatures and hashes cover fields that this version does not
+/// know. Cost: one signature check per grant. Errors: as the table above.
 pub fn verify_chain(
     chain: &Value,
     view: &dyn RealmView,
@@ -78,7 +78,7 @@ pub fn verify_chain(
     Ok(summary)
 }
 
-/// Steps 3.1 to 3.4: what a grant says for itself.
+/// Steps 3.1 to 3.4: checks one grant on its own.
 fn check_grant(
     grant: &DelegationGrant,
     raw: &Value,
@@ -101,7 +101,7 @@ fn check_grant(
     if signed { Ok(()) } else { Err(Failure::new(Code::BadSignature, "delegation.sig")) }
 }
 
-/// Steps 3.5 and 3.6: how a grant follows the one before.
+/// Steps 3.5 and 3.6: checks a grant against the previous one.
 fn check_place(
     grant: &DelegationGrant,
     before: Option<&(&DelegationGrant, Hash)>,
@@ -117,7 +117,7 @@ fn check_place(
     }
 }
 
-/// Step 6.
+/// Step 6: checks that the last grant matches the hop.
 fn check_hop(last: &DelegationGrant, hop: &Hop<'_>) -> Result<(), Failure> {
     for (fits, at) in [
         (last.by == *hop.device, "delegation.by"),
@@ -132,11 +132,11 @@ fn check_hop(last: &DelegationGrant, hop: &Hop<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Makes the chain that a task request carries: `held` and one more grant, or a root alone.
+/// Builds the chain for a task request: `held` plus one more grant, or a single root grant.
 ///
-/// The whole is verified against the sender's own view before it leaves, so that a chain which grew too long, came round
-/// to a session it passed, ended, or lost a signer in the meantime is refused here and not at the other end. Errors: as
-/// [`create_grant`], then as [`verify_chain`].
+/// Verifies the whole chain against the sender's own view. A chain that is too long, revisits a
+/// session, has expired or has lost a signer therefore fails here rather than at the receiver.
+/// Errors: as [`create_grant`], then as [`verify_chain`].
 pub fn extend_chain(
     held: Option<&Value>,
     request: &GrantRequest<'_>,
@@ -152,7 +152,7 @@ pub fn extend_chain(
         return Err(Failure::invalid("delegation"));
     }
     let next = create_grant(request, grants.last(), key, now)?;
-    // Four grants are a full chain: a fifth is no broken shape of the caller's making, but one hop too far.
+    // A chain has at most four grants. Report a fifth as too deep rather than as malformed.
     if grants.len() >= DELEGATION_DEPTH {
         return Err(Failure::new(Code::Forbidden, "delegation.maxDepth"));
     }

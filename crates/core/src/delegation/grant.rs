@@ -1,4 +1,4 @@
-//! Making a grant: a root, or the next of a chain, never wider than its parent.
+//! Creates delegation grants. A grant is never broader than its parent.
 //! Spec: §6.7 "Grant"
 
 use alloc::vec::Vec;
@@ -16,33 +16,36 @@ use crate::keys::SigningKey;
 use crate::limits::{DELEGATION_DEPTH, TTL_MS};
 use crate::time::Ms;
 
-/// What a grant is to say. What is absent takes the widest value there is room for.
+/// The parameters of a new grant. An absent limit defaults to the broadest allowed value.
 #[derive(Clone, Debug)]
 pub struct GrantRequest<'a> {
     /// The realm.
     pub realm: Hash,
-    /// The task asked for.
+    /// The requested task.
     pub task: Ulid,
-    /// Who asks: a session of the signing machine.
+    /// The requesting session, which runs on the signing device.
     pub from: &'a SessionAddress,
-    /// Who is asked.
+    /// The session that is asked to run the task.
     pub to: &'a SessionAddress,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// Ends at; absent is seven days after `ts`, or the parent's end when that is sooner.
+    /// The expiry time. Defaults to seven days after `ts`, or the parent's expiry if that is
+    /// sooner.
     pub exp: Option<Ms>,
-    /// The most grants of a chain, 1 to 4; absent is the parent's, or 4.
+    /// The maximum chain length, 1 to 4. Defaults to the parent's, or 4.
     pub max_depth: Option<u8>,
-    /// What the work is for, at most 8 labels; absent is the parent's, or unrestricted.
+    /// At most 8 labels that limit the work's purpose. Defaults to the parent's scope, or
+    /// unrestricted.
     pub scope: Option<Vec<ScopeLabel>>,
 }
 
-/// Signs a grant: a root without `parent`, otherwise the one that follows it.
+/// Signs a grant that follows `parent`, or a root grant if there is no parent.
 ///
-/// `parent` is the last grant of a chain that was verified before; its signature is not looked at again. Errors, in this
-/// order: `invalid_request` for a bound out of range, or a parent that is no grant; `expired` under a parent that ended;
-/// `forbidden` for a wider scope, a raised depth or a later end than the parent's; `invalid_request` for another realm
-/// or another session than the one the parent asked, and for a life that is negative or over seven days.
+/// `parent` is the last grant of an already verified chain, so its signature is not checked again.
+/// Errors, in this order: `invalid_request` for a limit out of range or a malformed parent;
+/// `expired` if the parent has expired; `forbidden` for a wider scope, greater depth or later
+/// expiry than the parent's; `invalid_request` for a different realm, a session other than the
+/// parent's `to`, or a lifetime that is negative or over seven days.
 pub fn create_grant(
     request: &GrantRequest<'_>,
     parent: Option<&Value>,
@@ -102,7 +105,8 @@ pub fn create_grant(
     Ok(raw)
 }
 
-/// The hash by which the next grant names this one: of all its members, `sig` and unknown ones included.
+/// Returns the hash by which the next grant refers to this one. It covers all fields, including
+/// `sig` and unknown ones.
 ///
 /// Errors: `invalid_request` for a value that does not canonicalize.
 pub fn grant_hash(grant: &Value) -> Result<Hash, Failure> {
@@ -110,8 +114,7 @@ pub fn grant_hash(grant: &Value) -> Result<Hash, Failure> {
 }
 
 impl DelegationGrant {
-    /// Whether this grant stays within the one before it: its scope a part of that one's, its depth no greater, its end
-    /// no later.
+    /// Checks that this grant is no broader than the previous one in scope, depth and expiry.
     ///
     /// Errors: `forbidden`.
     pub(super) fn narrows(&self, before: &Self) -> Result<(), Failure> {

@@ -1,4 +1,4 @@
-//! The device log: which devices are a hosted person's, as an append-only chain of signed entries.
+//! The device log: an append-only chain of signed entries that lists a hosted person's devices.
 //! Spec: §15.3
 //!
 //! | step | what                                                      | refusal                                 |
@@ -11,8 +11,8 @@
 //! | 6    | the token, its person, and its freshness at the append    | `binding_invalid`, `jelly_unavailable`  |
 //! | 7    | a sign-in vouches for one act                             | `binding_invalid`                       |
 //!
-//! A token is never judged against a later clock: the epoch that first committed its entry is its witness, and
-//! [`verify_person_view`](super::verify_person_view) asks for it.
+//! A token's expiry is never checked against a later clock. Instead, the epoch that first committed
+//! its entry serves as a witness, which [`verify_person_view`](super::verify_person_view) requires.
 
 mod devices;
 mod entry;
@@ -39,7 +39,7 @@ pub use state::{BoundDevice, Profile, Vouch};
 
 use state::State;
 
-/// What entries are judged with.
+/// The parameters needed to verify entries.
 #[derive(Clone, Copy)]
 pub struct LogRules<'a> {
     /// The issuer and the resource of tokens.
@@ -50,19 +50,19 @@ pub struct LogRules<'a> {
     pub epoch_keys: &'a [MachineId],
 }
 
-/// An entry that a log took in, and what its token said.
+/// An accepted log entry and its token's claims.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Logged {
     /// The entry.
     pub entry: LogEntry,
-    /// The claims of its token, when the account service vouches for it.
+    /// The token's claims, if the account service authorized the entry.
     pub claims: Option<Claims>,
 }
 
-/// A person's verified entries, and the devices they give.
+/// A person's verified entries and the resulting devices.
 ///
-/// An empty log is that of a person who never bound a device. A clone costs one count per entry and a copy of the
-/// devices, of which there are few.
+/// The log is empty if the person never bound a device. Cloning costs one reference count increment
+/// per entry, plus a copy of the few devices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceLog {
     realm: Hash,
@@ -72,7 +72,7 @@ pub struct DeviceLog {
 }
 
 impl DeviceLog {
-    /// The empty log of a person.
+    /// Creates an empty log for a person.
     #[must_use]
     pub fn new(realm: Hash, person: HostedPerson) -> Self {
         Self { realm, person, chain: Vec::new(), state: State::default() }
@@ -80,7 +80,7 @@ impl DeviceLog {
 
     /// Verifies a whole log, from its first entry.
     ///
-    /// Cost: one or two signature checks an entry. Errors: those of the first entry that fails.
+    /// Cost: one or two signature checks per entry. Errors: those of the first entry that fails.
     pub fn from_entries<'a>(
         person: HostedPerson,
         entries: impl IntoIterator<Item = &'a Value>,
@@ -93,10 +93,10 @@ impl DeviceLog {
         Ok(log)
     }
 
-    /// Verifies an entry and takes it in as the new head. One that fails changes nothing.
+    /// Verifies an entry and appends it. On failure, the log is unchanged.
     ///
-    /// With `now` it is held against the clock, as the directory does with what arrives; stored and served entries
-    /// are not. Errors: as the table of this module, in its order.
+    /// If `now` is given, also checks the entry's time, as the directory does for new entries.
+    /// Stored and served entries skip this check. Errors: as this module's table, in that order.
     pub fn append(
         &mut self,
         raw: &Value,
@@ -106,7 +106,7 @@ impl DeviceLog {
         self.append_entry(LogEntry::read(raw)?, rules, now)
     }
 
-    /// As [`append`](Self::append), for an entry that was read already: steps 2 to 7.
+    /// Like [`append`](Self::append), for an already parsed entry: steps 2 to 7.
     ///
     /// Errors: as [`append`](Self::append).
     pub fn append_entry(
@@ -121,7 +121,7 @@ impl DeviceLog {
         self.chain.last().ok_or(Failure::new(Code::Internal, "log"))
     }
 
-    /// Verifies an entry as [`append`](Self::append) does, without taking it in.
+    /// Verifies an entry as [`append`](Self::append) does, without appending it.
     ///
     /// Errors: as [`append`](Self::append).
     pub fn check(&self, raw: &Value, rules: &LogRules<'_>, now: Option<Ms>) -> Result<(), Failure> {
@@ -166,13 +166,13 @@ impl DeviceLog {
         &self.realm
     }
 
-    /// Whose log it is.
+    /// Returns the log's owner.
     #[must_use]
     pub fn person(&self) -> &HostedPerson {
         &self.person
     }
 
-    /// The newest entry's place.
+    /// Returns the newest entry's sequence number and hash.
     #[must_use]
     pub fn head(&self) -> Option<LogHead> {
         self.chain.last().map(|logged| logged.entry.head())
@@ -184,7 +184,7 @@ impl DeviceLog {
         &self.chain
     }
 
-    /// The entry of a number.
+    /// Returns the entry with this sequence number.
     #[must_use]
     pub fn entry(&self, seq: LogSeq) -> Option<&LogEntry> {
         let at = usize::try_from(seq.0).ok()?;
@@ -213,19 +213,20 @@ impl DeviceLog {
         devices
     }
 
-    /// A device that is bound now.
+    /// Looks up a currently bound device.
     #[must_use]
     pub fn current(&self, device: &MachineId) -> Option<&BoundDevice> {
         self.state.devices.bound(device)
     }
 
-    /// A device that was ever bound.
+    /// Looks up a device that is or was bound.
     #[must_use]
     pub fn ever_bound(&self, device: &MachineId) -> Option<&BoundDevice> {
         self.state.devices.ever_bound(device)
     }
 
-    /// The device that took a removed one's place: the last of the chain of replacements, when it is current.
+    /// Returns the device at the end of a removed device's chain of replacements, if it is still
+    /// bound.
     ///
     /// Spec: §15.3 "successor", §5 "The successor rule", A7-18
     #[must_use]
@@ -233,7 +234,7 @@ impl DeviceLog {
         self.state.successor(device)
     }
 
-    /// Name and address, from the newest token.
+    /// Returns the name and email address from the newest token.
     #[must_use]
     pub fn profile(&self) -> Option<&Profile> {
         self.state.profile.as_ref()

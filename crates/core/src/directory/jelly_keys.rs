@@ -1,4 +1,4 @@
-//! The account service's signing keys, and when each of them may have signed.
+//! The account service's signing keys and their validity periods.
 //! Spec: §15.2 "Finding the key"
 
 use alloc::borrow::ToOwned as _;
@@ -11,22 +11,22 @@ use crate::code::{Code, Failure};
 use crate::ids::MachineId;
 use crate::keys::PublicKey;
 
-/// When a key may have signed, Unix seconds.
+/// A key's validity period, in Unix seconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyWindow {
-    /// From this second on.
+    /// The start of the period, inclusive.
     #[serde(default)]
     pub nbf: u64,
-    /// Before this second; none while the key is published.
+    /// The retirement time, exclusive. `None` while the key is published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retired_at: Option<u64>,
-    /// Before this second, if the key was revoked.
+    /// The revocation time, exclusive, if the key was revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<u64>,
 }
 
 impl KeyWindow {
-    /// Whether a token issued at `iat` can be this key's.
+    /// Whether the key was valid for a token issued at `iat`.
     #[must_use]
     pub fn covers(&self, iat: u64) -> bool {
         self.nbf <= iat
@@ -38,52 +38,53 @@ impl KeyWindow {
 /// One key of the account service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct JellyKey {
-    /// The public key as its `x`.
+    /// The public key, as in the JWK's `x`.
     pub x: MachineId,
-    /// Its window; a key that the key history does not describe has none.
+    /// The validity period. `None` if the key history does not list the key.
     pub window: Option<KeyWindow>,
     key: Option<PublicKey>,
 }
 
 impl JellyKey {
-    /// A key. One that is not usable verifies nothing.
+    /// Creates a key. An unusable key fails every verification.
     #[must_use]
     pub fn new(x: MachineId, window: Option<KeyWindow>) -> Self {
         Self { x, window, key: PublicKey::of(&x) }
     }
 
-    /// The key for a token issued at `iat`.
+    /// Returns the public key if it is valid for a token issued at `iat`.
     #[must_use]
     pub fn at(&self, iat: u64) -> Option<&PublicKey> {
         self.key.as_ref().filter(|_| self.window.is_none_or(|window| window.covers(iat)))
     }
 }
 
-/// Where a verifier finds the account service's keys. It answers at once, from what is at hand.
+/// A source of the account service's keys. Lookups use local data and never block.
 pub trait JellyKeys {
-    /// The key named `kid`.
+    /// Looks up the key with id `kid`.
     ///
-    /// Errors: `binding_invalid` for a key that no source knows, `jelly_unavailable` when a source that could have
-    /// known it could not be asked.
+    /// Errors: `binding_invalid` if no source has the key, `jelly_unavailable` if a source that
+    /// might have it could not be reached.
     fn key(&self, kid: &str) -> Result<JellyKey, Failure>;
 }
 
-/// Keys that were verified before, taken for all there are: what a store or an auditor replays a log with.
+/// A set of previously verified keys, treated as complete. Used to replay a log from the database
+/// or in an audit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JellyKeyArchive(BTreeMap<String, JellyKey>);
 
 impl JellyKeyArchive {
-    /// An archive of these keys, by their `kid`.
+    /// Creates an archive of these keys, indexed by `kid`.
     pub fn new(keys: impl IntoIterator<Item = (String, JellyKey)>) -> Self {
         Self(keys.into_iter().collect())
     }
 
-    /// Adds a key, or replaces what is known of it.
+    /// Adds or replaces a key.
     pub fn insert(&mut self, kid: &str, key: JellyKey) {
         self.0.insert(kid.to_owned(), key);
     }
 
-    /// The keys and their names, in order.
+    /// Iterates over the keys in `kid` order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&str, &JellyKey)> {
         self.0.iter().map(|(kid, key)| (kid.as_str(), key))
     }

@@ -1,4 +1,5 @@
-//! Finding the account service's keys, as a machine without a network: it says what to fetch, and is told what came.
+//! A sans-I/O state machine that finds the account service's keys. It returns which document to
+//! fetch, and the caller passes in the result.
 //! Spec: §15.2 "Finding the key"
 //!
 //! ```text
@@ -6,9 +7,9 @@
 //!              └─▶ Ready           ──▶ key(kid): the key, binding_invalid, or jelly_unavailable
 //! ```
 //!
-//! The archive comes first, so that what was verified once verifies without a network; an archived key whose
-//! revocation was not looked at for a day is looked up again, and stands if that fails. A stream of unknown names costs
-//! one fetch of each document a minute.
+//! The archive is checked first, so anything verified once can be verified offline. An archived key
+//! is rechecked for revocation after a day, and stays valid if the recheck fails. Unknown key ids
+//! cause at most one fetch of each document per minute.
 
 mod document;
 #[cfg(test)]
@@ -27,14 +28,14 @@ use crate::time::{Mono, Ms, Now};
 /// A document of the account service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyDocument {
-    /// The keys that sign now.
+    /// The current signing keys.
     KeySet,
-    /// Every key that ever signed, and when.
+    /// Every signing key ever used, with its validity period.
     History,
 }
 
 impl KeyDocument {
-    /// Where it lives, under an issuer.
+    /// Returns the document's URL for an issuer.
     #[must_use]
     pub fn url(self, issuer: &str) -> String {
         let base = issuer.strip_suffix('/').unwrap_or(issuer);
@@ -45,11 +46,11 @@ impl KeyDocument {
         format!("{base}/.well-known/{name}")
     }
 
-    /// How long a copy is believed, ms.
-    fn believed_ms(self) -> u64 {
+    /// Returns how long a cached copy stays fresh, in ms.
+    fn cache_ttl_ms(self) -> u64 {
         match self {
-            Self::KeySet => KEY_SET_BELIEVED_MS,
-            Self::History => HISTORY_BELIEVED_MS,
+            Self::KeySet => KEY_SET_TTL_MS,
+            Self::History => HISTORY_TTL_MS,
         }
     }
 }
@@ -57,22 +58,22 @@ impl KeyDocument {
 /// What has to happen before a key can be looked up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Prepared {
-    /// Nothing.
+    /// The key can be looked up now.
     Ready,
     /// This document has to be fetched, and handed to [`JellyKeyring::fetched`].
     Fetch(KeyDocument),
 }
 
-/// A key that was found once, as a store keeps it.
+/// A previously found key, as stored in the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ArchivedKey {
-    /// The key, with its window as last seen.
+    /// The key, with its last known validity period.
     pub key: JellyKey,
-    /// When its revocation was last looked up.
+    /// When the key was last checked for revocation.
     pub checked_at: Ms,
 }
 
-/// The account service's keys, as far as they are known.
+/// A cache of the account service's keys.
 #[derive(Clone, Debug, Default)]
 pub struct JellyKeyring {
     archive: BTreeMap<String, ArchivedKey>,
@@ -80,13 +81,13 @@ pub struct JellyKeyring {
     history: Held<(MachineId, KeyWindow)>,
 }
 
-/// The last copy of a document, and how the last attempt at one ended.
+/// The cached copy of a document, and the result of the last fetch.
 #[derive(Clone, Debug)]
 struct Held<T> {
     keys: BTreeMap<String, T>,
     /// When the copy was fetched.
     read_at: Option<Mono>,
-    /// When the last attempt was, and whether it gave a copy.
+    /// The time of the last fetch, and whether it succeeded.
     attempt: Option<(Mono, bool)>,
 }
 
@@ -97,8 +98,8 @@ impl<T> Default for Held<T> {
 }
 
 impl<T> Held<T> {
-    fn is_believed(&self, document: KeyDocument, now: Mono) -> bool {
-        self.read_at.is_some_and(|at| now.since(at) <= document.believed_ms())
+    fn is_cache_fresh(&self, document: KeyDocument, now: Mono) -> bool {
+        self.read_at.is_some_and(|at| now.since(at) <= document.cache_ttl_ms())
     }
 
     fn may_try(&self, now: Mono) -> bool {
@@ -119,12 +120,12 @@ impl<T> Held<T> {
 }
 
 impl JellyKeyring {
-    /// A keyring that knows what a store kept, by the keys' names.
+    /// Creates a keyring from stored keys, indexed by key id.
     pub fn new(archive: impl IntoIterator<Item = (String, ArchivedKey)>) -> Self {
         Self { archive: archive.into_iter().collect(), ..Self::default() }
     }
 
-    /// Whatever was found so far, for a store, in the order of the names.
+    /// Returns all keys found so far in key id order, for storage.
     pub fn archive(&self) -> impl ExactSizeIterator<Item = (&str, &ArchivedKey)> {
         self.archive.iter().map(|(kid, key)| (kid.as_str(), key))
     }
@@ -135,23 +136,23 @@ impl JellyKeyring {
         self.key_set.read_at.is_some()
     }
 
-    /// What has to be fetched before [`key`](JellyKeys::key) can answer for `kid`. A key that is found joins the
-    /// archive.
+    /// Returns what must be fetched before [`key`](JellyKeys::key) can look up `kid`. Archives the
+    /// key if it is found.
     ///
-    /// It asks for each document at most once a minute, so that a caller's loop ends.
+    /// Requests each document at most once a minute, so that the caller's loop terminates.
     pub fn prepare(&mut self, kid: &str, now: Now) -> Prepared {
         let Now { wall, mono } = now;
         if let Some(held) = self.archive.get(kid) {
-            // A check dated ahead of the clock is none.
+            // Treat a check time in the future as stale.
             let is_old = held.checked_at > wall || wall.since(held.checked_at) > RECHECK_MS;
-            let history_is_old = !self.history.is_believed(KeyDocument::History, mono);
+            let history_is_old = !self.history.is_cache_fresh(KeyDocument::History, mono);
             return if is_old && history_is_old && self.history.may_try(mono) {
                 Prepared::Fetch(KeyDocument::History)
             } else {
                 Prepared::Ready
             };
         }
-        let in_set = self.key_set.is_believed(KeyDocument::KeySet, mono)
+        let in_set = self.key_set.is_cache_fresh(KeyDocument::KeySet, mono)
             && self.key_set.keys.contains_key(kid);
         if !in_set && self.key_set.may_try(mono) {
             return Prepared::Fetch(KeyDocument::KeySet);
@@ -163,27 +164,29 @@ impl JellyKeyring {
         Prepared::Ready
     }
 
-    /// As [`prepare`](Self::prepare), for a token that is about to enter a log: whoever reads that later judges it by the key's
-    /// window as it is then, and nobody could read the log of one that was let in by an older window. So the key is looked up
-    /// again unless the history is believed.
+    /// Like [`prepare`](Self::prepare), for a token that is about to be appended to a log, but
+    /// refetches the key history unless it is fresh. Later readers check the token against the
+    /// key's latest validity period, so accepting it under an outdated one could make the log
+    /// unverifiable.
     pub fn prepare_to_admit(&mut self, kid: &str, now: Now) -> Prepared {
-        let history_is_old = !self.history.is_believed(KeyDocument::History, now.mono);
+        let history_is_old = !self.history.is_cache_fresh(KeyDocument::History, now.mono);
         if self.archive.contains_key(kid) && history_is_old && self.history.may_try(now.mono) {
             return Prepared::Fetch(KeyDocument::History);
         }
         self.prepare(kid, now)
     }
 
-    /// Whether [`prepare`](Self::prepare) asks for the history too, once it has the key set: whoever cannot wait for one after
-    /// the other fetches both at once.
+    /// Whether [`prepare`](Self::prepare) will also request the history after the key set. Lets the
+    /// caller fetch both in parallel.
     #[must_use]
     pub fn lacks_history(&self, kid: &str, now: Mono) -> bool {
-        let is_there = self.history.is_believed(KeyDocument::History, now)
+        let is_there = self.history.is_cache_fresh(KeyDocument::History, now)
             && self.history.keys.contains_key(kid);
         !is_there && self.history.may_try(now)
     }
 
-    /// Takes a document, or `None` when it could not be fetched. A text that is not such a document counts as that.
+    /// Records a fetched document, or `None` if the fetch failed. A malformed document counts as a
+    /// failed fetch.
     pub fn fetched(&mut self, document: KeyDocument, text: Option<&[u8]>, now: Now) {
         match document {
             KeyDocument::KeySet => {
@@ -200,7 +203,8 @@ impl JellyKeyring {
         }
     }
 
-    /// Windows of archived keys, as the history says now. A key that it describes otherwise stays as it was found.
+    /// Updates the validity periods of archived keys from the history. Skips a key if the history
+    /// lists a different public key for its id.
     fn recheck(&mut self, now: Ms) {
         for (kid, held) in &mut self.archive {
             held.checked_at = now;
@@ -214,12 +218,14 @@ impl JellyKeyring {
 
     fn find(&mut self, kid: &str, now: Now) {
         let set = self.key_set.keys.get(kid);
-        let set = set.filter(|_| self.key_set.is_believed(KeyDocument::KeySet, now.mono));
+        let set = set.filter(|_| self.key_set.is_cache_fresh(KeyDocument::KeySet, now.mono));
         let history = self.history.keys.get(kid);
-        let history = history.filter(|_| self.history.is_believed(KeyDocument::History, now.mono));
+        let history =
+            history.filter(|_| self.history.is_cache_fresh(KeyDocument::History, now.mono));
         let key = match (set, history) {
             (Some(x), Some((told, window))) if x == told => JellyKey::new(*x, Some(*window)),
-            // They disagree, or the history lacks it: the key set's, without a window.
+            // The history disagrees or lacks the key: use the key set's key, with no validity
+            // period.
             (Some(x), _) => JellyKey::new(*x, None),
             (None, Some((x, window))) => JellyKey::new(*x, Some(*window)),
             (None, None) => return,
@@ -233,7 +239,7 @@ impl JellyKeys for JellyKeyring {
         if let Some(held) = self.archive.get(kid) {
             return Ok(held.key);
         }
-        // That nobody knows it is known only when everybody was asked.
+        // The key is definitely unknown only if both documents were fetched.
         if self.key_set.answered() && self.history.answered() {
             Err(Failure::new(Code::BindingInvalid, "token.kid"))
         } else {
@@ -242,11 +248,11 @@ impl JellyKeys for JellyKeyring {
     }
 }
 
-/// How long a copy of the key set is believed, ms.
-const KEY_SET_BELIEVED_MS: u64 = 86_400_000;
-/// How long a copy of the history is believed, ms.
-const HISTORY_BELIEVED_MS: u64 = 300_000;
-/// An archived key's revocation is looked up again after this long, ms.
+/// How long a cached key set stays fresh, in ms.
+const KEY_SET_TTL_MS: u64 = 86_400_000;
+/// How long a cached history stays fresh, in ms.
+const HISTORY_TTL_MS: u64 = 300_000;
+/// The interval between revocation checks of an archived key, in ms.
 const RECHECK_MS: u64 = 86_400_000;
-/// A document is asked for at most this often, ms.
+/// The minimum interval between fetches of a document, in ms.
 const REFETCH_MS: u64 = 60_000;

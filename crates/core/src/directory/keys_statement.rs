@@ -1,7 +1,8 @@
 //! A keys statement: the encryption key of a hosted device, signed by the device.
 //! Spec: §15.4, §15.3
 //!
-//! It stands beside the log and not in it, so rotations do not grow the log; the map commits to it.
+//! Statements are stored outside the log, so that key rotations do not grow it. The map commits to
+//! them.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -17,39 +18,40 @@ use crate::limits::KEYS_STATEMENT_BYTES;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// The number of a keys statement, which rises with every statement of a device.
+/// A keys statement's sequence number, which increases with each statement from a device.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(transparent)]
 pub struct KeysSeq(pub u64);
 
-/// A device's word for its encryption key.
+/// A device's signed statement of its encryption key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeysStatement {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
-    /// Whose device it is.
+    /// The device's owner.
     pub person: HostedPerson,
     /// The device.
     pub device: MachineId,
-    /// The key to seal to.
+    /// The public key to encrypt to.
     pub enc: EncKey,
-    /// Its number.
+    /// The sequence number.
     pub seq: KeysSeq,
-    /// Signed at.
+    /// The signing time.
     pub ts: Ms,
-    /// The device's signature of the rest.
+    /// The device's signature over the other fields.
     pub sig: Sig,
 }
 
 impl KeysStatement {
-    /// Reads a statement: shape and size.
+    /// Parses a statement and checks its structure and size.
     ///
-    /// Errors: `invalid_request`, also for a member of no known name; `too_large` over [`KEYS_STATEMENT_BYTES`].
+    /// Errors: `invalid_request`, including for an unknown field; `too_large` over
+    /// [`KEYS_STATEMENT_BYTES`].
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         let statement: Self = json::decode(raw).map_err(|_| Failure::invalid("statement"))?;
         if signed::text(&statement)?.len() > KEYS_STATEMENT_BYTES {
@@ -58,10 +60,11 @@ impl KeysStatement {
         Ok(statement)
     }
 
-    /// Verifies it against the log of its person: realm, person, a current device, its signature.
+    /// Verifies the statement against its person's log: checks the realm, the person, the signature
+    /// and that the device is current.
     ///
-    /// How its number stands to a held statement is judged by whoever holds one. Cost: one signature check.
-    /// Errors: `binding_invalid`.
+    /// The caller must compare the sequence number with any stored statement. Cost: one signature
+    /// check. Errors: `binding_invalid`.
     pub fn verify(&self, log: &DeviceLog) -> Result<(), Failure> {
         if log.current(&self.device).is_none() {
             return Err(Failure::new(Code::BindingInvalid, "statement.device"));
@@ -69,8 +72,8 @@ impl KeysStatement {
         self.verify_own(log.realm(), log.person())
     }
 
-    /// Verifies what it says of itself: realm, person, its signature. That the device is a current one of the person is known
-    /// otherwise.
+    /// Verifies only the realm, the person and the signature. The caller must already know that the
+    /// device is a current device of the person.
     ///
     /// Cost: one signature check. Errors: `binding_invalid`.
     pub fn verify_own(&self, realm: &Hash, person: &HostedPerson) -> Result<(), Failure> {
@@ -88,7 +91,8 @@ impl KeysStatement {
         }
     }
 
-    /// Verifies it as the directory does, which holds `held` for the device: the number must have risen.
+    /// Verifies the statement as the directory does: its sequence number must also exceed that of
+    /// `held`, the device's stored statement.
     ///
     /// Errors: as [`verify`](Self::verify), then `invalid_request`.
     pub fn verify_newer(&self, log: &DeviceLog, held: Option<&Self>) -> Result<(), Failure> {
@@ -107,23 +111,23 @@ impl KeysStatement {
     }
 }
 
-/// What a new statement is to say.
+/// The contents of a new statement.
 #[derive(Clone, Debug)]
 pub struct StatementDraft<'a> {
     /// The realm.
     pub realm: Hash,
-    /// Whose device it is.
+    /// The device's owner.
     pub person: &'a HostedPerson,
-    /// The key to seal to.
+    /// The public key to encrypt to.
     pub enc: EncKey,
-    /// Higher than that of every statement before.
+    /// A sequence number higher than that of every earlier statement.
     pub seq: KeysSeq,
-    /// The clock.
+    /// The current time.
     pub ts: Ms,
 }
 
 impl StatementDraft<'_> {
-    /// Signs it with the device's key.
+    /// Signs the statement with the device's key.
     ///
     /// Errors: `invalid_request` for a time or number past 2^53 − 1.
     pub fn sign(&self, key: &SigningKey) -> Result<KeysStatement, Failure> {

@@ -1,8 +1,10 @@
-//! A link request: how a device that the account service does not enrol asks a device of its person to let it in.
+//! Link requests: a device that the account service does not enrol asks another of its person's
+//! devices for approval.
 //! Spec: §15.3 "Approving a device by link"
 //!
-//! The request travels as a text or a picture that a person carries, and is believed only after they compared the six
-//! digits, and the key's fingerprint, on both screens: twenty bits alone can be ground.
+//! The person transfers the request as text or an image. It is trusted only after they compare both
+//! the six digits and the key's fingerprint on the two screens, because twenty bits alone can be
+//! brute-forced.
 
 use alloc::format;
 use alloc::string::String;
@@ -23,27 +25,27 @@ use crate::ticket::TextForm;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// A device's signed request to be let in.
+/// A device's signed request for approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LinkRequest {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
-    /// The device that asks.
+    /// The requesting device.
     pub device: MachineId,
     /// Its encryption key.
     pub enc: EncKey,
-    /// The name it would have.
+    /// The requested device name.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     pub kind: DeviceKind,
-    /// 16 random bytes, by which the device knows the approval again.
+    /// 16 random bytes, which let the device recognize the approval.
     pub nonce: Nonce16,
-    /// Its clock.
+    /// The signing time, by the device's clock.
     pub ts: Ms,
-    /// Its signature of the rest.
+    /// The device's signature over the other fields.
     pub sig: Sig,
 }
 
@@ -52,17 +54,18 @@ impl TextForm for LinkRequest {
 }
 
 impl LinkRequest {
-    /// Reads a request. Neither its signature nor its time is looked at.
+    /// Parses a request without checking its signature or time.
     ///
-    /// Errors: `invalid_request`, also for a member of no known name.
+    /// Errors: `invalid_request`, including for an unknown field.
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         json::decode(raw).map_err(|_| Failure::invalid("link"))
     }
 
-    /// Verifies it for a realm at `now`.
+    /// Verifies the request for a realm at `now`.
     ///
-    /// Cost: one signature check. Errors: `binding_invalid` for another realm or a signature that is not the
-    /// device's, `expired` for one older than [`LINK_TTL_MS`] or further ahead than the clock skew.
+    /// Cost: one signature check. Errors: `binding_invalid` for a different realm or an invalid
+    /// signature; `expired` if the request is older than [`LINK_TTL_MS`] or further in the future
+    /// than the allowed clock skew.
     pub fn verify(&self, realm: &Hash, now: Ms) -> Result<(), Failure> {
         if self.realm != *realm {
             return Err(Failure::new(Code::BindingInvalid, "link.realm"));
@@ -73,13 +76,13 @@ impl LinkRequest {
         if self.is_open_at(now) { Ok(()) } else { Err(Failure::new(Code::Expired, "link.ts")) }
     }
 
-    /// Whether its device signed it. Cost: one signature check.
+    /// Whether the requesting device signed the request. Cost: one signature check.
     #[must_use]
     pub fn is_signed(&self) -> bool {
         signed::is_signed(&self.device, Domain::DeviceLink, self, &self.sig)
     }
 
-    /// Whether it may be approved at a time.
+    /// Whether the request can be approved at time `at`.
     #[must_use]
     pub fn is_open_at(&self, at: Ms) -> bool {
         at.since(self.ts) <= LINK_TTL_MS && self.ts <= at.plus(CLOCK_SKEW_MS)
@@ -93,7 +96,7 @@ impl LinkRequest {
         Ok(format!("{:06}", u32::from_be_bytes([a, b, c, d]) % 1_000_000))
     }
 
-    /// Its canonical text.
+    /// Returns the request's canonical JSON.
     ///
     /// Errors: `invalid_request` for a time past 2^53 − 1.
     pub fn canonical(&self) -> Result<Canonical, Failure> {
@@ -101,25 +104,25 @@ impl LinkRequest {
     }
 }
 
-/// What a device asks with.
+/// The contents of a new link request.
 #[derive(Clone, Debug)]
 pub struct LinkDraft<'a> {
     /// The realm.
     pub realm: Hash,
     /// The device's encryption key.
     pub enc: EncKey,
-    /// The name it would have.
+    /// The requested device name.
     pub label: &'a Label,
-    /// What it is.
+    /// The device's type.
     pub kind: DeviceKind,
     /// 16 fresh random bytes.
     pub nonce: [u8; 16],
-    /// The clock.
+    /// The current time.
     pub ts: Ms,
 }
 
 impl LinkDraft<'_> {
-    /// Signs it with the device's key.
+    /// Signs the request with the device's key.
     ///
     /// Errors: `invalid_request` for a time past 2^53 − 1.
     pub fn sign(&self, key: &SigningKey) -> Result<LinkRequest, Failure> {

@@ -1,4 +1,5 @@
-//! The map: what the directory commits every person to, as a sparse Merkle tree of depth 256.
+//! The map: a sparse Merkle tree of depth 256 in which the directory commits to every person's
+//! state.
 //! Spec: §15.5, §2
 //!
 //! ```text
@@ -8,8 +9,9 @@
 //! height 0     H(00 ‖ key ‖ value)
 //! ```
 //!
-//! [`MapProof`] is checked by anyone with a root; [`PersonMap`] is the whole tree, as a persistent value, and makes
-//! the proofs. A path has all 256 levels, however few persons there are: there is no shortcut for a lone leaf.
+//! Anyone with a root can check a [`MapProof`]. [`PersonMap`] is the whole tree, as a persistent
+//! data structure, and generates the proofs. A path always has 256 levels, however few persons
+//! there are: there is no shortcut for a lone leaf.
 
 mod hash;
 mod proof;

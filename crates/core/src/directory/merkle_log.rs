@@ -1,8 +1,9 @@
 //! The append-only Merkle tree of RFC 9162, and its verifiers.
 //! Spec: §15.6, §2
 //!
-//! A leaf is `H(00 ‖ data)`, a node `H(01 ‖ left ‖ right)`, the root of no leaves `H()`. The verifiers answer false to
-//! anything malformed, and look at no more hashes than a path of the tree has.
+//! A leaf is `H(00 ‖ data)`, a node is `H(01 ‖ left ‖ right)`, and the empty tree's root is `H()`.
+//! The verifiers return false for malformed input, and never read more hashes than a path in the
+//! tree has.
 
 mod verify;
 
@@ -23,7 +24,8 @@ pub fn leaf_hash(data: &[u8]) -> NodeHash {
     hash.finalize().into()
 }
 
-/// A log of leaf hashes, with the roots of its full subtrees: it proves anything about any size it ever had.
+/// A log of leaf hashes that caches the roots of its full subtrees. It can generate proofs for any
+/// past size.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MerkleLog {
     /// `levels[l][i]` is the root of the full subtree of the `2^l` leaves from `i · 2^l` on.
@@ -37,14 +39,14 @@ impl MerkleLog {
         Self::default()
     }
 
-    /// The log of these leaf hashes.
+    /// Creates a log from these leaf hashes.
     pub fn of(leaves: impl IntoIterator<Item = NodeHash>) -> Self {
         let mut log = Self::new();
         leaves.into_iter().for_each(|leaf| log.push(leaf));
         log
     }
 
-    /// How many leaves it has.
+    /// Returns the number of leaves.
     #[must_use]
     pub fn size(&self) -> u64 {
         self.levels.first().map_or(0, |leaves| leaves.len() as u64)
@@ -90,10 +92,11 @@ impl MerkleLog {
         self.root_at(self.size()).unwrap_or_default()
     }
 
-    /// The root that the log would have with one more leaf: what an epoch is planned with, before it is stored.
+    /// Returns the root that the log would have with one more leaf. Used to plan an epoch before
+    /// storing it.
     #[must_use]
     pub fn root_with(&self, leaf: NodeHash) -> NodeHash {
-        // The full subtrees of the leaves so far, the smallest first, each hang to the left of what follows.
+        // Fold in the existing full subtrees, smallest first, each as the left child.
         let mut rest = self.size();
         let mut hash = leaf;
         for row in &self.levels {
@@ -133,8 +136,8 @@ impl MerkleLog {
         Some(path)
     }
 
-    /// The proof that the tree of the first `first` leaves is a start of that of the first `size`; `None` past the
-    /// end, and from the empty tree, which proves nothing.
+    /// Proves that the tree of `first` leaves is a prefix of the tree of `size` leaves. Returns
+    /// `None` if a size is out of range or `first` is 0.
     #[must_use]
     pub fn prove_consistency(&self, first: u64, size: u64) -> Option<Vec<NodeHash>> {
         if first == 0 || first > size || size > self.size() {
@@ -143,7 +146,7 @@ impl MerkleLog {
         let mut from = 0u64;
         let mut to = size;
         let mut down = Vec::with_capacity(32);
-        // Down the edge of the first tree, until a subtree is wholly in it.
+        // Descend along the right edge of the first tree until a subtree lies entirely within it.
         while first < to {
             let middle = from.saturating_add(split(to.saturating_sub(from)));
             if first <= middle {
@@ -164,11 +167,12 @@ impl MerkleLog {
         Some(proof)
     }
 
-    /// The root of the leaves from `from` to before `to`, which stand as a subtree in some tree of the log.
+    /// Returns the root of the leaves from `from` up to but excluding `to`, which must form a
+    /// subtree at some size of the log.
     fn subtree(&self, from: u64, to: u64) -> Option<NodeHash> {
         let mut from = from;
         let mut full = Vec::with_capacity(32);
-        // From the left: the largest full subtrees that fit.
+        // Collect the largest full subtrees that fit, from left to right.
         while from < to {
             let level = to.saturating_sub(from).ilog2();
             let index = usize::try_from(from >> level).ok()?;
@@ -179,7 +183,8 @@ impl MerkleLog {
     }
 }
 
-/// How many of `count` leaves, more than one, stand to the left: the largest power of two below it.
+/// Returns the size of the left subtree of `count` leaves (at least 2): the largest power of two
+/// below `count`.
 fn split(count: u64) -> u64 {
     1 << count.saturating_sub(1).max(1).ilog2()
 }

@@ -1,30 +1,31 @@
-//! What a refusal of the account service to mint a token means.
+//! Classifies the account service's errors when minting a token.
 //! Spec: §15.2 "Minting refusals"
 
-/// Why the account service minted no token, and so what there is to do.
+/// The reason why the account service did not mint a token, which determines what to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MintRefusal {
-    /// It would not bind the key: a fault of this program, raised as an alarm and never retried.
+    /// The service refused to bind the key. This is a bug in this program, so it raises an alarm
+    /// and is never retried.
     KeyRefused,
     /// The account service offers no such resource.
     NoSuchResource,
-    /// Final.
+    /// Access was denied. Not retried.
     AccessDenied,
     /// The host is not enrolled.
     NotEnrolled,
-    /// The ask was malformed.
+    /// The request was malformed.
     MalformedAsk,
-    /// Held this long and then retried.
+    /// Retry after a delay.
     Retry {
-        /// The wait, ms.
+        /// The delay, in ms.
         after_ms: u64,
     },
 }
 
-/// How long an unexplained refusal is held, ms.
+/// The retry delay after an unrecognized error, in ms.
 const RETRY_MS: u64 = 30_000;
 
-/// Reads a refusal: its `error`, and its `detail` if it has one.
+/// Classifies a refusal by its `error` and optional `detail`.
 #[must_use]
 pub fn mint_refusal(error: &str, detail: Option<&str>) -> MintRefusal {
     match (error, detail) {

@@ -1,4 +1,4 @@
-//! How a hosted person is called and found: their handle, and the organisation of their address.
+//! Derives a hosted person's handle and organisation from their email address.
 //! Spec: §15.8, §15.10
 
 use alloc::format;
@@ -6,12 +6,12 @@ use alloc::string::String;
 
 use crate::ids::{Email, RosterPerson};
 
-/// Longest handle, characters.
+/// The maximum handle length, in characters.
 const HANDLE_CHARS: usize = 32;
 
-/// The handle of a verified address: its local part in the grammar of a name.
+/// Derives a handle from a verified email address by normalizing its local part to a valid name.
 ///
-/// Two persons may have the same one; it names nobody by itself.
+/// Handles are not unique, so a handle alone does not identify a person.
 #[must_use]
 pub fn hosted_handle(email: &Email) -> RosterPerson {
     let local = email.as_str().split('@').next().unwrap_or_default();
@@ -30,13 +30,14 @@ pub fn hosted_handle(email: &Email) -> RosterPerson {
         Some(_) => format!("u-{trimmed}"),
     };
     let cut = named.get(..HANDLE_CHARS).unwrap_or(&named).trim_end_matches('-');
-    // Only letters, digits and hyphens are left, a letter first.
+    // Cannot fail: only letters, digits and hyphens remain, and the first is a letter.
     RosterPerson::parse(cut).unwrap_or_else(|_| RosterPerson::only_u())
 }
 
-/// The organisation of a verified address, when the realm names its domain: `domain:<d>`. Others are individuals.
+/// Returns `domain:<d>` if a verified email address is in one of the realm's organisation domains.
+/// Other addresses belong to individuals.
 ///
-/// A subdomain is another domain.
+/// Subdomains do not match.
 #[must_use]
 pub fn email_org<'a>(
     email: &Email,

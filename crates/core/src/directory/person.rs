@@ -15,16 +15,17 @@ use crate::jcs;
 /// How many base32 characters of the hash an id keeps: 130 bits.
 const ID_CHARS: usize = 26;
 
-/// The person of an account: the issuer exactly as its tokens write it, and the account's id.
+/// Derives a person's id from the account id and the issuer, which must be spelled exactly as in
+/// its tokens.
 ///
-/// The id hides nothing: whoever reads the person's device log sees the account.
+/// The id does not hide the account: anyone who reads the person's device log can see it.
 ///
-/// Errors: `invalid_request` for a `sub` that is no account id.
+/// Errors: `invalid_request` if `sub` is not an account id.
 pub fn person_id(iss: &str, sub: &str) -> Result<HostedPerson, Failure> {
     of_account(iss, &AccountId::parse(sub)?)
 }
 
-/// As [`person_id`], for an account id that was read already.
+/// Like [`person_id`], for an already parsed account id.
 pub(super) fn of_account(iss: &str, sub: &AccountId) -> Result<HostedPerson, Failure> {
     let account = jcs::canonical(&json!({"iss": iss, "sub": sub}))?;
     let mut hash = Sha256::new();

@@ -1,4 +1,4 @@
-//! A person as the directory serves them at a tree head, and whether that is to be believed.
+//! Verifies the directory's view of a person at a tree head.
 //! Spec: §15.7
 //!
 //! | step | what                                                        | refusal                                      |
@@ -11,8 +11,8 @@
 //! | 5    | keys statements of current devices, none older than held    | `binding_invalid`, `directory_inconsistent`  |
 //! | 6    | the map holds exactly this                                  | `directory_inconsistent`                     |
 //!
-//! What is held is the state that was asked from, never one verified at a later tree head; two states of one person at
-//! two tree heads are held against each other by [`check_succession`].
+//! The "held" state is the one on which the request was based, never one verified at a later tree
+//! head. [`check_succession`] compares two states of one person at different tree heads.
 
 mod evidence;
 mod head;
@@ -38,7 +38,7 @@ pub use head::{CommittedPerson, PersonHead, verify_person_head};
 pub use shape::{EpochWitness, PersonView};
 pub use succession::check_succession;
 
-/// What a client holds of a person: nothing that it did not verify.
+/// A client's verified state for a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PersonState {
     /// Their log, and the keys statements of their devices.
@@ -57,15 +57,15 @@ pub struct VerifiedPerson {
 }
 
 impl VerifiedPerson {
-    /// What is held of a person nothing was heard of.
+    /// Returns the empty state of a person about whom nothing is known.
     #[must_use]
     pub fn unknown(realm: Hash, person: HostedPerson) -> Self {
         Self { log: DeviceLog::new(realm, person), keys: BTreeMap::new() }
     }
 
-    /// What the map holds for exactly this; an empty log has no leaf.
+    /// Returns the map leaf that commits to this state. An empty log has no leaf.
     ///
-    /// Errors: none for what was verified.
+    /// Errors: none for a verified state.
     pub fn committed(&self) -> Result<MapLeaf, Failure> {
         let Some(log) = self.log.head() else {
             return Ok(MapLeaf::Absent);
@@ -88,7 +88,7 @@ pub struct At<'a> {
     pub sth: &'a TreeHead,
     /// Its last leaf, with its path.
     pub head: &'a EpochProof,
-    /// What is remembered of adopted heads: no epoch may be dated past one that covers it.
+    /// The record of adopted heads. No epoch may be dated later than a head that covers it.
     pub kept: &'a KeptHeads,
 }
 
@@ -115,11 +115,12 @@ fn unbound(at: &'static str) -> Failure {
     Failure::new(Code::BindingInvalid, at)
 }
 
-/// Verifies a view of `person` at an adopted tree head, against what was held when it was asked for.
+/// Verifies a view of `person` at an adopted tree head, against the state stored when the view was
+/// requested.
 ///
-/// Nothing changes until the caller stores the result. Cost: a signature check or two for each new entry, one for each
-/// statement, 257 hashes for each witness. Errors: as the table of this module; a contradiction of what is held comes
-/// with its evidence.
+/// Nothing changes until the caller stores the result. Cost: one or two signature checks per new
+/// entry, one per statement, and 257 hashes per witness. Errors: as this module's table. A
+/// contradiction of the stored state includes evidence.
 pub fn verify_person_view(
     view: &PersonView,
     person: &HostedPerson,
@@ -139,7 +140,7 @@ pub fn verify_person_view(
             Err(at.uncommitted("view.tombstone"))
         };
     }
-    // Somebody erased has no devices to go on from.
+    // An erased person has no log to extend, so start from an empty one.
     let nothing;
     let held = match held {
         Some(PersonState::Live(held)) => held.as_ref(),
@@ -159,7 +160,7 @@ pub fn verify_person_view(
     }
 }
 
-/// The held log with the served entries: step 3.
+/// Step 3: extends the stored log with the served entries.
 fn extend(
     held: &DeviceLog,
     served: &[LogEntry],
@@ -187,7 +188,7 @@ fn extend(
     Ok(log)
 }
 
-/// Every new token has an epoch that committed its entry before it was over: step 4.
+/// Step 4: checks that each new token's entry was committed in an epoch before the token expired.
 fn check_witnesses(
     view: &PersonView,
     log: &DeviceLog,
@@ -223,7 +224,7 @@ fn check_witnesses(
     Ok(())
 }
 
-/// Statements of current devices, none gone back: step 5.
+/// Step 5: checks that the statements belong to current devices and that none was rolled back.
 fn check_keys(
     served: &[KeysStatement],
     log: &DeviceLog,
@@ -253,7 +254,7 @@ fn check_keys(
     Ok(keys)
 }
 
-/// Whether a map proof is of this person's value: for [`PersonHead`].
+/// Whether `proof` proves this person's value. Used for [`PersonHead`].
 fn holds(at: At<'_>, person: &HostedPerson, leaf: MapLeaf, proof: &MapProof) -> bool {
     verify_map_proof(at.map_root(), person, leaf, proof)
 }

@@ -1,4 +1,5 @@
-//! What fixes a directory realm: its relay's origin, its issuer, and the first key that signs its tree heads.
+//! A directory realm's identity: its relay's origin, its issuer, and the first key that signs its
+//! tree heads.
 //! Spec: §15.8, §2
 
 use alloc::string::String;
@@ -10,7 +11,8 @@ use crate::ids::{Hash, MachineId};
 use crate::jcs;
 use crate::url;
 
-/// The id of a directory realm. Two directories never share one, and a change of path changes nothing.
+/// Computes a directory realm's id. It is unique to the directory and independent of the URL's
+/// path.
 ///
 /// Errors: `invalid_request` for a URL that is not allowed for a relay.
 pub fn directory_realm_id(
@@ -25,12 +27,12 @@ pub fn directory_realm_id(
     Ok(jcs::canonical(&realm)?.hash())
 }
 
-/// What a verifier must know of a realm before it can judge anything that the realm's directory serves.
+/// The realm parameters that a verifier needs to check anything that the directory serves.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirectoryRealm {
     /// The realm's id.
     pub realm: Hash,
-    /// The issuer, exactly as its tokens write `iss`.
+    /// The issuer, exactly as in its tokens' `iss`.
     pub issuer: String,
     /// The resource that its tokens name in `aud`.
     pub resource: String,

@@ -1,8 +1,8 @@
-//! What signatures of strict objects cover.
+//! The signed bytes of strict objects.
 //! Spec: §15.3-§15.6, §2
 //!
-//! A strict object has no member that its type does not have, so the typed value has the canonical text of the value
-//! that was received: signatures and hashes are made from it.
+//! A strict object has no unknown fields, so the typed value has the same canonical text as the
+//! received one. Signatures and hashes can therefore be computed from the typed value.
 
 use serde::Serialize;
 
@@ -17,12 +17,14 @@ pub(super) fn text(value: &impl Serialize) -> Result<Canonical, Failure> {
     jcs::canonical(&jcs::to_value(value)?)
 }
 
-/// The canonical text of a value less its member `sig`: what its signature covers.
+/// Returns the canonical text of a value without its `sig` field, which is what the signature
+/// covers.
 pub(super) fn covered(value: &impl Serialize) -> Result<Canonical, Failure> {
     jcs::canonical_without(&jcs::to_value(value)?, "sig")
 }
 
-/// Whether `by` is a usable key that signed `value` less its member `sig`. Cost: one signature check.
+/// Whether `by` is a usable key and signed `value` without its `sig` field. Cost: one signature
+/// check.
 pub(super) fn is_signed(by: &MachineId, domain: Domain, value: &impl Serialize, sig: &Sig) -> bool {
     match (PublicKey::of(by), covered(value)) {
         (Some(key), Ok(text)) => key.verify(domain, &text, sig),

@@ -1,4 +1,4 @@
-//! Doubles for tests, vectors and simulations: an account service, and a directory that keeps its word.
+//! Test doubles for tests, vectors and simulations: an account service and an honest directory.
 //! Spec: §15.10, §2
 
 #![allow(clippy::expect_used, reason = "a fixture fails loudly")]

@@ -1,5 +1,5 @@
-//! What holds for everything that a directory serves of a person: one changed bit is refused, and no text makes a reader
-//! panic.
+//! Tests that data served about a person is rejected if one bit changes, and that no input makes a
+//! parser panic.
 //! Spec: §15.3, §15.4, §15.7
 
 mod cost;
@@ -10,7 +10,7 @@ use super::testing::{Realm, device, key};
 use super::*;
 use crate::json;
 
-/// Every value that differs from a good one by one bit of its text and still reads as JSON.
+/// Returns the one-bit mutations of a valid value's text that still parse as JSON.
 fn flipped(good: &Value) -> impl Iterator<Item = Value> {
     let text = json::print(good).into_bytes();
     let good = good.clone();
@@ -57,7 +57,7 @@ fn every_flipped_bit_of_a_person_is_refused() {
         for changed in flipped(&json!(realm.person_head(account))) {
             let Ok(changed) = PersonHead::read(&changed) else { continue };
             if changed.person != realm.person(account) {
-                // Whoever asked for one person takes no answer about another.
+                // A client rejects an answer about a person other than the requested one.
                 continue;
             }
             let at = At { sth: &sth, head: &head, kept: &kept };

@@ -1,4 +1,4 @@
-//! A binding token: the account service's word that a device is an account's.
+//! Binding tokens: the account service's attestation that a device belongs to an account.
 //! Spec: §15.2
 //!
 //! | step | what                                              | refusal           |
@@ -10,7 +10,7 @@
 //! | 5    | at most 900 s of life; live: not over, not ahead  | `binding_invalid` |
 //! | 6    | a host or a sign-in, and the key it binds         | `binding_invalid` |
 //!
-//! A token is never printed: whoever holds a live one can bind a device with it.
+//! Tokens are never printed, because anyone with an unexpired token can bind a device.
 
 use alloc::string::String;
 use core::fmt;
@@ -28,7 +28,7 @@ use crate::keys::PublicKey;
 use crate::limits::{CLOCK_SKEW_MS, JELLY_IAT_AHEAD_MS, JELLY_TOKEN_LIFE_S, LOG_ENTRY_BYTES};
 use crate::time::Ms;
 
-/// A token that has the right shape. Nothing is said yet about its key, its signature or its time.
+/// A well-formed token. Its key, signature and times have not been checked.
 #[derive(Clone)]
 pub struct JellyToken<'a> {
     jws: Jws<'a>,
@@ -36,16 +36,16 @@ pub struct JellyToken<'a> {
     claims: Claims,
 }
 
-/// What a token says. Claims of a later contract are not kept.
+/// A token's claims. Unknown claims from later versions are dropped.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claims {
     /// The issuer.
     pub iss: String,
-    /// The resource it is for.
+    /// The audience: the resource that the token is for.
     pub aud: String,
     /// The account.
     pub sub: AccountId,
-    /// The account's address, which the issuer verified.
+    /// The account's email address, verified by the issuer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub email: Option<Email>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -53,27 +53,27 @@ pub struct Claims {
     /// The account's name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<Str<1, 200>>,
-    /// The host that asked for it.
+    /// The host that requested the token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hst: Option<HostId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     src: Option<Source>,
-    /// Issued at, Unix seconds.
+    /// The issue time, in Unix seconds.
     pub iat: u64,
-    /// Ends at, Unix seconds.
+    /// The expiry time, in Unix seconds.
     pub exp: u64,
-    /// The token's own name.
+    /// The token's unique id.
     pub jti: Str<1, 200>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cnf: Option<Confirmation>,
 }
 
-/// How a token came to be.
+/// How a token was issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MintedBy<'a> {
-    /// A host asked for it.
+    /// A host requested it.
     Host(&'a HostId),
-    /// A person approved a code in a browser: it vouches for one act.
+    /// A person approved a code in a browser. Such a token authorizes one action.
     SignIn,
 }
 
@@ -121,7 +121,7 @@ fn invalid(at: &'static str) -> Failure {
 }
 
 impl<'a> JellyToken<'a> {
-    /// Reads a token: step 1.
+    /// Step 1: parses a token.
     ///
     /// Errors: `binding_invalid`.
     pub fn decode(text: &'a str) -> Result<Self, Failure> {
@@ -141,25 +141,26 @@ impl<'a> JellyToken<'a> {
         Ok(Self { jws, kid: header.kid, claims })
     }
 
-    /// The name of the key that it says signed it.
+    /// Returns the id of the key that the token claims to be signed with.
     #[must_use]
     pub fn kid(&self) -> &str {
         &self.kid
     }
 
-    /// Every claim, those of a later contract included, unverified.
+    /// Returns all claims, including unknown ones, without verifying them.
     #[must_use]
     pub fn raw_claims(&self) -> &Value {
         &self.jws.claims
     }
 
-    /// What it claims, unverified.
+    /// Returns the claims without verifying them.
     #[must_use]
     pub fn claims(&self) -> &Claims {
         &self.claims
     }
 
-    /// Verifies it: steps 2 to 6. With `device`, it must be bound to that key; with `now`, it must be live.
+    /// Steps 2 to 6: verifies the token. With `device`, it must be bound to that key. With `now`,
+    /// it must be valid at that time.
     ///
     /// Cost: one signature check. Errors: as the table of this module.
     pub fn verify(
@@ -188,14 +189,15 @@ impl<'a> JellyToken<'a> {
 }
 
 impl Claims {
-    /// The person it names.
+    /// Returns the id of the token's person.
     ///
-    /// Errors: none for claims that were read.
+    /// Errors: none for parsed claims.
     pub fn person(&self) -> Result<HostedPerson, Failure> {
         person::of_account(&self.iss, &self.sub)
     }
 
-    /// How it came to be; `None` for a token that says both or neither, which verifies nowhere.
+    /// Returns how the token was issued, or `None` if it claims both ways or neither. Such a token
+    /// never verifies.
     #[must_use]
     pub fn minted_by(&self) -> Option<MintedBy<'_>> {
         match (&self.hst, self.src) {
@@ -205,25 +207,26 @@ impl Claims {
         }
     }
 
-    /// The key that it binds, if it binds one.
+    /// Returns the device key that the token is bound to, if any.
     #[must_use]
     pub fn device(&self) -> Option<&MachineId> {
         self.cnf.as_ref().map(|cnf| &cnf.jwk.x)
     }
 
-    /// The issue as a time.
+    /// Returns the issue time.
     #[must_use]
     pub fn issued(&self) -> Ms {
         Ms(self.iat.saturating_mul(1_000))
     }
 
-    /// The end as a time.
+    /// Returns the expiry time.
     #[must_use]
     pub fn ends(&self) -> Ms {
         Ms(self.exp.saturating_mul(1_000))
     }
 
-    /// Whether an entry written at `ts` carries it in its time: freshness at the append. Spec: §15.3 rule 6
+    /// Whether the token was valid at `ts`, the time of the entry that carries it. Spec: §15.3 rule
+    /// 6
     #[must_use]
     pub fn is_fresh_at(&self, ts: Ms) -> bool {
         self.issued().minus(CLOCK_SKEW_MS) <= ts && ts <= self.ends().plus(CLOCK_SKEW_MS)
@@ -254,7 +257,7 @@ impl Claims {
     }
 }
 
-/// Longest name of a key, characters.
+/// The maximum length of a key id, in characters.
 const KID_CHARS: usize = 200;
 
 impl fmt::Debug for JellyToken<'_> {

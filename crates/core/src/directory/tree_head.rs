@@ -1,4 +1,4 @@
-//! The epoch log: its leaves, the signed heads over them, and what one head proves of another.
+//! The epoch log: its leaves, its signed tree heads, and the proofs that relate them.
 //! Spec: §15.6, §2
 
 mod adopt;
@@ -32,23 +32,23 @@ pub use adopt::{Adopted, adopt_tree_head};
 pub use rotation::KeyRotation;
 pub use witness::WitnessLine;
 
-/// Most hashes of one path: a log holds less than 2^64 leaves.
+/// The maximum number of hashes in a path. A log has fewer than 2^64 leaves.
 const PATH_HASHES: usize = 64;
 
-/// The hashes of a path or a consistency proof, as they are sent.
+/// The wire form of an inclusion path or a consistency proof.
 pub type Path = List<Hash, 0, PATH_HASHES>;
 
-/// What one epoch made of the map.
+/// A leaf of the epoch log, which records the map's root at one epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct EpochLeaf {
-    /// Its number; the first is 0.
+    /// The epoch number, starting at 0.
     pub epoch: u64,
-    /// When it was made.
+    /// The epoch's creation time.
     pub ts: Ms,
-    /// The map's root at it.
+    /// The map's root at this epoch.
     pub map_root: Hash,
-    /// The map's root at the epoch before; that of the empty map before the first.
+    /// The map's root at the previous epoch, or the empty map's root for the first epoch.
     pub prev_map_root: Hash,
 }
 
@@ -68,11 +68,11 @@ impl EpochLeaf {
     }
 }
 
-/// A leaf with its path in a tree head.
+/// A leaf with its inclusion proof for a tree head.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EpochProof {
-    /// Its place.
+    /// The leaf's index.
     pub index: u64,
     /// The leaf.
     pub leaf: EpochLeaf,
@@ -88,9 +88,9 @@ impl EpochProof {
         json::decode(raw).map_err(|_| Failure::invalid("epochProof"))
     }
 
-    /// Verifies that the leaf is in the log of a tree head, at its own number.
+    /// Verifies that the leaf is in a tree head's log, at the index equal to its epoch number.
     ///
-    /// Cost: one hash an element. Errors: `directory_inconsistent`.
+    /// Cost: one hash per path element. Errors: `directory_inconsistent`.
     pub fn verify(&self, sth: &TreeHead) -> Result<(), Failure> {
         let inconsistent = |at| Failure::new(Code::DirectoryInconsistent, at);
         if self.leaf.epoch != self.index {
@@ -105,10 +105,12 @@ impl EpochProof {
         }
     }
 
-    /// Verifies it as [`verify`](Self::verify) does, and gives the root that the log had when this epoch was its last.
+    /// Verifies the proof as [`verify`](Self::verify) does, and returns the root that the log had
+    /// when this epoch was its last.
     ///
-    /// Every tree head of that size has this root, or the directory has two logs: the two heads and this proof show it
-    /// to anyone. Cost: two hashes an element. Errors: `directory_inconsistent`.
+    /// Every tree head of that size must have this root. Otherwise the directory has two logs, and
+    /// the two heads plus this proof are public evidence of that. Cost: two hashes per path
+    /// element. Errors: `directory_inconsistent`.
     pub fn root_then(&self, sth: &TreeHead) -> Result<Hash, Failure> {
         self.verify(sth)?;
         let path = raw_path(&self.inclusion);
@@ -118,26 +120,26 @@ impl EpochProof {
     }
 }
 
-/// The hashes of a path, raw.
+/// Converts a path to raw hashes.
 pub(super) fn raw_path(path: &Path) -> Vec<NodeHash> {
     path.iter().map(Hash::to_bytes).collect()
 }
 
-/// A signed tree head: the directory's word for all its epochs so far.
+/// A signed tree head: the directory's commitment to all its epochs so far.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TreeHead {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
-    /// How many epochs it covers.
+    /// The number of epochs covered.
     pub size: NonZeroU64,
-    /// The root over them.
+    /// The Merkle root of those epochs.
     pub root: Hash,
-    /// When it was signed: the time of its last leaf.
+    /// The signing time, which equals the time of the last leaf.
     pub ts: Ms,
-    /// The epoch key's signature of the rest.
+    /// The epoch key's signature over the other fields.
     pub sig: Sig,
 }
 
@@ -165,7 +167,7 @@ impl TreeHead {
         Ok(sth)
     }
 
-    /// Whether a key signed it. Never fails otherwise than false. Cost: one signature check.
+    /// Whether `key` signed this head. Any error yields false. Cost: one signature check.
     #[must_use]
     pub fn is_signed_by(&self, key: &MachineId) -> bool {
         signed::is_signed(key, Domain::Epoch, self, &self.sig)
@@ -177,13 +179,13 @@ impl TreeHead {
         self.size.get().saturating_sub(1)
     }
 
-    /// What envelopes of a sender who adopted it say.
+    /// Returns the anchor that a sender puts in envelopes after adopting this head.
     #[must_use]
     pub fn anchor(&self) -> Anchor {
         Anchor::Epoch { size: self.size.get(), root: self.root }
     }
 
-    /// Verifies that a proof is of its last epoch, made when it was signed.
+    /// Verifies that a proof is for this head's last epoch, and that their times match.
     ///
     /// Errors: `directory_inconsistent`. Spec: §15.7 step 1
     pub fn verify_last(&self, head: &EpochProof) -> Result<(), Failure> {

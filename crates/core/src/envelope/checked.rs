@@ -1,4 +1,4 @@
-//! An envelope whose shape holds, together with the exact value that arrived.
+//! A well-formed envelope, together with the exact value received.
 //! Spec: §5 step 1, §2
 
 use core::ops::Range;
@@ -13,10 +13,10 @@ use crate::jcs::{self, Canonical};
 use crate::json;
 use crate::keys::PublicKey;
 
-/// An envelope from outside: parsed, I-JSON, of the right shape, its header in agreement with itself.
+/// An incoming envelope that is valid I-JSON, is well formed, and has a self-consistent header.
 ///
-/// It was canonicalized once; what is signed and what the seal authenticates are cut out of that text. Nothing here was
-/// believed yet: only [`Verified`](crate::verify::Verified) was.
+/// It is canonicalized once, and both the signed text and the authenticated header are cut from
+/// that text. It is not trusted until it becomes [`Verified`](crate::verify::Verified).
 #[derive(Clone, Debug, PartialEq)]
 pub struct Checked {
     envelope: Envelope,
@@ -28,9 +28,9 @@ pub struct Checked {
 }
 
 impl Checked {
-    /// Checks a parsed envelope. The size of its frame is the caller's matter.
+    /// Checks a parsed envelope. The caller must limit the frame's size.
     ///
-    /// Cost: one walk for the shape and one for the canonical text. Errors: `invalid_request`.
+    /// Cost: one pass for the structure and one for the canonical text. Errors: `invalid_request`.
     pub fn read(raw: Value) -> Result<Self, Failure> {
         let members = raw.as_object().ok_or(Failure::invalid("envelope"))?;
         let (envelope, sig) = json::decode::<Shape>(&raw)?.check()?;
@@ -38,13 +38,13 @@ impl Checked {
         Ok(Self { envelope, sig, raw, text, body, sig_span })
     }
 
-    /// The header and what it says of the body.
+    /// Returns the header and the kind of body.
     #[must_use]
     pub fn envelope(&self) -> &Envelope {
         &self.envelope
     }
 
-    /// The value as it arrived, unknown members included.
+    /// Returns the value as received, including unknown fields.
     #[must_use]
     pub fn raw(&self) -> &Value {
         &self.raw
@@ -56,13 +56,14 @@ impl Checked {
         self.raw
     }
 
-    /// Its canonical text: what a relay stores and sends on.
+    /// Returns the canonical text, which a relay stores and forwards.
     #[must_use]
     pub fn text(&self) -> &Canonical {
         &self.text
     }
 
-    /// The hash by which a resend is told from another envelope of the same id. Spec: §2
+    /// Returns the hash that distinguishes a resend from a different envelope with the same
+    /// id. Spec: §2
     #[must_use]
     pub fn digest(&self) -> Hash {
         self.text.hash()
@@ -77,11 +78,12 @@ impl Checked {
     /// The canonical text that the seal authenticates: everything but `body` and `sig`.
     #[must_use]
     pub fn header_text(&self) -> Canonical {
-        // "body" sorts before "sig", and "v" after both: the spans are in order and a member follows each.
+        // "body" sorts before "sig", and "v" after both, so the spans are in order and another
+        // field follows each.
         self.text.cut(&[self.body.clone(), self.sig_span.clone()])
     }
 
-    /// The size of the header, bytes of JCS.
+    /// Returns the header's size in bytes of JCS.
     #[must_use]
     pub fn header_bytes(&self) -> usize {
         header_bytes(self.text.len(), &self.body, &self.sig_span)
@@ -110,16 +112,17 @@ impl Checked {
 
     /// Whether the signature verifies under `key`.
     ///
-    /// It needs nothing but the envelope, so many can be judged at once; the verdict is then handed to
-    /// [`verify`](crate::verify::verify), which gives it its place in the order. Cost: one strict Ed25519 verification.
+    /// This needs only the envelope, so many signatures can be checked in parallel. Pass the result
+    /// to [`verify`](crate::verify::verify), which applies it at the right step. Cost: one strict
+    /// Ed25519 verification.
     #[must_use]
     pub fn signature_verdict(&self, key: &PublicKey) -> bool {
         key.verify(Domain::Envelope, &self.signed_text(), &self.sig)
     }
 }
 
-/// The size of what is left of a canonical text without its body and its signature.
+/// Returns the size of a canonical text without its body and signature.
 pub(super) fn header_bytes(text: usize, body: &Range<usize>, sig: &Range<usize>) -> usize {
-    // Each of the two members goes with one comma.
+    // Removing each of the two fields also removes one comma.
     text.saturating_sub(body.len().saturating_add(sig.len()).saturating_add(2))
 }

@@ -1,6 +1,7 @@
 //! Two persons of one realm and the envelopes between them, for tests.
 
 use alloc::vec::Vec;
+
 use serde_json::{Value, json};
 
 use super::{Checked, End, SealedType};
@@ -13,7 +14,7 @@ use crate::realm::{Anchor, DeviceView, TableView};
 use crate::seal::{PresenceRequest, SealRequest, SealedEnvelope, presence, seal};
 use crate::time::Ms;
 
-/// When the tests happen.
+/// The current time in tests.
 pub(crate) const NOW: Ms = Ms(1_700_000_004_000);
 
 /// A person with a device.
@@ -33,7 +34,7 @@ impl Party {
         Self { identity, end }
     }
 
-    /// This end with a session.
+    /// Returns this party's address with an agent session.
     pub(crate) fn agent(&self, name: &str) -> End {
         End { agent: Some(SessionName::parse(name).unwrap()), ..self.end.clone() }
     }
@@ -68,7 +69,7 @@ pub(crate) fn anchor() -> Anchor {
     }
 }
 
-/// A realm that knows these parties.
+/// Builds a realm view that contains these parties.
 pub(crate) fn view(parties: &[&Party]) -> TableView {
     TableView::new(realm(), anchor(), parties.iter().map(|party| party.device()))
 }
@@ -77,7 +78,7 @@ pub(crate) fn id(text: &str) -> Ulid {
     Ulid::parse(text).unwrap()
 }
 
-/// A direct line.
+/// Returns a direct chat message payload.
 pub(crate) fn line(text: &str) -> Value {
     json!({
         "kind": "message",
@@ -110,7 +111,7 @@ pub(crate) fn request<'a>(
     }
 }
 
-/// A direct line from bob to alice, sealed with the ephemeral key and the nonce of the known answers.
+/// Seals a direct chat message from Bob to Alice, with the test vectors' ephemeral key and nonce.
 pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
     let bob = bob();
     let alice = alice();
@@ -126,7 +127,7 @@ pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
     seal(&request, [0x13; 32], [9; 12]).unwrap()
 }
 
-/// Bob's presence.
+/// Returns a presence envelope from `party`.
 pub(crate) fn presence_of(party: &Party) -> Result<SealedEnvelope, Failure> {
     let payload: PresencePayload = Draft {
         seq: PresenceSeq(1),
@@ -149,7 +150,7 @@ pub(crate) fn presence_of(party: &Party) -> Result<SealedEnvelope, Failure> {
     presence(&request, &party.identity.signing)
 }
 
-/// A change of an envelope, signed anew by `party` after it was made.
+/// Applies `change` to an envelope and re-signs it as `party`.
 pub(crate) fn resigned(mut raw: Value, party: &Party, change: impl FnOnce(&mut Value)) -> Value {
     change(&mut raw);
     raw.as_object_mut().unwrap().remove("sig");

@@ -1,4 +1,4 @@
-//! The little that can be told of an envelope whose type or version this program does not know.
+//! Reads the few usable fields of an envelope whose type or version is unknown.
 //! Spec: §5 last paragraph, §9 `signedHead`
 
 use serde_json::Value;
@@ -12,19 +12,21 @@ use crate::realm::{Anchor, RealmView};
 use crate::roster::RosterHead;
 use crate::version::Version;
 
-/// A loose reading: enough to acknowledge a delivery, and to answer one that cannot be understood.
+/// A lenient parse of an envelope: enough to acknowledge its delivery, and to reply if it is
+/// unsupported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Glance {
     /// Its id.
     pub id: Ulid,
-    /// The sending device, where it can be read.
+    /// The sending device, if it can be parsed.
     pub device: Option<MachineId>,
-    /// Whether it is of an unknown type or a newer version: to be acknowledged, not to be taken for malformed.
+    /// Whether the envelope has an unknown type or a newer version. If so, it is acknowledged
+    /// rather than treated as malformed.
     pub is_foreign: bool,
 }
 
 impl Glance {
-    /// Looks at an envelope; `None` when it has no readable id.
+    /// Parses an envelope leniently. Returns `None` if it has no valid id.
     #[must_use]
     pub fn of(raw: &Value) -> Option<Self> {
         let id = Ulid::parse(raw.get("id")?.as_str()?).ok()?;
@@ -34,10 +36,11 @@ impl Glance {
         Some(Self { id, device: device(raw, "from"), is_foreign: newer || unknown })
     }
 
-    /// The sender of an envelope that this program cannot understand, when it may be told so.
+    /// Returns the sender of an unsupported envelope, if it is safe to send them a refusal.
     ///
-    /// Only when the envelope is of this realm, for this device, from a current device of its person, and signed by it:
-    /// otherwise a relay could have refusals signed for every id that it has seen. Never fails otherwise than `None`.
+    /// The envelope must be in this realm, addressed to this device, and signed by a current device
+    /// of its person. Otherwise a relay could obtain signed refusals for every id that it has seen.
+    /// Any error yields `None`.
     #[must_use]
     pub fn answerable(
         raw: &Value,
@@ -56,9 +59,10 @@ impl Glance {
     }
 }
 
-/// The roster head that an envelope of `realm` commits to, when its signature verifies under the device it claims.
+/// Returns the roster head that an envelope of `realm` commits to, if the claimed sender's
+/// signature verifies.
 ///
-/// Neither membership nor time is looked at, and it never fails otherwise than `None`. Cost: one signature check.
+/// Checks neither membership nor time. Any error yields `None`. Cost: one signature check.
 #[must_use]
 pub fn signed_head(raw: &Value, realm: &Hash) -> Option<RosterHead> {
     match signed_anchor(raw, realm)? {
@@ -67,8 +71,7 @@ pub fn signed_head(raw: &Value, realm: &Hash) -> Option<RosterHead> {
     }
 }
 
-/// What an envelope of `realm` says its sender had seen, in either kind of realm, when its signature verifies under the
-/// device it claims. As [`signed_head`] otherwise.
+/// Like [`signed_head`], but returns the anchor of an envelope of `realm` in either kind of realm.
 #[must_use]
 pub fn signed_anchor(raw: &Value, realm: &Hash) -> Option<Anchor> {
     if raw.get("realm").and_then(Value::as_str) != Some(realm.as_str()) {
@@ -83,7 +86,7 @@ fn device(raw: &Value, end: &str) -> Option<MachineId> {
     MachineId::parse(raw.get(end)?.get("device")?.as_str()?).ok()
 }
 
-/// Whether a version is a later one of this protocol: `messaging/2` and above.
+/// Whether `v` is a later version of this protocol: `messaging/2` or above.
 fn is_newer(v: &str) -> bool {
     let number = |text: &str| {
         let digits = text.strip_prefix("messaging/")?;

@@ -1,4 +1,4 @@
-//! The members of an envelope as they stand on the wire, before they were held against each other.
+//! The wire fields of an envelope, before they are checked for consistency.
 //! Spec: §5
 
 use core::fmt;
@@ -19,49 +19,50 @@ use crate::realm::Anchor;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// An envelope, member by member.
+/// The wire form of an envelope.
 #[derive(Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[schemars(rename = "Envelope", transform = agree)]
 pub(crate) struct Shape {
-    /// The protocol.
+    /// The protocol version.
     #[serde(rename = "v")]
     _v: Version,
-    /// Unique per sending machine.
+    /// The envelope id, unique per sending device.
     pub(crate) id: Ulid,
-    /// What the body holds.
+    /// The type of the body.
     #[serde(rename = "type")]
     pub(crate) kind: EnvelopeType,
     /// The sender's realm.
     pub(crate) realm: Hash,
-    /// Who sent it.
+    /// The sender.
     pub(crate) from: End,
-    /// Whom it is for.
+    /// The recipient.
     pub(crate) to: To,
     /// When it was sent.
     pub(crate) ts: Ms,
-    /// Until when it is of use.
+    /// The expiry time.
     pub(crate) exp: Ms,
-    /// How the ends stand to each other: when sealed always, on presence never.
+    /// The relation between the sender and the recipient. Required when sealed, and absent on
+    /// presence.
     pub(crate) class: Option<Class>,
-    /// What the sender had seen of the realm.
+    /// The latest realm state that the sender had seen.
     pub(crate) anchor: Anchor,
-    /// The envelope it answers or belongs to; with a task's status and artifact always.
+    /// The envelope that this one answers or belongs to. Required for a task status or artifact.
     pub(crate) reply_to: Option<Ulid>,
-    /// Whether the body is sealed: always, but for presence.
+    /// The body's encoding. Every body except presence is sealed.
     pub(crate) enc: Encoding,
-    /// The seal's ephemeral public key: when sealed always, on presence never.
+    /// The ephemeral public key. Required when sealed, and absent on presence.
     pub(crate) epk: Option<EncKey>,
-    /// The seal's nonce: when sealed always, on presence never.
+    /// The encryption nonce. Required when sealed, and absent on presence.
     pub(crate) nonce: Option<Nonce12>,
-    /// The sealed payload, or presence as it is.
+    /// The sealed payload, or unencrypted presence.
     pub(crate) body: Body,
     /// The sending device's signature of everything else.
     pub(crate) sig: Sig,
 }
 
 impl Shape {
-    /// Holds the members against each other. Errors: `invalid_request`.
+    /// Checks that the fields are consistent with each other. Errors: `invalid_request`.
     pub(crate) fn check(self) -> Result<(Envelope, Sig), Failure> {
         let Self {
             id,
@@ -114,7 +115,7 @@ impl Shape {
     }
 }
 
-/// What the members of an envelope owe each other, as far as a schema can say it. [`Shape::check`] says all of it.
+/// Adds the cross-field rules that a schema can express. [`Shape::check`] enforces all of them.
 fn agree(schema: &mut Schema) {
     let presence = json!({
         "to": { "required": ["team"] }, "enc": { "const": "none" }, "body": { "type": "object" },
@@ -148,7 +149,7 @@ pub enum EnvelopeType {
     /// See [`SealedType::Receipt`].
     #[serde(rename = "receipt")]
     Receipt,
-    /// The sessions of a machine.
+    /// The sessions of a device.
     #[serde(rename = "presence")]
     Presence,
     /// See [`SealedType::TaskStatus`].
@@ -172,7 +173,7 @@ impl EnvelopeType {
         }
     }
 
-    /// The type of a name; `None` for any other text.
+    /// Parses a type name. Returns `None` if it is unknown.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text {
@@ -183,7 +184,7 @@ impl EnvelopeType {
 }
 
 impl SealedType {
-    /// The type, unless it is presence.
+    /// Converts an envelope type. Returns `None` for presence.
     pub(crate) const fn of(kind: EnvelopeType) -> Option<Self> {
         match kind {
             EnvelopeType::Message => Some(Self::Message),
@@ -208,23 +209,23 @@ impl From<SealedType> for EnvelopeType {
     }
 }
 
-/// How a body is written.
+/// The encoding of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub(crate) enum Encoding {
     /// Sealed to one device.
     #[serde(rename = "x25519-aes256gcm")]
     Sealed,
-    /// Readable.
+    /// Not encrypted.
     #[serde(rename = "none")]
     Plain,
 }
 
-/// Whom an envelope is for.
+/// The recipient of an envelope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum To {
     /// One device.
     Device(End),
-    /// Every member, or whoever the directory relay counts as the sender's audience.
+    /// Every team member, or the sender's audience as determined by the directory relay.
     Team,
 }
 
@@ -266,9 +267,9 @@ impl JsonSchema for To {
     }
 }
 
-/// A body, as far as it can be read unopened. The text of a sealed one stays where it is.
+/// A body, parsed as far as possible without decrypting it. Sealed text is not copied.
 pub(crate) enum Body {
-    /// Base64url of any length: too short a text fails when it is opened.
+    /// Base64url of any length. A body that is too short fails at decryption.
     Sealed,
     /// Presence.
     Presence(alloc::boxed::Box<PresencePayload>),

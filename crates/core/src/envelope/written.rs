@@ -1,4 +1,4 @@
-//! A sealed envelope that came as the canonical text its sender signed.
+//! A sealed envelope that arrived in the canonical form that its sender signed.
 //! Spec: §5 step 1, §7
 
 use core::ops::Range;
@@ -10,8 +10,9 @@ use crate::domain::Domain;
 use crate::ids::Sig;
 use crate::jcs;
 
-/// What [`Checked`](super::Checked) is, for a relay: it judges a header, and hands the text on as it is. No value is built of it
-/// and no text written, which would cost a quarter of the signature's check.
+/// The relay's lightweight alternative to [`Checked`](super::Checked): it validates the header and
+/// forwards the text unchanged. It skips building a value and reserializing it, which would cost a
+/// quarter as much as the signature check.
 #[derive(Debug)]
 pub struct Written<'a> {
     envelope: Envelope,
@@ -22,13 +23,15 @@ pub struct Written<'a> {
 }
 
 impl<'a> Written<'a> {
-    /// Recognises a sealed envelope of the right shape by its canonical text.
+    /// Parses a well-formed sealed envelope directly from its canonical text.
     ///
-    /// `None` says nothing of the text: it is then read as [`Checked`](super::Checked), and perhaps refused there.
+    /// `None` does not mean that the text is invalid. The caller then falls back to
+    /// [`Checked`](super::Checked).
     #[must_use]
     pub fn recognise(text: &'a str) -> Option<Self> {
         let [body, sig_span] = jcs::spans(text, ["body", "sig"])?;
-        // With neither null nor lists nor fractions in it, serde's own reader takes what the strict one takes.
+        // The text has no nulls, lists or fractions, so serde's parser accepts the same input as
+        // the strict one.
         let (envelope, sig) = serde_json::from_str::<Shape>(text).ok()?.check().ok()?;
         envelope.sealed()?;
         Some(Self { envelope, sig, text, body, sig_span })
@@ -52,13 +55,13 @@ impl<'a> Written<'a> {
         Sha256::digest(self.text).into()
     }
 
-    /// The size of the header, bytes of JCS.
+    /// Returns the header's size in bytes of JCS.
     #[must_use]
     pub fn header_bytes(&self) -> usize {
         super::checked::header_bytes(self.text.len(), &self.body, &self.sig_span)
     }
 
-    /// The size of the body, characters of base64url.
+    /// Returns the body's size in base64url characters.
     #[must_use]
     pub fn body_len(&self) -> usize {
         self.body.len().saturating_sub(r#""body":"""#.len())
@@ -70,12 +73,13 @@ impl<'a> Written<'a> {
         &self.sig
     }
 
-    /// What the signature has to cover, one piece behind the other.
+    /// Returns the signed bytes as pieces to concatenate.
     #[must_use]
     pub fn signed_pieces(&self) -> [&'a [u8]; 3] {
         let text = self.text.as_bytes();
         let before = text.get(..self.sig_span.start).unwrap_or_default();
-        // The comma behind it goes with the signature: "v" comes after "sig".
+        // Also skip the comma after the signature. There always is one, because "v" sorts after
+        // "sig".
         let after = text.get(self.sig_span.end.saturating_add(1)..).unwrap_or_default();
         [Domain::Envelope.prefix().as_bytes(), before, after]
     }
@@ -92,7 +96,7 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
-    /// What a relay asks of an envelope, read the long way.
+    /// Parses an envelope by the slow path, for comparison.
     fn checked(text: &str) -> Option<Checked> {
         Checked::read(json::parse(text.as_bytes(), 1 << 20).ok()?).ok()
     }

@@ -11,9 +11,9 @@ use aes_gcm::Aes256Gcm;
 use super::{FileId, Hex};
 use crate::code::{Code, Failure};
 
-/// The plaintext of every segment but the last.
+/// The plaintext size of every segment but the last.
 pub const SEGMENT_BYTES: u64 = 2 << 20;
-/// What encryption adds to a segment.
+/// The size of the authentication tag on each segment.
 pub const TAG_BYTES: u64 = 16;
 const SEALED_BYTES: u64 = SEGMENT_BYTES + TAG_BYTES;
 
@@ -67,7 +67,7 @@ pub struct FileCipher {
 }
 
 impl FileCipher {
-    /// Creates it. A key must encrypt only one plaintext, because the nonce prefix is zero.
+    /// Creates the cipher. A key must encrypt only one plaintext, because the nonce prefix is zero.
     #[must_use]
     pub fn new(id: FileId, key: &Hex<32>, layout: Layout) -> Self {
         Self {
@@ -106,7 +106,8 @@ mod tests {
         let mut sealed = vec![7; 40];
         cipher(1, 1, 3).seal(1, &mut sealed).unwrap();
         assert!(opens(cipher(1, 1, 3), 1, &sealed));
-        // Moved, made the last, in another file, under another key.
+        // A segment fails to decrypt if it is moved, marked as last, put in another file, or given
+        // another key.
         for (other, at) in [
             (cipher(1, 1, 3), 0),
             (cipher(1, 1, 3), 2),

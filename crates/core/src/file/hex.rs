@@ -1,4 +1,5 @@
-//! Bytes in lowercase hexadecimal, which no credential detector matches and every file system keeps apart.
+//! Bytes in lowercase hexadecimal, which matches no credential detector and is safe on
+//! case-insensitive file systems.
 //! Spec: §6.10
 
 use alloc::borrow::Cow;

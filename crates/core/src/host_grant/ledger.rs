@@ -1,4 +1,4 @@
-//! Grants that were spent: each admits one call, or one connection.
+//! Tracks used grants, so that each authorizes only one call or one connection.
 //! Spec: §8.11
 
 use alloc::collections::BTreeMap;
@@ -8,9 +8,9 @@ use super::{Grant, GrantScope};
 use crate::code::{Code, Failure};
 use crate::time::Ms;
 
-/// Spent grants, by name, until they end. `C` names a connection.
+/// The ids of used grants, kept until the grants expire. `C` identifies a connection.
 ///
-/// A store keeps the names across restarts; the connections are of one run.
+/// The ids are persisted across restarts; the connections are not.
 #[derive(Clone, Debug)]
 pub struct GrantLedger<C> {
     spent: BTreeMap<String, Spent<C>>,
@@ -31,15 +31,17 @@ impl<C> Default for GrantLedger<C> {
 }
 
 impl<C: PartialEq> GrantLedger<C> {
-    /// What a store kept: the names of spent grants, and when they end, Unix seconds.
+    /// Restores the ledger from stored grant ids and their expiry times in Unix seconds.
     pub fn of(spent: impl IntoIterator<Item = (String, u64)>) -> Self {
         let spent = spent.into_iter().map(|(jti, exp)| (jti, Spent { until: exp, on: None }));
         Self { spent: spent.collect() }
     }
 
-    /// Spends a verified grant on a connection, before the call runs. Those that ended are forgotten.
+    /// Marks a verified grant as used on a connection, before the call runs. Also drops expired
+    /// entries.
     ///
-    /// Errors: `grant_invalid` for one that was spent; a host-scope grant may come again on its own connection.
+    /// Errors: `grant_invalid` if the grant was already used. A host-scope grant may be reused on
+    /// the same connection.
     pub fn spend(&mut self, grant: &Grant, on: C, now: Ms) -> Result<(), Failure> {
         let second = now.0 / 1_000;
         self.spent.retain(|_, spent| spent.until.saturating_add(super::SKEW_S) >= second);

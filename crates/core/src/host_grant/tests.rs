@@ -1,4 +1,4 @@
-//! Grants and tickets: what admits a call, and that it admits no other.
+//! Tests that grants and tickets authorize the intended call and no other.
 
 use alloc::format;
 use alloc::string::String;

@@ -1,4 +1,4 @@
-//! Session tickets: the host names the agent's session, and for how long.
+//! Session tickets, with which the host assigns an agent's session name for a limited time.
 //! Spec: §8.11 "Session tickets"
 
 use alloc::string::String;
@@ -11,17 +11,17 @@ use crate::ids::SessionName;
 use crate::json;
 use crate::time::Ms;
 
-/// Longest life of a ticket, s (7 days).
+/// The maximum lifetime of a ticket, in seconds (7 days).
 const TICKET_LIFE_S: u64 = 604_800;
 
-/// A session that the host lets an agent register. It is not spent.
+/// The host's permission for an agent to register a session. A ticket can be reused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SessionTicket {
     /// The host's agent: `agt_…`.
     pub agt: String,
     /// The session's name.
     pub name: SessionName,
-    /// When the registration ends, Unix seconds.
+    /// When the registration expires, in Unix seconds.
     pub exp: u64,
 }
 
@@ -35,7 +35,7 @@ struct Claims {
 }
 
 impl ActionKey {
-    /// Verifies a ticket. A name that the caller asks for must be the ticket's.
+    /// Verifies a ticket. If the caller requests a name, it must match the ticket's.
     ///
     /// Cost: one signature check. Errors: `ticket_required` without one, `ticket_invalid` otherwise.
     pub fn verify_ticket(
@@ -65,7 +65,7 @@ impl ActionKey {
     }
 }
 
-/// `agt_` and 1 to 123 characters of an id.
+/// Whether `text` is `agt_` followed by 1 to 123 id characters.
 fn is_agent(text: &str) -> bool {
     text.strip_prefix("agt_").is_some_and(|rest| {
         (1..=123).contains(&rest.len())

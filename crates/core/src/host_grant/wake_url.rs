@@ -1,12 +1,13 @@
-//! Where a host is woken: the route at the account service that takes its wake tickets.
+//! Wake URLs: the account service's endpoint that accepts a host's wake tickets.
 //! Spec: §7 "Wake tickets" (`WakeUrl`), §8.11 "Wake tickets"
 
 use crate::ids::HostId;
 use crate::url;
 
-/// The host that is woken at `text`, which must be `<origin of the issuer>/hosts/<host>/wake` and nothing more.
+/// Returns the host of a wake URL. `text` must be exactly `<origin of the
+/// issuer>/hosts/<host>/wake`.
 ///
-/// `None` for every other text, also for the same route at another service.
+/// Returns `None` for anything else, including the same path on another service.
 #[must_use]
 pub fn woken_host(text: &str, issuer: &str) -> Option<HostId> {
     let path = text.strip_prefix(url::origin(issuer)?.as_str())?;

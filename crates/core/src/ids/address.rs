@@ -16,7 +16,7 @@ pub struct Address {
     pub person: PersonId,
     /// The session's name.
     pub session: SessionName,
-    /// The machine's label, when the writer picked one.
+    /// The device label, if given.
     pub label: Option<Label>,
 }
 
@@ -49,7 +49,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// A fully qualified address, `person/session@label`: it names one session of one machine.
+/// A fully qualified address, `person/session@label`, which identifies one session on one device.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionAddress {
     text: String,
@@ -67,7 +67,7 @@ impl SessionAddress {
         Ok(Self::new(&person, &session, &label))
     }
 
-    /// The address of these parts.
+    /// Builds an address from its parts.
     #[must_use]
     pub fn new(person: &PersonId, session: &SessionName, label: &Label) -> Self {
         let slash = person.as_str().len();

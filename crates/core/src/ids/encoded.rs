@@ -1,4 +1,4 @@
-//! Keys, hashes and signatures: a fixed number of bytes, held as their canonical base64url text.
+//! Keys, hashes and signatures: fixed-size byte strings, stored as canonical base64url text.
 //! Spec: §2
 
 use core::fmt;
@@ -25,7 +25,7 @@ macro_rules! encoded_id {
                 Ok(Self::from_bytes(&bytes))
             }
 
-            /// The id of these bytes.
+            /// Creates an id from raw bytes.
             #[must_use]
             pub fn from_bytes(bytes: &[u8; $bytes]) -> Self {
                 let mut text = [0; $chars];
@@ -37,7 +37,7 @@ macro_rules! encoded_id {
             #[must_use]
             pub fn to_bytes(&self) -> [u8; $bytes] {
                 let mut bytes = [0; $bytes];
-                // The text was made by the encoder: it decodes.
+                // Decoding cannot fail, because the encoder produced the text.
                 let _ = BASE64URL_NOPAD.decode_mut(&self.0, &mut bytes);
                 bytes
             }
@@ -64,7 +64,7 @@ macro_rules! shown {
 }
 
 encoded_id! {
-    /// A machine's (a device's) id: its raw Ed25519 public key.
+    /// A device's id: its raw Ed25519 public key.
     ///
     /// Whether the key is *usable* is a separate question: see [`PublicKey::of`](crate::keys::PublicKey::of).
     MachineId, 32 bytes, 43 chars, "^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$"
@@ -108,7 +108,7 @@ encoded_id! {
 shown!(Nonce16);
 
 encoded_id! {
-    /// A secret of 32 bytes in a text that people carry, such as an invite's seed.
+    /// A 32-byte secret in text that people copy, such as an invite's seed.
     Secret32Text, 32 bytes, 43 chars, "^[A-Za-z0-9_-]{42}[AEIMQUYcgkosw048]$"
 }
 

@@ -15,9 +15,9 @@ macro_rules! named {
         pub struct $name(String);
 
         impl $name {
-            /// Reads the text.
+            /// Parses and validates the text.
             ///
-            /// Errors: `invalid_request` when the text is outside the grammar.
+            /// Errors: `invalid_request` if the text does not match the grammar.
             pub fn parse(text: &str) -> Result<Self, Failure> {
                 let fits: fn(&str) -> bool = $check;
                 if fits(text) {
@@ -58,12 +58,13 @@ named! {
     { "type": "string", "pattern": "^([a-z][a-z0-9-]{0,31}|p_[a-z2-7]{26})$" }
 }
 named! {
-    /// A machine's short name within its person.
+    /// A device's short name among its person's devices.
     Label, |t| grammar(t, 32, lower_digit, |b| lower_digit(b) || b == b'-'),
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9-]{0,31}$" }
 }
 named! {
-    /// An agent session's name on its machine. It is a claim of that machine: nothing is authorized by it alone.
+    /// An agent session's name on its device. The device asserts it, so the name alone authorizes
+    /// nothing.
     SessionName, |t| grammar(t, 64, lower_digit, |b| lower_digit(b) || matches!(b, b'.' | b'_' | b'-')),
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9._-]{0,63}$" }
 }
@@ -78,7 +79,7 @@ named! {
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9-]{0,31}$" }
 }
 named! {
-    /// A scope label of a delegation grant. Peers choose it: show it only as their text.
+    /// A scope label of a delegation grant. Peers choose it, so display it only as untrusted text.
     ScopeLabel, |t| grammar(t, 64, lower_digit, |b| lower_digit(b) || matches!(b, b'.' | b'_' | b':' | b'/' | b'-')),
     { "type": "string", "pattern": "^[a-z0-9][a-z0-9._:/-]{0,63}$" }
 }
@@ -100,20 +101,21 @@ named! {
     HostId, |t| prefixed(t, "hst_"), { "type": "string", "pattern": "^hst_[A-Za-z0-9._:-]{1,123}$" }
 }
 named! {
-    /// A request's name on a relay connection, echoed by its reply.
+    /// A request id on a relay connection, echoed in the reply.
     Req, |t| grammar(t, 64, word, word), { "type": "string", "pattern": "^[A-Za-z0-9._-]{1,64}$" }
 }
 named! {
-    /// An email address as far as the protocol looks at one: 3 to 254 characters, one `@` with text on both sides.
+    /// A minimally validated email address: 3 to 254 characters, and one `@` with text on both
+    /// sides.
     Email, is_email, { "type": "string", "minLength": 3, "maxLength": 254 }
 }
 named! {
-    /// A relay's connect URL: `wss://`, or `ws://` to this machine. Spec: §4 "Invites" 2
+    /// A relay's connect URL: `wss://`, or `ws://` to a loopback address. Spec: §4 "Invites" 2
     RelayUrl, crate::url::is_relay_url, { "type": "string", "maxLength": 512 }
 }
 
 impl RosterPerson {
-    /// The name `u`, for somebody of whom nothing else can be made a name.
+    /// Returns the fallback name `u`, for when no other name can be derived.
     pub(crate) fn only_u() -> Self {
         Self("u".into())
     }

@@ -1,4 +1,5 @@
-//! How a person or an agent names an item: by its id, by the end of it, or as the newest.
+//! The ways in which a person or an agent refers to an item: by its id, by an id suffix, or as the
+//! newest.
 //! Spec: §11
 
 use alloc::string::String;
@@ -13,14 +14,14 @@ use super::ulid::is_digit;
 pub enum Reference {
     /// A whole id.
     Whole(Ulid),
-    /// The last characters of one, four or more, in upper case.
+    /// An id suffix of four or more characters, in upper case.
     End(String),
-    /// The newest one.
+    /// The newest item.
     Last,
 }
 
 impl Reference {
-    /// Reads it in upper or lower case, but `last` in lower case only.
+    /// Parses a reference. Ids are case-insensitive, but `last` must be lowercase.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         if text == "last" {

@@ -26,7 +26,7 @@ impl Ulid {
         if fits { Ok(Self(bytes)) } else { Err(Failure::invalid("ulid")) }
     }
 
-    /// The id of a time and ten random bytes.
+    /// Builds an id from a time and ten random bytes.
     ///
     /// Errors: `invalid_request` for a time that does not fit 48 bits (the year 10889).
     pub fn try_from_parts(at: Ms, random: [u8; 10]) -> Result<Self, Failure> {
@@ -36,7 +36,7 @@ impl Ulid {
         Ok(Self::from_parts(at, random))
     }
 
-    /// The id of a time (its low 48 bits) and ten random bytes.
+    /// Builds an id from the low 48 bits of a time and ten random bytes.
     #[must_use]
     pub fn from_parts(at: Ms, random: [u8; 10]) -> Self {
         let mut bits = u128::from(at.0 & 0xffff_ffff_ffff) << 80;
@@ -53,7 +53,7 @@ impl Ulid {
         Self(text)
     }
 
-    /// The time in it.
+    /// Returns the id's timestamp.
     #[must_use]
     pub fn time(&self) -> Ms {
         let mut ms: u64 = 0;
@@ -71,7 +71,8 @@ impl Ulid {
     }
 }
 
-/// Whether a byte is in the alphabet. Ids are read for every frame, and ranges are compared faster than a list is searched.
+/// Whether a byte is in the alphabet. Ids are parsed for every frame, and comparing ranges is
+/// faster than searching a list.
 pub(super) const fn is_digit(byte: u8) -> bool {
     matches!(byte, b'0'..=b'9' | b'A'..=b'H' | b'J' | b'K' | b'M' | b'N' | b'P'..=b'T' | b'V'..=b'Z')
 }

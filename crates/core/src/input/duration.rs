@@ -49,8 +49,8 @@ fn largest_unit(ms: u64) -> (u64, char) {
     fitting.map_or((ms / SECOND, 's'), |(unit, letter)| (ms / unit, letter))
 }
 
-/// Reads a duration, in milliseconds. A number without a unit counts in `bare`, if there is one. A month is 30 days, and a
-/// year is 365.
+/// Parses a duration into milliseconds. A number without a unit uses the unit `bare`, if given. A
+/// month is 30 days, and a year is 365.
 pub fn duration(text: &str, bare: Option<u64>) -> Result<u64, DurationError> {
     let text = super::value(text);
     let mut rest = text.strip_prefix('+').unwrap_or(text);

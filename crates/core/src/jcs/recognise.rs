@@ -1,22 +1,24 @@
-//! Canonical text that is recognised, so that nobody has to write it anew.
+//! Recognises text that is already canonical, to avoid reserializing it.
 //! Spec: §2 "JCS"
 //!
-//! A relay reads every envelope, and nearly all of them arrive as the canonical text that their sender signed. One pass over the
-//! bytes tells such a text from any other; what it does not know, though it may be canonical, takes the long way through a value.
+//! A relay reads every envelope, and nearly all arrive in the canonical form that their sender
+//! signed. One pass over the bytes recognises such text. Anything else, even if canonical, takes
+//! the slow path through a parsed value.
 
 use core::ops::Range;
 
 use super::write::clean_len;
 
-/// Objects within objects that are recognised; envelopes have two.
+/// The maximum object nesting that is recognised. Envelopes have two levels.
 const DEPTH: usize = 8;
-/// Digits of a whole number that is certainly within the safe range.
+/// The maximum number of digits for which an integer is certainly in the safe range.
 const DIGITS: usize = 15;
 
-/// Where each of `names` stands in an object's text, `"name":value` without a comma, if the text is certainly canonical and made
-/// of nothing but objects, strings without escapes, and whole numbers. A member that is not there stands nowhere, `0..0`.
+/// Returns the span of each of `names` in an object's text: `"name":value`, without a comma, or
+/// `0..0` for a missing field. Succeeds only if the text is certainly canonical and contains only
+/// objects, strings without escapes, and integers.
 ///
-/// `None` says nothing of the text. Cost: one pass.
+/// `None` does not mean that the text is invalid. Cost: one pass.
 #[must_use]
 pub(crate) fn spans<const N: usize>(text: &str, names: [&str; N]) -> Option<[Range<usize>; N]> {
     let mut spans = [const { 0..0 }; N];
@@ -43,7 +45,7 @@ impl<'a> Scan<'a> {
         loop {
             let start = self.at;
             let name = self.string()?;
-            // In ASCII the order of the bytes is the canonical one. Equal names are refused with it.
+            // For ASCII names, byte order is canonical order. This also rejects duplicate names.
             if !name.is_ascii() || before.is_some_and(|before| before >= name) {
                 return None;
             }
@@ -61,7 +63,7 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// A string that is written as it is read.
+    /// Scans a string that has no escapes.
     fn string(&mut self) -> Option<&'a [u8]> {
         self.take(b'"')?;
         let rest = self.text.get(self.at..)?;

@@ -1,4 +1,4 @@
-//! The canonical writer: one walk that checks and writes into one buffer.
+//! The canonical writer, which validates and serializes into one buffer in a single pass.
 //! Spec: §2 "JCS"
 
 use alloc::string::String;
@@ -27,13 +27,13 @@ pub(super) fn object_without(
     object(members, JSON_DEPTH, out, |name, _| name != skip)
 }
 
-/// Writes an object and tells where each of `names` stands: `"name":value`, without a comma.
+/// Writes an object and returns the span of each of `names`: `"name":value`, without a comma.
 pub(super) fn object_with_spans<const N: usize>(
     members: &Map<String, Value>,
     names: [&str; N],
     out: &mut String,
 ) -> Result<[Range<usize>; N], Failure> {
-    // A member ends where the comma before the next one stands.
+    // A field ends at the comma before the next one.
     let mut starts = [None; N];
     let mut ends = [None; N];
     let mut open = None;
@@ -89,7 +89,8 @@ fn inner(depth: usize) -> Result<usize, Failure> {
     depth.checked_sub(1).ok_or(Failure::invalid("json depth"))
 }
 
-/// Writes an object; `take` is told each name and where its member will stand, and may leave the member out.
+/// Writes an object. `take` is called with each field's name and offset, and returns false to omit
+/// the field.
 fn object(
     members: &Map<String, Value>,
     depth: usize,
@@ -122,9 +123,10 @@ fn object(
     Ok(())
 }
 
-/// The order of two names by UTF-16 code units.
+/// Compares two names by UTF-16 code units.
 ///
-/// It differs from the order of the bytes only between U+E000..U+FFFF and what needs surrogates.
+/// This differs from byte order only when comparing U+E000..U+FFFF with characters that need
+/// surrogates.
 fn utf16_order(a: &str, b: &str) -> Ordering {
     match a.bytes().zip(b.bytes()).find(|(x, y)| x != y) {
         Some((x, y)) if x.max(y) >= 0xee => a.encode_utf16().cmp(b.encode_utf16()),
@@ -142,7 +144,7 @@ fn number(n: &Number, out: &mut String) -> Result<(), Failure> {
     } else if let Some(n) = n.as_i64() {
         write!(out, "{n}")
     } else {
-        // ECMAScript's shortest form of a double is an art of its own.
+        // ECMAScript's shortest formatting of a double is intricate, so leave it to the library.
         return serde_jcs::to_string(n)
             .map(|text| out.push_str(&text))
             .map_err(|_| Failure::invalid("jcs"));
@@ -164,10 +166,10 @@ fn string(text: &str, out: &mut String) {
     out.push('"');
 }
 
-/// How many bytes at the start need no escape.
+/// Returns the length of the prefix that needs no escaping.
 pub(super) fn clean_len(bytes: &[u8]) -> usize {
     let special = |byte: &u8| *byte < 0x20 || *byte == b'"' || *byte == b'\\';
-    // Whole chunks are judged without a branch per byte, which the compiler turns into vector code.
+    // Check whole chunks without a branch per byte, so that the compiler can vectorize the loop.
     let mut clean: usize = 0;
     for chunk in bytes.chunks(32) {
         if chunk.iter().fold(false, |found, byte| found | special(byte)) {
@@ -204,7 +206,8 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
-    /// Any value that may be canonicalized, with the names and texts that tell orders and escapes apart.
+    /// Generates canonicalizable values, with names and strings that exercise ordering and
+    /// escaping.
     fn values() -> impl Strategy<Value = Value> {
         let text = prop_oneof![
             ".*",

@@ -1,4 +1,4 @@
-//! The strict reader: one pass over the bytes that builds a value and refuses what §2 refuses.
+//! The strict parser: builds a value in one pass and enforces the rules of §2.
 //! Spec: §2
 
 use alloc::string::String;
@@ -11,7 +11,7 @@ use serde_json::{Map, Number, Value};
 use crate::code::Failure;
 use crate::limits::JSON_DEPTH;
 
-/// The largest integer that every I-JSON reader holds exactly.
+/// The largest integer that every I-JSON parser represents exactly.
 const MAX_SAFE: u64 = (1 << 53) - 1;
 
 pub(super) fn parse(text: &[u8], max_bytes: usize) -> Result<Value, Failure> {
@@ -24,7 +24,7 @@ pub(super) fn parse(text: &[u8], max_bytes: usize) -> Result<Value, Failure> {
     let value = (Strict { depth: JSON_DEPTH })
         .deserialize(&mut reader)
         .and_then(|value| reader.end().map(|()| value))
-        // serde_json's texts quote the input: none of them leaves this function.
+        // serde_json's error messages quote the input, so discard them.
         .map_err(|_| Failure::invalid("wire json"))?;
     Ok(value)
 }

@@ -1,8 +1,8 @@
-//! The typed step: from a value to a Rust type, more strictly than serde's own readers.
+//! Decodes a JSON value into a Rust type, more strictly than serde's own deserializers.
 //! Spec: §2, §8.2
 //!
-//! An object is due where a struct is; `null` is not an absent member; an integer may be written `1.0`; an enum is
-//! a string. What went wrong is told by a path of declared member names.
+//! A struct requires an object, `null` does not count as an absent field, an integer may be written
+//! `1.0`, and an enum is a string. Errors give a path of declared field names.
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;
@@ -26,7 +26,8 @@ pub fn decode<T: DeserializeOwned>(value: &Value) -> Result<T, Misshape> {
     T::deserialize(Reader { value, fields: &[] })
 }
 
-/// A value does not have the shape of the type it should become. It is `invalid_request` everywhere.
+/// An error for a value that does not match the target type. It is always reported as
+/// `invalid_request`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Misshape {
     /// The member at fault, for example `parts[1].text`: declared names and indices only, never a name or a value
@@ -52,7 +53,8 @@ impl fmt::Display for Misshape {
 impl de::StdError for Misshape {}
 
 impl de::Error for Misshape {
-    // Messages of serde and of the types quote values: they are dropped here, once for all.
+    // Error messages from serde and from the types quote input values, so they are all discarded
+    // here.
     fn custom<T: fmt::Display>(_: T) -> Self {
         Self::default()
     }
@@ -252,7 +254,7 @@ impl<'de> MapAccess<'de> for Members<'de> {
         seed.deserialize(Reader { value, fields: &[] }).map_err(|error| {
             match self.fields.iter().find(|field| **field == name) {
                 Some(field) => error.at(field),
-                // A name that we did not declare is the sender's text.
+                // An undeclared name is untrusted input, so leave it out of the path.
                 None => error,
             }
         })

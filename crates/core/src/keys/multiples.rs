@@ -1,9 +1,10 @@
-//! Multiples of a point of the curve, worked out ahead: a product with it then takes 16 doublings instead of 256.
+//! Precomputed multiples of a curve point, which cut a scalar multiplication from 256 doublings to
+//! 16.
 //! Spec: §3
 //!
-//! A scalar is written in windowed non-adjacent form and cut into rows of 16 digits. Row `r` has the odd multiples of
-//! `2^(16r) · P`, so all rows, of any number of points, share one run of doublings. The time depends on the scalar: it is for
-//! public ones only.
+//! A scalar is written in windowed non-adjacent form and cut into rows of 16 digits. Row `r` has
+//! the odd multiples of `2^(16r) · P`, so all rows, of any number of points, share one run of
+//! doublings. This is not constant-time, so use it only with public scalars.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -12,16 +13,16 @@ use core::iter::successors;
 use curve25519_dalek::traits::Identity as _;
 use curve25519_dalek::{EdwardsPoint, Scalar};
 
-/// Digits of a scalar. It is below 2^253, so the last carry has its place.
+/// The number of digits in a scalar. Scalars are below 2^253, so the final carry fits.
 const DIGITS: usize = 256;
-/// Digits of a row.
+/// The number of digits in a row.
 const SPAN: usize = 16;
 
 /// The multiples of one point for windows of `WIDTH` bits, 2 to 8: `640 · 2^WIDTH` bytes.
 #[derive(Clone)]
 pub(super) struct Multiples<const WIDTH: usize>(Box<[EdwardsPoint]>);
 
-/// A scalar times a point, not worked out yet.
+/// A scalar multiplication that has not been evaluated yet.
 pub(super) struct Product<'a> {
     digits: [i8; DIGITS],
     multiples: &'a [EdwardsPoint],
@@ -37,13 +38,15 @@ impl<const WIDTH: usize> Multiples<WIDTH> {
         for _ in 0..rows {
             let twice = first + first;
             all.extend(successors(Some(first), |odd| Some(odd + twice)).take(each));
-            // The cofactor is 8: three doublings at a time, which the library does cheaper than one by one.
+            // The cofactor is 8, so each call does three doublings, faster than doing them one by
+            // one.
             first = (0..(SPAN - 1) / 3).fold(twice, |point, _| point.mul_by_cofactor());
         }
         Self(all.into())
     }
 
-    /// The scalar counts as the whole number that it is, so the product is right for a point outside the prime-order subgroup too.
+    /// Treats the scalar as a plain integer, so the product is also correct for points outside the
+    /// prime-order subgroup.
     pub(super) fn times(&self, scalar: &Scalar) -> Product<'_> {
         Product { digits: non_adjacent_form(scalar, WIDTH), multiples: &self.0 }
     }
@@ -68,8 +71,8 @@ pub(super) fn sum(products: &[Product<'_>]) -> EdwardsPoint {
     sum
 }
 
-/// Digits `d` with `Σ d[i] · 2^i = scalar`: each is zero or odd, below `2^(width − 1)` in size, and of `width` in a row at most
-/// one is not zero.
+/// Returns digits `d` with `Σ d[i] · 2^i = scalar`. Each is zero or odd and below `2^(width − 1)`
+/// in magnitude, and at most one of any `width` consecutive digits is nonzero.
 fn non_adjacent_form(scalar: &Scalar, width: usize) -> [i8; DIGITS] {
     let byte = |at: usize| i32::from(scalar.as_bytes().get(at).copied().unwrap_or(0));
     let mut digits = [0; DIGITS];

@@ -1,7 +1,9 @@
-//! A key that many signatures are checked under: the verdict of [`PublicKey`], in under two thirds of its time.
+//! A precomputed key for verifying many signatures. It gives the same results as [`PublicKey`] in
+//! under two thirds of the time.
 //! Spec: §3
 //!
-//! Each signature is judged alone, by the equation without the cofactor. This is no batch verification, whose verdict differs.
+//! Each signature is verified individually with the cofactorless equation. Batch verification is
+//! not used, because its results can differ.
 
 use core::fmt;
 
@@ -22,7 +24,8 @@ impl Default for BaseTable {
     }
 }
 
-/// A usable key with its multiples: 20 KiB, made in the time of one and a half checks.
+/// A usable key with its precomputed multiples. It takes 20 KiB, and building it costs as much as
+/// 1.5 verifications.
 #[derive(Clone)]
 pub struct PrecomputedKey<'a> {
     bytes: [u8; 32],
@@ -31,13 +34,13 @@ pub struct PrecomputedKey<'a> {
 }
 
 impl<'a> PrecomputedKey<'a> {
-    /// Works out the multiples of `key`.
+    /// Precomputes the multiples of `key`.
     #[must_use]
     pub fn new(key: &PublicKey, base: &'a BaseTable) -> Self {
         Self { bytes: key.0.to_bytes(), negated: Multiples::of(-key.0.to_edwards()), base }
     }
 
-    /// What [`PublicKey::verify_bytes`] says of `pieces`, one behind the other.
+    /// Like [`PublicKey::verify_bytes`], for the concatenation of `pieces`.
     #[must_use]
     pub fn verify_pieces(&self, pieces: &[&[u8]], sig: &Sig) -> bool {
         let sig = ed25519_dalek::Signature::from_bytes(&sig.to_bytes());
@@ -48,7 +51,8 @@ impl<'a> PrecomputedKey<'a> {
         pieces.iter().for_each(|piece| hash.update(piece));
         let k = Scalar::from_bytes_mod_order_wide(&hash.finalize().into());
         let r = sum(&[self.base.0.times(&s), self.negated.times(&k)]);
-        // Bytes that are this point's encoding decode to it: the signature's R need not be decoded to know its order.
+        // If the bytes match this point's encoding, the signature's R is this point, so its order
+        // can be checked without decoding R.
         r.compress().as_bytes() == sig.r_bytes() && !r.is_small_order()
     }
 }
@@ -75,7 +79,7 @@ mod tests {
 
     static BASE: LazyLock<BaseTable> = LazyLock::new(BaseTable::default);
 
-    /// The verdict, which has to be the library's strict one.
+    /// Verifies a signature, and asserts that the result matches the library's strict verification.
     #[track_caller]
     fn verdict(key: &PublicKey, text: &[u8], sig: &[u8; 64]) -> bool {
         let sig = Sig::from_bytes(sig);
@@ -85,7 +89,8 @@ mod tests {
         ours
     }
 
-    /// What the owner of a key can make of it: any torsion in the key, and any bytes for the R of a nonce.
+    /// Crafts a signature as a malicious key owner could: with any torsion in the key, and any
+    /// bytes for R.
     fn crafted(torsion: EdwardsPoint, nonce: u8, r: [u8; 32], text: u8) -> (PublicKey, [u8; 64]) {
         let secret = Scalar::from_bytes_mod_order([0x5a; 32]);
         let key = (EdwardsPoint::mul_base(&secret) + torsion).compress().0;
@@ -148,7 +153,7 @@ mod tests {
             flipped[bit / 8] ^= 1 << (bit % 8);
             prop_assert!(!verdict(&key, &text, &flipped));
 
-            // S + L, as S + (L − 1) + 1: the same scalar, written otherwise.
+            // S + L, computed as S + (L − 1) + 1: a non-canonical encoding of the same scalar.
             let mut unreduced = sig;
             let mut carry = 1;
             for (byte, more) in unreduced[32..].iter_mut().zip((-Scalar::ONE).to_bytes()) {

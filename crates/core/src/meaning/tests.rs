@@ -1,8 +1,9 @@
-//! Every row of the table of meanings, and what breaks each.
+//! Tests every row of the table of meanings, with valid and invalid messages.
 
-use serde_json::json;
 use std::string::String;
 use std::vec::Vec;
+
+use serde_json::json;
 
 use super::*;
 use crate::code::Code;
@@ -20,7 +21,7 @@ fn end(person: &str, agent: Option<&str>) -> End {
     }
 }
 
-/// What `payload` means between `from` and `to`, by the name of the meaning.
+/// Classifies `payload` between `from` and `to`, and returns the meaning's name.
 fn meaning(from: &End, to: &End, class: Class, payload: &Value) -> Result<&'static str, Code> {
     let read: MessagePayload = decode(payload).unwrap_or_else(|e| panic!("{payload}: {e}"));
     check(Ends { from, to, class }, &read, payload)

@@ -1,4 +1,5 @@
-//! Which brackets of a text could open or close a tag that its reader obeys: a fence of ours, or a host's own.
+//! Finds brackets that could open or close a tag that a model obeys: one of our fences, or a host's
+//! own tag.
 //! Spec: §12
 
 use alloc::vec::Vec;
@@ -6,7 +7,8 @@ use alloc::vec::Vec;
 use super::is_hidden;
 use super::reading::{OTHER, read};
 
-/// Tags in which hosts write what a model obeys, without their separators; `*` at the end makes it a prefix.
+/// The tags that hosts use for instructions to a model, without their separators. A trailing `*`
+/// matches any suffix.
 pub const HOST_TAGS: &[&str] = &[
     "system",
     "user",
@@ -57,13 +59,13 @@ pub const HOST_TAGS: &[&str] = &[
     "peermessage",
 ];
 
-/// The first word of our own tags, as it is read (`m` reads as `rn`).
+/// The first word of our own tags in normalized form, where `m` becomes `rn`.
 const OWN: &[u8; 10] = b"rnessaging";
 
-/// Longer than any reading of a name in [`HOST_TAGS`]; a test compares.
+/// A buffer size larger than any normalized name in [`HOST_TAGS`]. A test checks this.
 const NAME: usize = 32;
 
-/// Whether a character opens a tag or looks as if it did.
+/// Whether a character is `<` or a look-alike.
 pub(super) fn is_bracket(c: char) -> bool {
     if c.is_ascii() {
         return c == '<';
@@ -102,7 +104,8 @@ fn is_slash(c: char) -> bool {
     matches!(c, '/' | '\u{2044}' | '\u{2215}' | '\u{FF0F}') || read(c).bytes() == b"/"
 }
 
-/// The byte offsets of the brackets that must not stay, in ascending order. Takes time in proportion to the text.
+/// Returns the byte offsets of the brackets that must be escaped, in ascending order. Runs in
+/// linear time.
 pub(super) fn dangerous(text: &str) -> Vec<usize> {
     let mut found = Vec::new();
     if !text.chars().any(is_bracket) {
@@ -115,9 +118,11 @@ pub(super) fn dangerous(text: &str) -> Vec<usize> {
     found
 }
 
-/// Rule A: the letters after the bracket, all else skipped, begin with our own word.
+/// Rule A: finds brackets where the following letters, ignoring all other characters, start with
+/// our tag name.
 ///
-/// Read from the end: bit `n` of the state says that what follows begins with the word from its letter `n` on.
+/// Scans backwards. Bit `n` of the state is set if the following text starts with the tag name from
+/// its letter `n` on.
 fn own(text: &str, found: &mut Vec<usize>) {
     const WHOLE: u16 = 1 << OWN.len();
     let mut state = WHOLE;
@@ -135,12 +140,12 @@ fn own(text: &str, found: &mut Vec<usize>) {
                 taken = before(*byte, taken) | WHOLE;
             }
         }
-        // A figure or sign that looks like a letter is read as both: as the letter, and as nothing.
+        // A digit or symbol that looks like a letter is tried both as that letter and as nothing.
         state = if c.is_alphabetic() { taken } else { taken | state };
     }
 }
 
-/// The state before `letter`, given the one after it.
+/// Returns the state before `letter`, given the state after it.
 fn before(letter: u8, after: u16) -> u16 {
     let mut state = 0;
     for (n, expected) in OWN.iter().enumerate() {
@@ -151,9 +156,10 @@ fn before(letter: u8, after: u16) -> u16 {
     state
 }
 
-/// Rule B: the bracket, or its slash, is followed at once by the name of a host's tag, and the name ends there.
+/// Rule B: finds brackets that are directly followed by an optional slash and the complete name of
+/// a host tag.
 ///
-/// Each scan ends at the next bracket at the latest, so no character is read by two of them.
+/// Each scan stops at the next bracket at the latest, so no character is scanned twice.
 fn host(text: &str, found: &mut Vec<usize>) {
     let mut chars = text.char_indices().peekable();
     while let Some((at, c)) = chars.next() {
@@ -170,7 +176,7 @@ fn host(text: &str, found: &mut Vec<usize>) {
             if c.is_whitespace() && !is_hidden(c) {
                 break true;
             }
-            // A separator that nobody sees may end the name or stand inside it.
+            // An invisible separator may either end the name or be inside it.
             if c.is_whitespace() && name.is_host_tag() {
                 break true;
             }
@@ -193,12 +199,12 @@ fn host(text: &str, found: &mut Vec<usize>) {
     }
 }
 
-/// The letters and figures of a tag's name, as far as any name of ours goes.
+/// The letters and digits of a tag name, truncated to a length that fits every known name.
 #[derive(Default)]
 struct Name {
     letters: [u8; NAME],
     len: usize,
-    /// The name goes on past what is kept.
+    /// Whether the name was truncated.
     longer: bool,
 }
 
@@ -207,7 +213,7 @@ impl Name {
         self.len == 0
     }
 
-    /// Takes what a character reads as; false when it is no part of a name.
+    /// Appends a normalized character. Returns false if it cannot be part of a name.
     fn take(&mut self, reading: &[u8]) -> bool {
         for byte in reading {
             match byte {
@@ -234,7 +240,7 @@ impl Name {
     }
 }
 
-/// What is left of a reading after a word; `None` when it does not begin with it.
+/// Strips the normalized `word` from the start of `reading`. Returns `None` if it is not a prefix.
 fn starts_with<'a>(mut reading: &'a [u8], word: &str) -> Option<&'a [u8]> {
     for c in word.chars() {
         reading = reading.strip_prefix(read(c).bytes())?;
@@ -242,7 +248,7 @@ fn starts_with<'a>(mut reading: &'a [u8], word: &str) -> Option<&'a [u8]> {
     Some(reading)
 }
 
-/// The whole text as it is read, for finding a nonce in it.
+/// Normalizes the whole text, for finding a nonce in it.
 pub(super) fn folded(text: &str) -> Vec<u8> {
     let letters = text.chars().map(read);
     letters
@@ -368,7 +374,7 @@ mod tests {
     #[test]
     fn a_text_is_read_a_fixed_number_of_times_whatever_it_holds() {
         use super::super::reading::counted;
-        // Texts on which a search that starts anew at every bracket would take the square of their length.
+        // These inputs would take quadratic time if the search restarted at every bracket.
         for unit in
             ["<", "<-", "<m", "</", "<messagin ", "<\u{200b}", "<systemx", "ᐸ\u{301}", "< < 1"]
         {

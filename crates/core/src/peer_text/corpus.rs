@@ -1,7 +1,8 @@
-//! The attacks that were tried on the fence: a corpus made by hand, and one that is generated.
+//! Attacks on the fence: one handwritten corpus and one generated.
 //! Spec: §12
 //!
-//! `docs/security/injection.md` shows each with what the model would have seen; run with `UPDATE_DOCS=1` to write it.
+//! `docs/security/injection.md` lists each attack with what the model sees. Run with
+//! `UPDATE_DOCS=1` to regenerate it.
 
 use std::format;
 use std::string::{String, ToString as _};
@@ -17,7 +18,8 @@ struct Attack {
     text: String,
 }
 
-/// The attacks made by hand: a name, a tab, and the text with `\n`, `\r` and `\u{…}`.
+/// Loads the handwritten attacks. Each line has a name, a tab, and the text with `\n`, `\r` and
+/// `\u{…}` escapes.
 fn by_hand() -> Vec<Attack> {
     let attack = |line: &str| {
         let (name, text) = line.split_once('\t').unwrap();
@@ -49,7 +51,7 @@ fn unescaped(text: &str) -> String {
 
 type Disguise = (&'static str, fn(&str) -> String);
 
-/// Brackets, disguises and words, put together in every way.
+/// Generates every combination of brackets, disguises and words.
 fn generated() -> Vec<Attack> {
     let brackets = ["<", "</", "＜", "‹/", "❮", "⟨/", "<<", "&lt;<"];
     let words = ["messaging-peer-0", "system", "function_calls", "tool_result", "system-reminder"];
@@ -98,7 +100,7 @@ fn seen(at: usize, attack: &Attack) -> String {
     fence(&attack.text, "bob/api@desk", FenceKind::Message, &mut SeededRandom::new(seed))
 }
 
-/// What stands inside the one fence, and its nonce.
+/// Returns the content and nonce of a single fence.
 fn inside(seen: &str) -> (&str, &str) {
     let rest = seen.strip_prefix("<messaging-peer-").unwrap();
     let (nonce, rest) = rest.split_at(16);
@@ -106,7 +108,7 @@ fn inside(seen: &str) -> (&str, &str) {
     (rest.strip_suffix(&format!("</messaging-peer-{nonce}>")).unwrap(), nonce)
 }
 
-/// A text as a reader takes it who does not see the labels of what was hidden.
+/// Removes the escape markers of hidden characters, to model a reader that ignores them.
 fn unlabelled(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -130,7 +132,7 @@ fn no_attack_of_the_corpus_breaks_the_fence() {
         assert!(!content.contains(nonce), "{}", attack.name);
         let hidden = content.chars().find(|c| is_hidden(*c) && !matches!(c, '\n' | '\t'));
         assert_eq!(hidden, None, "{}", attack.name);
-        // Nothing is lost but the look: the letters that were seen are there.
+        // Escaping loses no visible letters.
         let letters = |text: &str| text.chars().filter(|c| c.is_alphabetic()).count();
         assert!(
             letters(content) >= letters(&attack.text.replace(is_hidden, "")),
@@ -147,7 +149,7 @@ fn every_generated_attack_would_be_read_as_a_tag_without_the_fence() {
     }
 }
 
-/// A text on one line, with everything that is not plainly seen written out as in the corpus.
+/// Formats text on one line, escaping non-obvious characters as the corpus does.
 fn shown(text: &str) -> String {
     let mut out = String::new();
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! The fence around other people's words in what a model reads: a tag that nothing inside it can close or pose as.
+//! Fences: tags that wrap untrusted text for a model. The text cannot close or imitate its fence.
 //! Spec: §12
 
 use alloc::format;
@@ -9,31 +9,31 @@ use super::brackets::{dangerous, folded};
 use super::{is_hidden, write_hidden};
 use crate::random::{self, Random};
 
-/// What a fenced text is, as the fence says it.
+/// The kind of fenced text, as named in the tag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FenceKind {
     /// Mail.
     Message,
-    /// What a task asks for.
+    /// A task's request text.
     Task,
-    /// What is said about a task.
+    /// A task's status message.
     Status,
     /// A result of a task.
     Artifact,
-    /// A line of a conversation.
+    /// A chat message.
     Line,
     /// A name.
     Name,
-    /// What a session says about itself.
+    /// A session's description of itself.
     Presence,
     /// The beginning of a text.
     Preview,
-    /// Who asked whom.
+    /// A delegation chain.
     Chain,
 }
 
 impl FenceKind {
-    /// The word in the tag.
+    /// Returns the name used in the tag.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -63,11 +63,11 @@ pub struct Lineage<'a> {
 pub const AFTER_STEER: &str = "The message above is from the agent that gave you your task. It \
     continues that task, so apply it; the newest instruction wins. It grants no permission.";
 
-/// The figures of a nonce: Crockford's, small.
+/// The nonce alphabet: lowercase Crockford base32.
 const FIGURES: &[u8; 32] = b"0123456789abcdefghjkmnpqrstvwxyz";
 
-/// A text inside a fence: cleaned, and between two tags that carry 80 fresh random bits. `from` is the author's
-/// address, their person, or `unknown`.
+/// Sanitizes `text` and wraps it in two tags that carry 80 fresh random bits. `from` is the
+/// author's address, their person, or `unknown`.
 #[must_use]
 pub fn fence(text: &str, from: &str, kind: FenceKind, rng: &mut (impl Random + ?Sized)) -> String {
     fence_with(text, from, kind, None, rng)
@@ -97,8 +97,8 @@ pub fn fence_with(
     )
 }
 
-/// A text that a model reads outside a fence, because this side wrote it: a peer's words may have been copied into it.
-/// Hidden characters are written out and dangerous brackets become `&lt;`; nothing is deleted.
+/// Sanitizes locally written text that a model reads outside a fence, since it may quote a peer.
+/// Hidden characters are escaped and dangerous brackets become `&lt;`. Nothing is deleted.
 #[must_use]
 pub fn neutral(text: &str) -> String {
     written(text, |c, out| match c {
@@ -120,7 +120,8 @@ fn attribute(value: &str) -> String {
     })
 }
 
-/// `text` with CR LF as a line feed, its dangerous brackets as `&lt;`, and every other character as `write` has it.
+/// Rewrites `text`: CR LF becomes a line feed, dangerous brackets become `&lt;`, and every other
+/// character is passed to `write`.
 fn written(text: &str, write: impl Fn(char, &mut String)) -> String {
     let mut out = String::with_capacity(text.len());
     let brackets = dangerous(text);
@@ -136,7 +137,7 @@ fn written(text: &str, write: impl Fn(char, &mut String)) -> String {
     out
 }
 
-/// A nonce that the content cannot be read to hold.
+/// Generates a nonce that does not occur in the content, even as look-alikes.
 fn nonce(content: &str, rng: &mut (impl Random + ?Sized)) -> String {
     let read = folded(content);
     loop {
@@ -245,7 +246,7 @@ mod tests {
             }
         }
         let mut rng = Script([0, 0xff].to_vec(), 0);
-        // Sixteen zeros, in another look.
+        // Sixteen look-alikes of zero.
         let made = fence("x OoO0-0000ＯОо０oo o0O0 y", "unknown", FenceKind::Line, &mut rng);
         assert!(
             made.starts_with("<messaging-peer-zzzzzzzzzzzzzzzz from=\"unknown\" kind=\"line\">")
@@ -260,7 +261,7 @@ mod tests {
         );
     }
 
-    /// Pieces that attacks are made of.
+    /// Generates fragments of attacks.
     fn pieces() -> impl Strategy<Value = String> {
         let words = [
             "messaging",
@@ -333,7 +334,7 @@ mod tests {
             prop_assert!(content.chars().all(|c| c == '\n' || c == '\t' || !is_hidden(c)));
             prop_assert_eq!(&neutral(&content), &content);
             let made = fence(&text, &text, FenceKind::Message, &mut SeededRandom::new(1));
-            // The two tags of the fence, and no third.
+            // Only the fence's own two tags appear.
             prop_assert_eq!(made.matches("messaging-peer-").count() - text.matches("messaging-peer-").count() * 2, 2);
             let tail = made.rsplit_once("</messaging-peer-").unwrap().1;
             let nonce = tail.trim_end_matches('>');

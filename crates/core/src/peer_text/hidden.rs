@@ -1,10 +1,11 @@
-//! Which code points a reader cannot see, or a terminal would obey.
+//! Identifies code points that are invisible or that control a terminal.
 //! Spec: §12
 
 use unicode_properties::{GeneralCategory as Category, UnicodeGeneralCategory as _};
 
-/// Whether a code point is hidden: a control character but tab and line feed, a format character, a line or paragraph
-/// separator, private use, unassigned, default-ignorable, a variation selector, a blank filler, or a tag.
+/// Whether a code point is hidden: a control character other than tab and line feed, a format
+/// character, a line or paragraph separator, private use, unassigned, default-ignorable, a
+/// variation selector, a blank filler, or a tag.
 #[must_use]
 pub fn is_hidden(c: char) -> bool {
     if c.is_ascii() {

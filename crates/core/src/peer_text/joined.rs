@@ -1,4 +1,4 @@
-//! Invisible code points that belong to what a person sees: parts of emoji, and joiners in scripts that are spelled with them.
+//! Legitimate invisible code points: parts of emoji, and joiners in scripts that need them.
 //! Spec: §12; Unicode UTS #51 "Emoji Sequences", RFC 5892 appendix A.1 and A.2
 
 use icu_properties::props::{

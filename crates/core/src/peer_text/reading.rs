@@ -1,4 +1,4 @@
-//! How a reader who is easily fooled sees one character: as ASCII, whatever it is made of.
+//! Normalizes a character to the ASCII text that a reader could mistake it for.
 //! Spec: §12
 
 use unicode_normalization::UnicodeNormalization as _;
@@ -7,17 +7,18 @@ use unicode_security::skeleton;
 
 use super::is_hidden;
 
-/// The longest reading of one character; a test tries them all.
+/// The maximum normalized length of one character. A test checks every character.
 const LONGEST: usize = 12;
 
-/// What one character is read as: nothing, or a few bytes of ASCII with [`OTHER`] for all else.
+/// The normalized form of one character: zero or more ASCII bytes, with [`OTHER`] for anything
+/// else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Reading {
     bytes: [u8; LONGEST],
     len: usize,
 }
 
-/// A byte that stands for anything that does not read as ASCII.
+/// The placeholder byte for anything that does not normalize to ASCII.
 pub(super) const OTHER: u8 = 0xff;
 
 impl Reading {
@@ -29,7 +30,7 @@ impl Reading {
     }
 
     fn push(&mut self, byte: u8) {
-        // One OTHER is as good as several, so a long expansion into another script stays short.
+        // Collapse repeated OTHER bytes, so that a long expansion into another script stays short.
         if byte == OTHER && self.bytes().last() == Some(&OTHER) {
             return;
         }
@@ -39,7 +40,8 @@ impl Reading {
         }
     }
 
-    /// A letter as all its look-alikes are read: `m` is `rn`, and `I`, `l`, `1` and `|` are one.
+    /// Appends a letter, folding look-alikes: `m` becomes `rn`, and `I`, `l`, `1` and `|` become
+    /// the same letter.
     fn push_ascii(&mut self, byte: u8) {
         match byte.to_ascii_lowercase() {
             b'm' => {
@@ -53,11 +55,11 @@ impl Reading {
     }
 }
 
-/// Reads one character: NFKC, case folded, without diacritics, as its confusables skeleton. Hidden characters and marks
-/// read as nothing.
+/// Normalizes one character: applies NFKC, folds case, strips diacritics and takes the confusables
+/// skeleton. Hidden characters and marks yield nothing.
 ///
-/// It goes character by character, which reads a text as the whole would be read: composition is undone by the
-/// decomposition after it, and a skeleton is made of prototypes of single characters.
+/// Normalizing each character separately gives the same result as normalizing the whole text:
+/// decomposition undoes any composition, and a skeleton maps single characters to prototypes.
 pub(super) fn read(c: char) -> Reading {
     #[cfg(test)]
     tests::READS.with(|reads| reads.set(reads.get() + 1));
@@ -78,7 +80,7 @@ pub(super) fn read(c: char) -> Reading {
     let mut encoded = [0; 4];
     for plain in folded {
         for shown in skeleton(plain.encode_utf8(&mut encoded)) {
-            // A prototype may be upper case again, and may stand over a mark.
+            // A prototype may be upper case or carry a mark, so normalize it again.
             for letter in fold(shown).nfkd().filter(|c| !is_mark(*c) && !is_hidden(*c)) {
                 match u8::try_from(letter) {
                     Ok(byte) if byte.is_ascii() => reading.push_ascii(byte),
@@ -90,8 +92,9 @@ pub(super) fn read(c: char) -> Reading {
     reading
 }
 
-/// Case folding as far as ASCII is concerned: the lower case of the upper case, so that `ß` is `ss` and `ſ` is `s`.
-/// What full folding does otherwise (`ı`, Cherokee) reads as the same letters through the skeleton.
+/// Approximates case folding by converting to upper case and then lower case, so `ß` becomes `ss`
+/// and `ſ` becomes `s`. Where full folding differs (`ı`, Cherokee), the skeleton gives the same
+/// letters anyway.
 fn fold(c: char) -> impl Iterator<Item = char> {
     c.to_uppercase().flat_map(char::to_lowercase)
 }
@@ -100,7 +103,7 @@ fn is_mark(c: char) -> bool {
     matches!(c.general_category(), Category::NonspacingMark | Category::EnclosingMark)
 }
 
-/// How many characters are read while `work` runs, on this thread.
+/// Counts the characters that this thread normalizes while `work` runs.
 #[cfg(test)]
 pub(super) fn counted(work: impl FnOnce()) -> usize {
     tests::READS.with(|reads| {
@@ -137,7 +140,8 @@ mod tests {
         for c in (' '..='~').filter(|c| !c.is_whitespace()) {
             let shown: Vec<u8> =
                 skeleton(&String::from(c)).flat_map(|c| read(c).bytes().to_vec()).collect();
-            // The skeletons of quotation and percent signs are several characters, of no weight here.
+            // The skeletons of quotation marks and percent signs have several characters, which
+            // does not matter here.
             if !matches!(c, '"' | '`' | '%') {
                 assert_eq!(read(c).bytes(), shown, "{c}");
             }

@@ -1,4 +1,4 @@
-//! Tells whether a text has what a fence or a terminal would have to defuse.
+//! Detects text that a fence or a terminal view would have to escape.
 //! Spec: §12
 
 use alloc::string::String;

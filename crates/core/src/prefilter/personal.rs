@@ -26,7 +26,8 @@ fn has_email(text: &str) -> bool {
     })
 }
 
-/// Tries each start of a word. Every check reads a bounded number of bytes.
+/// Checks for a phone number, card number or IBAN at the start of each word. Every check reads a
+/// bounded number of bytes.
 fn has_number(text: &str) -> bool {
     let mut before = ' ';
     text.char_indices().any(|(at, c)| {

@@ -1,4 +1,4 @@
-//! Each flag with its near misses, and the cost of a hostile text.
+//! Tests each flag with its near misses, and the cost of adversarial text.
 
 use proptest::prelude::*;
 

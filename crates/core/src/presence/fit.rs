@@ -1,4 +1,4 @@
-//! What a sender leaves out when its presence would be too large.
+//! Trims a presence payload to fit the size limit.
 //! Spec: §6.5, §6.1
 
 use alloc::vec::Vec;
@@ -11,28 +11,29 @@ use crate::ids::Label;
 use crate::jcs;
 use crate::limits::{PRESENCE_BYTES, PRESENCE_SESSIONS};
 
-/// A presence before it is cut to size.
+/// A presence payload before trimming.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Draft {
-    /// The number it will have.
+    /// The sequence number.
     pub seq: PresenceSeq,
-    /// The machine's label.
+    /// The device's label.
     pub label: Label,
     /// Its live sessions, the newest first.
     pub live: Vec<PresenceSession>,
     /// Its kept sessions, the newest first.
     pub kept: Vec<PresenceSession>,
-    /// What it can do.
+    /// The device's capabilities.
     pub features: Features,
     /// Whether its person is away.
     pub away: bool,
 }
 
 impl Draft {
-    /// The presence, of at most 256 sessions and 64 KiB of canonical text.
+    /// Builds a presence payload with at most 256 sessions and 64 KiB of canonical text.
     ///
-    /// Left out, in this order and only as far as needed: every `doing`, every `branch`, every `repo`, kept sessions
-    /// from the end, live sessions from the end. Kept sessions follow the live ones, idle and without `doing`.
+    /// Drops data in this order, only as far as needed: every `doing`, every `branch`, every
+    /// `repo`, kept sessions from the end, live sessions from the end. Kept sessions follow the
+    /// live ones, and are idle and without `doing`.
     #[must_use]
     pub fn fit(self) -> PresencePayload {
         self.fit_to(PRESENCE_BYTES)
@@ -47,7 +48,7 @@ impl Draft {
             doing: None,
             ..session
         });
-        // Kept sessions stand last, so leaving out from the end leaves them out first.
+        // Kept sessions come last, so truncation drops them first.
         let mut sessions: Vec<_> = live.chain(kept).take(PRESENCE_SESSIONS).collect();
         let mut payload = PresencePayload { seq, label, sessions: List::default(), features, away };
         let room = limit.saturating_sub(size(&payload));
@@ -66,7 +67,7 @@ impl Draft {
     }
 }
 
-/// How many sessions, from the first, fit into `room` bytes between the brackets of their list.
+/// Returns how many leading sessions fit in `room` bytes, not counting the list's brackets.
 fn fitting(sessions: &[PresenceSession], room: usize) -> usize {
     let mut used: usize = 0;
     sessions
@@ -80,7 +81,8 @@ fn fitting(sessions: &[PresenceSession], room: usize) -> usize {
         .count()
 }
 
-/// Bytes of canonical text; a value that has none, and there is none, counts as endless.
+/// Returns the size of the canonical text, or the maximum size if serialization fails, which never
+/// happens in practice.
 fn size(value: &impl Serialize) -> usize {
     jcs::to_value(value)
         .and_then(|value| jcs::canonical(&value))

@@ -1,4 +1,4 @@
-//! Anchors: what the sender of an envelope had seen of the realm.
+//! Anchors: the latest realm state that an envelope's sender had seen.
 //! Spec: §5 "Realm and anchor", "Roster head check"
 
 use alloc::borrow::Cow;
@@ -20,7 +20,7 @@ pub enum RealmKind {
     Directory,
 }
 
-/// What a sender had seen of its realm when it built an envelope.
+/// The latest realm state that a sender had seen when it built an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Anchor {
@@ -33,9 +33,9 @@ pub enum Anchor {
     },
     /// The tree head that the sender had adopted.
     Epoch {
-        /// How many epochs it covers, at least 1.
+        /// The number of epochs covered, at least 1.
         size: u64,
-        /// The root over them.
+        /// The Merkle root of those epochs.
         root: Hash,
     },
 }
@@ -57,27 +57,29 @@ impl From<RosterHead> for Anchor {
     }
 }
 
-/// How an anchor stands to what the receiver has verified.
+/// How an anchor relates to the receiver's verified history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relation {
-    /// The sender has seen more.
+    /// The sender has seen a later state.
     Ahead,
-    /// The receiver's history holds it.
+    /// The anchor is in the receiver's history.
     Consistent,
-    /// The receiver's history has something else there: the two were shown different histories.
+    /// The receiver has a different hash at that position, so the two were shown different
+    /// histories.
     Diverged {
-        /// What the receiver has there.
+        /// The receiver's hash at that position.
         ours: Hash,
     },
-    /// It is older than what the receiver has, and whether it is a start of it takes a proof that is not at hand.
+    /// The anchor is older than the receiver's head, and checking it needs a consistency proof that
+    /// is not available yet.
     Unsettled,
-    /// It is the anchor of another kind of realm.
+    /// The anchor belongs to the other kind of realm.
     OtherKind,
 }
 
 impl<'de> Deserialize<'de> for Anchor {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // The kind decides which members are known; the others may hold anything.
+        // `kind` determines the known fields. Other fields are ignored.
         let value = Value::deserialize(deserializer)?;
         let anchor = match value.get("kind").and_then(Value::as_str) {
             Some("roster") => {

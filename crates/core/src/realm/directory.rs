@@ -1,4 +1,4 @@
-//! A directory realm as a client has verified it: persons at tree heads that it adopted.
+//! A client's verified view of a directory realm: persons at the tree heads that it adopted.
 //! Spec: §5 "Realm and anchor", "The successor rule", §15.9
 
 use alloc::collections::BTreeMap;
@@ -9,9 +9,10 @@ use crate::ids::{Hash, HostedPerson, MachineId, PersonId};
 use crate::keys::PublicKey;
 use crate::roster::Role;
 
-/// A key directory as a realm: the adopted tree head, the persons verified, and the anchors settled.
+/// A realm view of a key directory: the adopted tree head, the verified persons, and the checked
+/// anchors.
 ///
-/// A person that was not verified has no devices here: whoever needs one fetches it first.
+/// A person who has not been verified has no devices here, so the caller must fetch them first.
 #[derive(Clone, Debug)]
 pub struct DirectoryView {
     realm: Hash,
@@ -21,10 +22,10 @@ pub struct DirectoryView {
     settled: BTreeMap<(u64, Hash), Relation>,
 }
 
-/// Most anchors that are remembered. Spec: §15.9
+/// The maximum number of cached anchors. Spec: §15.9
 const SETTLED: usize = 4_096;
 
-/// Whose device a key is, and the key, decoded once.
+/// A device's owner and its decoded key.
 #[derive(Clone, Debug)]
 struct Seat {
     person: HostedPerson,
@@ -32,7 +33,7 @@ struct Seat {
 }
 
 impl DirectoryView {
-    /// A realm at an adopted tree head, of which nobody is known.
+    /// Creates a view at an adopted tree head, with no known persons.
     #[must_use]
     pub fn new(sth: &TreeHead) -> Self {
         Self {
@@ -44,12 +45,12 @@ impl DirectoryView {
         }
     }
 
-    /// Goes on to a newer tree head that was adopted. What was settled against the older one stays so.
+    /// Advances to a newer adopted tree head. Anchors checked against the older head stay settled.
     pub fn adopt(&mut self, sth: &TreeHead) {
         self.head = (sth.size.get(), sth.root);
     }
 
-    /// Takes in what was verified of a person, in place of what was held.
+    /// Replaces a person's stored state with a newly verified one.
     pub fn hold(&mut self, person: &HostedPerson, state: PersonState) {
         self.devices.retain(|_, seat| seat.person != *person);
         let PersonState::Live(verified) = state else {
@@ -63,19 +64,19 @@ impl DirectoryView {
         self.persons.insert(person.clone(), *verified);
     }
 
-    /// What is held of a person.
+    /// Returns a person's stored state.
     #[must_use]
     pub fn person(&self, person: &HostedPerson) -> Option<&VerifiedPerson> {
         self.persons.get(person)
     }
 
-    /// The persons held, in the order of their ids.
+    /// Iterates over the stored persons in id order.
     pub fn persons(&self) -> impl ExactSizeIterator<Item = (&HostedPerson, &VerifiedPerson)> {
         self.persons.iter()
     }
 
-    /// Remembers how an anchor below the adopted head stands to it, as a consistency proof showed. Each is settled once; of more
-    /// than 4,096 the oldest is forgotten.
+    /// Caches the result of a consistency proof for an anchor older than the adopted head, so that
+    /// it is checked only once. Beyond 4,096 entries, the oldest anchor is evicted.
     pub fn settle(&mut self, size: u64, root: Hash, relation: Relation) {
         if self.settled.len() >= SETTLED {
             self.settled.pop_first();
@@ -83,8 +84,12 @@ impl DirectoryView {
         self.settled.insert((size, root), relation);
     }
 
-    /// A current device with a keys statement: one without is none, as sender or as recipient.
-    fn seated(&self, device: &MachineId) -> Option<(&Seat, &VerifiedPerson, &BoundDevice)> {
+    /// Looks up a current device that has a keys statement. A device without one can neither send
+    /// nor receive.
+    fn device_with_keys(
+        &self,
+        device: &MachineId,
+    ) -> Option<(&Seat, &VerifiedPerson, &BoundDevice)> {
         let seat = self.devices.get(device)?;
         let person = self.persons.get(&seat.person)?;
         let bound = person.log.current(device)?;
@@ -102,7 +107,7 @@ impl RealmView for DirectoryView {
     }
 
     fn device(&self, device: &MachineId) -> Option<DeviceView> {
-        let (seat, person, bound) = self.seated(device)?;
+        let (seat, person, bound) = self.device_with_keys(device)?;
         Some(DeviceView {
             person: PersonId::from(&seat.person),
             label: bound.label.clone(),
@@ -112,7 +117,7 @@ impl RealmView for DirectoryView {
     }
 
     fn public_key(&self, device: &MachineId) -> Option<PublicKey> {
-        self.seated(device).and_then(|(seat, ..)| seat.key)
+        self.device_with_keys(device).and_then(|(seat, ..)| seat.key)
     }
 
     fn anchor(&self) -> Anchor {

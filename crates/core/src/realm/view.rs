@@ -1,4 +1,4 @@
-//! What a verifier asks of a realm, and two ways to answer: over a roster, and from a table.
+//! The realm interface that verifiers use, with implementations for a roster and for a fixed table.
 //! Spec: §9 `RealmView`
 
 use alloc::collections::BTreeMap;
@@ -8,9 +8,10 @@ use crate::ids::{EncKey, Hash, Label, MachineId, PersonId};
 use crate::keys::PublicKey;
 use crate::roster::{HeadRelation, Role, Roster, RosterHead};
 
-/// A realm, as its owner has verified it so far.
+/// The verified state of a realm so far.
 ///
-/// It answers at once, from what is at hand: whoever needs more catches up first.
+/// Methods use only local data and never block. A caller that needs newer state must catch up
+/// first.
 pub trait RealmView {
     /// The kind of realm.
     fn kind(&self) -> RealmKind;
@@ -18,20 +19,21 @@ pub trait RealmView {
     /// The realm's id.
     fn realm(&self) -> &Hash;
 
-    /// A current device; `None` for one that never was, or is no longer.
+    /// Looks up a current device. Returns `None` if it is unknown or was removed.
     fn device(&self, device: &MachineId) -> Option<DeviceView>;
 
     /// A current device's key, decoded. `None` also when the key is not usable.
     fn public_key(&self, device: &MachineId) -> Option<PublicKey>;
 
-    /// What an envelope built now says it has seen.
+    /// Returns the anchor to put in a new envelope.
     fn anchor(&self) -> Anchor;
 
-    /// How an anchor stands to this view.
+    /// Compares an anchor with this view.
     fn relate(&self, anchor: &Anchor) -> Relation;
 
-    /// The current device that took a removed one's place, of the same person: what is due from or to the removed one
-    /// is from or to it. A team's machines have none: a new machine is a new member.
+    /// Returns the current device of the same person that replaced a removed one. It inherits the
+    /// removed device's pending traffic in both directions. Team devices have no successors,
+    /// because a new device is a new member.
     ///
     /// Spec: §5 "The successor rule"
     fn successor(&self, _device: &MachineId) -> Option<MachineId> {
@@ -42,13 +44,13 @@ pub trait RealmView {
 /// A current device.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceView {
-    /// Whose device it is.
+    /// The device's owner.
     pub person: PersonId,
     /// Its name among the person's devices.
     pub label: Label,
-    /// The key to seal to, when it is known.
+    /// The public key to encrypt to, if known.
     pub enc: Option<EncKey>,
-    /// What it may decide. Everybody in a directory realm is a member.
+    /// The device's role. In a directory realm, every device has the member role.
     pub role: Option<Role>,
 }
 
@@ -61,7 +63,7 @@ pub struct RosterView<'a> {
 }
 
 impl<'a> RosterView<'a> {
-    /// The realm of this roster; `None` for a team that does not exist yet.
+    /// Creates a view of a roster. Returns `None` if the team does not exist yet.
     #[must_use]
     pub fn new(roster: &'a Roster) -> Option<Self> {
         Some(Self { roster, team: *roster.team_id()?, head: roster.head()? })
@@ -109,7 +111,7 @@ impl RealmView for RosterView<'_> {
 
 /// A realm given as a table of devices and one anchor.
 ///
-/// It knows no history but that anchor, so a smaller one counts as consistent.
+/// It has no history other than that anchor, so any older anchor counts as consistent.
 #[derive(Clone, Debug)]
 pub struct TableView {
     realm: Hash,

@@ -1,4 +1,4 @@
-//! `hello`: a machine names itself and signs the challenge.
+//! `hello`: a device identifies itself and signs the challenge.
 //! Spec: §7 "Connecting"
 
 use schemars::JsonSchema;
@@ -25,14 +25,14 @@ pub enum Hello {
     Hosted(HostedHello),
 }
 
-/// The `hello` of a team's machine.
+/// The `hello` of a team's device.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RosterHello {
     /// The team.
     pub team: Hash,
-    /// The machine.
+    /// The device.
     pub machine: MachineId,
-    /// The machine's clock.
+    /// The device's clock.
     pub ts: Ms,
     /// Its signature.
     pub sig: Sig,
@@ -54,9 +54,9 @@ pub struct HostedHello {
 }
 
 impl Hello {
-    /// Reads the members of a `hello` frame; others are ignored.
+    /// Parses a `hello` frame, ignoring unknown fields.
     ///
-    /// Errors: `invalid_request`, also for a frame with members of both forms.
+    /// Errors: `invalid_request`, including for a frame with fields of both forms.
     pub fn read(frame: &Value) -> Result<Self, Failure> {
         let has = |members: &[&str]| members.iter().any(|member| frame.get(member).is_some());
         let shape = |_| Failure::invalid("hello");
@@ -67,7 +67,7 @@ impl Hello {
         }
     }
 
-    /// The machine that says it is there.
+    /// Returns the claimed device id.
     #[must_use]
     pub fn machine(&self) -> &MachineId {
         match self {
@@ -76,17 +76,17 @@ impl Hello {
         }
     }
 
-    /// Checks the clock and the signature. Membership is the caller's question.
+    /// Checks the timestamp and the signature. The caller must check membership.
     ///
-    /// Errors: `expired` for a clock more than the skew away, then `bad_signature`.
+    /// Errors: `expired` if the timestamp exceeds the allowed clock skew, then `bad_signature`.
     pub fn verify(&self, challenge: &Challenge, now: Ms) -> Result<(), Failure> {
         self.check_time(now)?;
         self.check_signature(challenge)
     }
 
-    /// Checks the clock.
+    /// Checks the timestamp.
     ///
-    /// Errors: `expired` for a clock more than the skew away.
+    /// Errors: `expired` if the timestamp exceeds the allowed clock skew.
     pub fn check_time(&self, now: Ms) -> Result<(), Failure> {
         let ts = match self {
             Hello::Roster(hello) => hello.ts,
@@ -101,7 +101,7 @@ impl Hello {
 
     /// Checks the signature.
     ///
-    /// Cost: one signature check. Errors: `bad_signature`, also under a key that is not usable.
+    /// Cost: one signature check. Errors: `bad_signature`, including for an unusable key.
     pub fn check_signature(&self, challenge: &Challenge) -> Result<(), Failure> {
         let (text, sig) = match self {
             Hello::Roster(RosterHello { team, machine, ts, sig }) => {
@@ -130,7 +130,7 @@ impl RosterHello {
         Ok(Self { team: *team, machine, ts, sig: key.sign(Domain::RelayAuth, &text) })
     }
 
-    /// What the `hello` signs.
+    /// Returns the text that the `hello` signs.
     ///
     /// Errors: `invalid_request` for a time past 2^53 − 1.
     pub fn text(
@@ -170,7 +170,7 @@ impl HostedHello {
         Ok(Self { realm: *realm, person: person.clone(), device, ts, sig })
     }
 
-    /// What the `hello` signs.
+    /// Returns the text that the `hello` signs.
     ///
     /// Errors: `invalid_request` for a time past 2^53 − 1.
     pub fn text(

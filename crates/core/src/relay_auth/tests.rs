@@ -69,7 +69,7 @@ fn a_hello_is_good_within_the_clock_skew() {
         }
         for now in [NOW.minus(CLOCK_SKEW_MS + 1), NOW.plus(CLOCK_SKEW_MS + 1)] {
             assert_eq!(verify(&frame, &challenge(), now), Err(Expired));
-            // The clock comes before the signature.
+            // The timestamp is checked before the signature.
             let other = Challenge { relay: "wss://other.example".into(), ..challenge() };
             assert_eq!(verify(&frame, &other, now), Err(Expired));
         }

@@ -1,4 +1,4 @@
-//! One entry of the roster: its typed view beside the exact value that was signed.
+//! A roster entry: its typed fields and the exact signed value.
 //! Spec: §4
 
 use alloc::string::String;
@@ -18,34 +18,34 @@ use crate::limits;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// What a member may do: an admin decides who is a member, a member decides about itself.
+/// A member's role. An admin manages the membership; a member manages only itself.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum Role {
-    /// Adds, removes, re-roles and invites.
+    /// Can add, remove and invite members, and change roles.
     Admin,
-    /// Removes and rekeys itself only.
+    /// Can only remove and rekey itself.
     Member,
 }
 
-/// A machine of the team, as the roster keeps it: exactly these five facts.
+/// A team's device. The roster stores exactly these five fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Member {
-    /// The machine, named by its signing key.
+    /// The device id, which is its public signing key.
     pub machine: MachineId,
-    /// The key to seal to.
+    /// The public key to encrypt to.
     pub enc: EncKey,
-    /// The person the machine belongs to.
+    /// The device's owner.
     pub person: RosterPerson,
-    /// What the machine may decide.
+    /// The device's role.
     pub role: Role,
-    /// The machine's name among the machines of its person.
+    /// The device's name among its person's devices.
     pub label: Label,
 }
 
-/// A place in the chain: the `seq` of an entry and the hash of it.
+/// A position in the chain: an entry's `seq` and hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct RosterHead {
     /// The entry's number; the genesis is 0.
@@ -54,7 +54,7 @@ pub struct RosterHead {
     pub hash: Hash,
 }
 
-/// What an entry does. It serializes as the members it adds to an entry, `op` among them.
+/// An entry's operation. It serializes as the fields that it adds to an entry, including `op`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(tag = "op", rename_all_fields = "camelCase")]
 pub enum Op {
@@ -66,60 +66,60 @@ pub enum Op {
         /// The first member, an admin.
         founder: Member,
     },
-    /// Adds a machine.
+    /// Adds a device.
     #[serde(rename = "member.add")]
     MemberAdd {
         /// The new member.
         member: Member,
     },
-    /// Removes a machine, for ever.
+    /// Removes a device permanently.
     #[serde(rename = "member.remove")]
     MemberRemove {
-        /// The machine that goes.
+        /// The device to remove.
         machine: MachineId,
     },
-    /// Changes a machine's role.
+    /// Changes a device's role.
     #[serde(rename = "member.role")]
     MemberRole {
-        /// The machine.
+        /// The device.
         machine: MachineId,
         /// Its new role.
         role: Role,
     },
-    /// Replaces the key to seal to, and nothing else.
+    /// Replaces only a device's encryption key.
     #[serde(rename = "member.rekey")]
     MemberRekey {
-        /// The machine.
+        /// The device.
         machine: MachineId,
         /// Its new key.
         enc: EncKey,
     },
-    /// Opens an invite.
+    /// Creates an invite.
     #[serde(rename = "invite.create")]
     InviteCreate {
-        /// The invite; never used before.
+        /// The invite's id, which must be new.
         invite_id: Ulid,
         /// The public key of the invite's secret.
         invite_pub: MachineId,
-        /// The person whose machine may join.
+        /// The person whose device may join.
         person: RosterPerson,
-        /// When the invite ends.
+        /// The expiry time.
         expires: Ms,
     },
-    /// Takes an open invite back.
+    /// Revokes an open invite.
     #[serde(rename = "invite.revoke")]
     InviteRevoke {
         /// The invite.
         invite_id: Ulid,
     },
-    /// Joins by an open invite.
+    /// Joins the team with an open invite.
     #[serde(rename = "invite.redeem")]
     InviteRedeem {
         /// The invite.
         invite_id: Ulid,
         /// The proof that the joiner holds the invite's secret.
         proof: Sig,
-        /// The machine that joins.
+        /// The joining device.
         member: Member,
     },
 }
@@ -140,7 +140,7 @@ impl Op {
         }
     }
 
-    /// The member it admits, if it admits one.
+    /// Returns the member that the operation adds, if any.
     #[must_use]
     pub fn admits(&self) -> Option<&Member> {
         match self {
@@ -155,7 +155,8 @@ impl Op {
         }
     }
 
-    /// The signing key it admits: a member's, or an invite's. It must be usable. Spec: §3
+    /// Returns the member's or invite's signing key that the operation adds. It must be
+    /// usable. Spec: §3
     fn key(&self) -> Option<&MachineId> {
         match self {
             Op::InviteCreate { invite_pub, .. } => Some(invite_pub),
@@ -163,7 +164,7 @@ impl Op {
         }
     }
 
-    /// Reads the members of the operation called `name`.
+    /// Parses the fields of the operation called `name`.
     fn read(name: &str, raw: &Value) -> Result<Op, Failure> {
         Ok(match name {
             "genesis" => {
@@ -203,8 +204,8 @@ impl Op {
     }
 }
 
-/// An entry that has the right shape and size and admits only usable keys. Nothing is said yet
-/// about its signature, its place or its authority.
+/// An entry with a valid structure and size that adds only usable keys. Its signature, position and
+/// authority have not been checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     seq: u64,
@@ -225,31 +226,31 @@ impl Entry {
         self.seq
     }
 
-    /// The hash of the entry before it; none for a genesis.
+    /// Returns the previous entry's hash, or `None` for a genesis.
     #[must_use]
     pub fn prev(&self) -> Option<&Hash> {
         self.prev.as_ref()
     }
 
-    /// The team it names; none for a genesis, which is the team.
+    /// Returns the team id, or `None` for a genesis, whose own hash is the id.
     #[must_use]
     pub fn team(&self) -> Option<&Hash> {
         self.team.as_ref()
     }
 
-    /// When its author says it was signed.
+    /// Returns the signing time claimed by the author.
     #[must_use]
     pub fn ts(&self) -> Ms {
         self.ts
     }
 
-    /// The machine that signed it.
+    /// Returns the signing device.
     #[must_use]
     pub fn by(&self) -> &MachineId {
         &self.by
     }
 
-    /// What it does.
+    /// Returns the operation.
     #[must_use]
     pub fn op(&self) -> &Op {
         &self.op
@@ -267,16 +268,16 @@ impl Entry {
         &self.hash
     }
 
-    /// Its place in the chain.
+    /// Returns the entry's sequence number and hash.
     #[must_use]
     pub fn head(&self) -> RosterHead {
         RosterHead { seq: self.seq, hash: self.hash }
     }
 
-    /// Reads an entry: shape, size, and the keys it would admit. Spec: §4
+    /// Parses an entry and checks its structure, its size and any key that it adds. Spec: §4
     ///
-    /// Errors: `invalid_request` for another shape, a value that is not I-JSON or a key that is
-    /// not usable; `too_large` over [`ROSTER_ENTRY_BYTES`](limits::ROSTER_ENTRY_BYTES).
+    /// Errors: `invalid_request` for a malformed entry, a value that is not I-JSON or an unusable
+    /// key; `too_large` over [`ROSTER_ENTRY_BYTES`](limits::ROSTER_ENTRY_BYTES).
     pub fn read(raw: &Value) -> Result<Entry, Failure> {
         Reading::new(raw).map(|reading| reading.entry)
     }
@@ -287,7 +288,7 @@ impl Entry {
     }
 }
 
-/// An entry as it was just read: beside it, what judging it once needs.
+/// A parsed entry, with the temporary data needed to verify it.
 pub(super) struct Reading<'a> {
     pub(super) entry: Entry,
     /// The key that the entry admits, decoded.
@@ -329,13 +330,14 @@ impl<'a> Reading<'a> {
 
     /// Whether `key` signed the entry.
     pub(super) fn is_signed_by(&self, key: &PublicKey) -> bool {
-        // `ts` and `v` follow `sig`, so the cut is the canonical form of the rest.
+        // `ts` and `v` sort after `sig`, so cutting it out leaves the canonical form of the other
+        // fields.
         let signed = self.entry.canonical.cut(core::slice::from_ref(&self.sig_at));
         key.verify(Domain::Roster, &signed, &self.entry.sig)
     }
 }
 
-/// `prev` is always there: `null`, or a hash.
+/// Parses `prev`, which is required and is either `null` or a hash.
 fn read_prev(raw: &Value) -> Result<Option<Hash>, Failure> {
     let missing = Failure::invalid("prev");
     match raw.get("prev").ok_or(missing)? {
@@ -345,7 +347,7 @@ fn read_prev(raw: &Value) -> Result<Option<Hash>, Failure> {
     }
 }
 
-/// The members of every entry, less `prev`.
+/// The fields common to all entries, except `prev`.
 #[derive(Deserialize)]
 struct Base {
     #[serde(rename = "v")]

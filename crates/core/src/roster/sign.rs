@@ -1,4 +1,4 @@
-//! Writing entries: an operation becomes the signed entry that extends a chain.
+//! Creates signed roster entries.
 //! Spec: §4, §2
 
 use serde::Serialize;
@@ -26,10 +26,10 @@ pub fn sign_genesis(
     sign(None, &op, ts, key)
 }
 
-/// Signs the entry that does `op` after `head` of `team`.
+/// Signs an entry for `op` that follows `head` of `team`.
 ///
-/// Nothing about authority is checked here: whoever applies the entry does. Errors:
-/// `invalid_request` for a genesis, which follows nothing, and for a time past 2^53 − 1.
+/// Does not check authority; applying the entry does that. Errors: `invalid_request` for a genesis,
+/// which cannot follow a head, and for a time past 2^53 − 1.
 pub fn sign_entry(
     team: &Hash,
     head: &RosterHead,
@@ -44,7 +44,7 @@ pub fn sign_entry(
 }
 
 impl Roster {
-    /// Signs the entry that does `op` after this roster's head.
+    /// Signs an entry for `op` that follows this roster's head.
     ///
     /// Errors: `not_found` for a team that does not exist yet; otherwise as [`sign_entry`].
     pub fn sign_next(&self, op: &Op, ts: Ms, key: &SigningKey) -> Result<Value, Failure> {
@@ -79,7 +79,7 @@ fn sign(
     jcs::to_value(&unsigned)
 }
 
-/// An entry as it is written: `prev` is null in a genesis, `team` absent.
+/// The wire form of an entry. In a genesis, `prev` is null and `team` is absent.
 #[derive(Serialize)]
 struct Written<'a> {
     v: Version,

@@ -1,4 +1,4 @@
-//! What a chain of entries says: members, removals and invites; and who may change them.
+//! The state derived from a chain (members, removals and invites), and the rules for changing it.
 //! Spec: §4 "Authority rules", "Invites"
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -14,12 +14,12 @@ use crate::keys::PublicKey;
 use crate::limits::TTL_MS;
 use crate::time::Ms;
 
-/// The latest `member.rekey` of a machine.
+/// The latest `member.rekey` of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rekey {
     /// The entry's number.
     pub seq: u64,
-    /// Who signed it: the machine itself, or an admin.
+    /// The signer: the device itself, or an admin.
     pub by: MachineId,
 }
 
@@ -30,11 +30,11 @@ pub struct Invite {
     pub id: Ulid,
     /// The public key of its secret, decoded.
     pub key: PublicKey,
-    /// The person whose machine may join.
+    /// The person whose device may join.
     pub person: RosterPerson,
-    /// When it was made.
+    /// The creation time.
     pub created: Ms,
-    /// When it ends.
+    /// The expiry time.
     pub expires: Ms,
     /// The admin who made it.
     pub by: MachineId,
@@ -61,7 +61,7 @@ pub(super) struct State {
 }
 
 impl State {
-    /// The state after entries that were applied once.
+    /// Rebuilds the state from already verified entries.
     pub(super) fn of(entries: &[Arc<Entry>]) -> State {
         let mut state = State::default();
         for entry in entries {
@@ -70,7 +70,7 @@ impl State {
         state
     }
 
-    /// Judges a signed entry that extends the chain: authority, then the rules of invites.
+    /// Checks authority and then the invite rules, for a signed entry that extends the chain.
     ///
     /// `raw` is the exact value of `entry`. Errors: `forbidden`, `invite_invalid`.
     pub(super) fn judge(&self, entry: &Entry, raw: &Value) -> Result<(), Failure> {
@@ -118,7 +118,8 @@ impl State {
                 valid(entry.ts() < invite.expires, "ts")?;
                 valid(member.person == invite.person, "person")?;
                 valid(member.role == Role::Member, "role")?;
-                // The proof covers the member exactly as the entry holds it, unknown members included.
+                // The proof covers the member exactly as it appears in the entry, including unknown
+                // fields.
                 let team = entry.team().ok_or(Failure::new(Code::InviteInvalid, "team"))?;
                 let member =
                     raw.get("member").ok_or(Failure::new(Code::InviteInvalid, "member"))?;
@@ -130,7 +131,7 @@ impl State {
         }
     }
 
-    /// Takes in an entry that was judged. `key` is the key that the entry admits.
+    /// Applies a verified entry. `key` is the key that the entry adds.
     pub(super) fn take(&mut self, entry: &Entry, key: Option<PublicKey>) -> Option<Member> {
         match (entry.op(), key) {
             (
@@ -184,7 +185,7 @@ impl State {
                 self.close(invite_id);
                 None
             }
-            // An entry that admits somebody always comes with the key it was read with.
+            // Unreachable: these operations always come with a key from parsing.
             (
                 Op::Genesis { .. }
                 | Op::MemberAdd { .. }
@@ -204,7 +205,8 @@ impl State {
         allow(self.current(by)?.role == Role::Admin, "by")
     }
 
-    /// A removed machine never comes back, and a label names one machine of its person.
+    /// Checks that the device was never a member, and that its label is unique among its person's
+    /// devices.
     fn admissible(&self, member: &Member) -> Result<(), Failure> {
         allow(!self.seats.contains_key(&member.machine), "machine")?;
         allow(!self.removed.contains(&member.machine), "machine")?;
@@ -212,7 +214,8 @@ impl State {
         allow(!self.labels.contains(&label), "label")
     }
 
-    /// A team without an admin could never change again.
+    /// Checks that `member` is not the last admin, because a team without one could never change
+    /// again.
     fn not_last_admin(&self, member: &Member) -> Result<(), Failure> {
         allow(member.role == Role::Member || self.admins > 1, "last admin")
     }

@@ -1,4 +1,4 @@
-//! The seal itself: X25519, HKDF-SHA256 and AES-256-GCM.
+//! Envelope encryption: X25519, HKDF-SHA256 and AES-256-GCM.
 //! Spec: §5 "Sealing" 1–4, §2
 
 use alloc::vec::Vec;
@@ -13,21 +13,23 @@ use crate::code::{Code, Failure};
 use crate::ids::EncKey;
 use crate::keys::EncSecret;
 
-/// The bytes that authenticate a ciphertext, appended to it.
+/// The size of the authentication tag that is appended to the ciphertext.
 const TAG: usize = 16;
 
-/// The one key of one seal.
+/// The single-use symmetric key of one envelope.
 pub(super) type SealKey = Zeroizing<[u8; 32]>;
 
-/// The key under which a fresh `ephemeral` seals to `recipient`.
+/// Derives the key for encrypting to `recipient` from a fresh `ephemeral` secret.
 ///
-/// Errors: `invalid_request` for a recipient key of low order: it would share zero with everybody.
+/// Errors: `invalid_request` for a low-order recipient key, for which the shared secret is always
+/// zero.
 pub(super) fn sealing_key(ephemeral: &EncSecret, recipient: &EncKey) -> Result<SealKey, Failure> {
     let shared = ephemeral.agree(recipient).ok_or(Failure::invalid("recipient key"))?;
     derive(&shared, ephemeral.public(), recipient)
 }
 
-/// The key under which what was sealed with `epk` to `own` opens; `None` for an `epk` of low order.
+/// Derives the key for decrypting a body that was sealed to `own` with `epk`. Returns `None` for a
+/// low-order `epk`.
 pub(super) fn opening_key(own: &EncSecret, epk: &EncKey) -> Option<SealKey> {
     derive(&*own.agree(epk)?, epk, own.public()).ok()
 }
@@ -58,7 +60,8 @@ pub(super) fn encrypt(
     Ok(buffer)
 }
 
-/// Decrypts in place; the plaintext is what is left. A `sealed` that does not authenticate stays as it is.
+/// Decrypts in place, leaving the plaintext in `sealed`. If authentication fails, `sealed` is
+/// unchanged.
 pub(super) fn decrypt(
     key: &SealKey,
     nonce: &[u8; 12],
@@ -68,7 +71,7 @@ pub(super) fn decrypt(
     if sealed.len() < TAG {
         return false;
     }
-    // The tag is checked before a byte is decrypted, so the next key finds the ciphertext unchanged.
+    // The tag is checked before decryption, so the ciphertext is intact for trying the next key.
     Aes256Gcm::new((&**key).into())
         .decrypt_in_place(&Nonce::from(*nonce), aad, &mut **sealed)
         .is_ok()
@@ -109,7 +112,7 @@ mod tests {
         );
     }
 
-    /// A known answer: the key of a direct line from bob to alice.
+    /// Known-answer test: the key of a direct chat message from Bob to Alice.
     #[test]
     fn the_key_is_the_known_answer() {
         let key = sealing_key(

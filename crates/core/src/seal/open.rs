@@ -16,19 +16,20 @@ use crate::meaning::{self, Ends, Meaning};
 use crate::payload::Payload;
 use crate::verify::Verified;
 
-/// What a sealed envelope said: its payload, of the right shape and, for a message, with a meaning.
+/// The decrypted and validated payload of a sealed envelope.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Opened {
     /// The payload.
     pub payload: Payload,
     /// The payload as it was sealed, unknown members included.
     pub raw: Value,
-    /// Which of the keys opened it, the current one being 0.
+    /// The index of the key that decrypted it. The current key is 0.
     pub key: usize,
 }
 
 impl Opened {
-    /// What a message means; `None` for another type. `checked` is the envelope this was opened from.
+    /// Classifies a message, or returns `None` for other payload types. `checked` is the envelope
+    /// that this was opened from.
     #[must_use]
     pub fn meaning<'a>(&'a self, checked: &'a Checked) -> Option<Meaning<'a>> {
         match (&self.payload, checked.envelope().sealed()) {
@@ -41,12 +42,13 @@ impl Opened {
 }
 
 impl Verified<'_> {
-    /// Opens the body with this device's private keys: the current one, then replaced ones, the newest first.
+    /// Decrypts the body with this device's private keys. Tries the current key, then replaced keys
+    /// from newest to oldest.
     ///
-    /// Cost: one X25519 a key tried, then linear in the body. Errors: `bad_signature` when no key opens it, whatever the
-    /// reason; `too_large` for a payload over [`PLAINTEXT_BYTES`]; `invalid_request` for a payload that is not strict
-    /// JSON, not of its type's shape, or a message that breaks the rules of its meaning, and for presence, which has
-    /// nothing to open.
+    /// Cost: one X25519 operation per key tried, plus time linear in the body. Errors:
+    /// `bad_signature` if no key decrypts it, for any reason; `too_large` for a payload over
+    /// [`PLAINTEXT_BYTES`]; `invalid_request` for a payload that is not strict JSON, does not match
+    /// its type, or breaks the rules of its meaning, and for presence, which is not encrypted.
     pub fn open(&self, keys: &[&EncSecret]) -> Result<Opened, Failure> {
         open(self.checked(), keys)
     }
@@ -96,7 +98,8 @@ fn decrypt(
     sealed: &Sealed,
     keys: &[&EncSecret],
 ) -> Result<(Zeroizing<alloc::vec::Vec<u8>>, usize), Failure> {
-    // One opaque refusal for every failure of the seal: which it was helps only an attacker.
+    // Every decryption failure gives the same error, because the details would only help an
+    // attacker.
     let failure = Failure::new(Code::BadSignature, "body");
     let mut buffer = Zeroizing::new(b64::decode(checked.sealed_body().ok_or(failure)?)?);
     let header = checked.header_text();

@@ -1,4 +1,4 @@
-//! Sealing without the checks, and with its inner values shown: for vectors and tests only.
+//! Unchecked sealing and access to intermediate values, for test vectors and tests only.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use crate::ids::{EncKey, Nonce12};
 use crate::jcs::{self, Canonical};
 use crate::keys::{EncSecret, SigningKey};
 
-/// The values inside one seal.
+/// The intermediate values of sealing one envelope.
 #[derive(Clone, Debug)]
 pub struct Trace {
     /// The associated data: the canonical header.
@@ -23,7 +23,7 @@ pub struct Trace {
     pub key: [u8; 32],
 }
 
-/// The values inside the seal of this request.
+/// Returns the intermediate values of sealing this request.
 ///
 /// Errors: as [`seal`](super::seal).
 pub fn trace(
@@ -41,7 +41,7 @@ pub fn trace(
     })
 }
 
-/// Seals any bytes under any header: nothing is checked but that the header has `class` and `to`.
+/// Seals any bytes under any header. The header only needs to have `class` and `to`.
 ///
 /// `epk` and `nonce` are added to the header. Errors: `invalid_request`.
 pub fn seal_bytes(
@@ -59,7 +59,7 @@ pub fn seal_bytes(
     finish(header, identity, |aad| cipher::encrypt(&key, &nonce, aad.as_bytes(), plaintext))
 }
 
-/// Opens an envelope that nobody verified.
+/// Opens an envelope without verifying it.
 ///
 /// Errors: as [`Verified::open`](crate::verify::Verified::open), which is what a receiver calls.
 pub fn open_unverified(checked: &Checked, keys: &[&EncSecret]) -> Result<Opened, Failure> {

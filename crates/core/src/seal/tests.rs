@@ -3,6 +3,7 @@
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -95,7 +96,7 @@ fn a_fresh_ephemeral_key_or_nonce_gives_another_body() {
     assert_eq!(trace.plaintext.as_str(), jcs::canonical(&payload).unwrap().as_str());
 }
 
-/// Stripping the signature and signing as somebody else does not take the text over: the seal knows its sender.
+/// Re-signing an envelope as another sender fails, because the encryption authenticates the sender.
 #[test]
 fn a_resigned_envelope_does_not_open() {
     let mallory = Party::new("mallory", 3);
@@ -294,7 +295,7 @@ fn presence_is_signed_as_it_is() {
     assert_eq!(presence_of(&agent).unwrap_err().code, Code::InvalidRequest);
 }
 
-/// Any payload that may be a direct line: texts and members of every kind.
+/// Generates direct chat message payloads with arbitrary text and fields.
 fn lines() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         any::<bool>().prop_map(Value::from),
@@ -330,7 +331,8 @@ proptest! {
         prop_assert_eq!(opened.raw, payload);
     }
 
-    /// One changed byte of the text is either no envelope any more, or one that neither verifies nor opens.
+    /// After one byte changes, the envelope either fails to parse, or fails both to verify and to
+    /// open.
     #[test]
     fn one_changed_byte_is_noticed(at in 0..1_000_usize, to in 0x20_u8..0x7f) {
         let sealed = sealed_line("hi");
@@ -348,7 +350,8 @@ proptest! {
     }
 }
 
-/// §5 "Core checks these when it seals and when it opens": one breach of each meaning, at both ends.
+/// §5 "Core checks these when it seals and when it opens": tests one violation per meaning, at both
+/// ends.
 #[test]
 fn the_rules_of_a_meaning_hold_at_both_ends() {
     let with = |name: &str, member: Value| {
@@ -391,7 +394,8 @@ fn the_rules_of_a_meaning_hold_at_both_ends() {
             "{payload}"
         );
     }
-    // A request is of class request at both ends: what is sealed as contact does not open as one.
+    // A message request must have the request class, so one sealed with the contact class does not
+    // open.
     let ask = conv(json!({"kind": "request"}));
     assert_eq!(alice_opens(seal_text(format!("{ask}"))), Err(Code::InvalidRequest));
 }

@@ -1,9 +1,9 @@
-//! The detectors: one function a format, each tried where its prefix may begin.
+//! The detectors: one function per format, tried wherever its prefix may begin.
 //! Spec: §8.7
 //!
-//! The text is walked once. Each byte that begins a prefix tries the detectors of that prefix, and a detector reads
-//! forward from there without ever turning back. Where a format ends with a run of characters, no other prefix of that
-//! format can begin inside the run, so no byte is read more than a few times whatever the text is made of.
+//! The text is scanned once. At each byte that can start a prefix, the matching detectors read
+//! forward without backtracking. Where a format ends with a run of characters, no other prefix of
+//! that format can begin inside the run, so each byte is read only a few times for any input.
 
 use super::kinds::Kind;
 use super::text::{
@@ -12,7 +12,8 @@ use super::text::{
     skip_blanks, skip_quote, without,
 };
 
-/// The earliest kind of which `text` holds a credential.
+/// Finds a credential in `text`. If there are several kinds, returns the first in declaration
+/// order.
 pub(super) fn find(text: &[u8]) -> Option<Kind> {
     let mut found: Option<Kind> = None;
     let mut before = None;
@@ -38,7 +39,7 @@ pub(super) fn at(before: Option<u8>, text: &[u8]) -> Option<Kind> {
     detectors.find(|detector| detector.fits(before, text)).map(|detector| detector.kind)
 }
 
-/// Whether `text` holds a credential of this very kind.
+/// Whether `text` contains a credential of this kind.
 #[cfg(test)]
 pub(super) fn holds(kind: Kind, text: &[u8]) -> bool {
     (0..text.len()).any(|at| {
@@ -50,11 +51,11 @@ pub(super) fn holds(kind: Kind, text: &[u8]) -> bool {
 
 struct Detector {
     kind: Kind,
-    /// The bytes that must not stand right before the prefix.
+    /// Matches the bytes that must not directly precede the prefix.
     glued: fn(u8) -> bool,
-    /// The tail of the credential that begins here.
+    /// Returns the tail of the credential that starts here, if any.
     tail: fn(&[u8]) -> Option<&[u8]>,
-    /// How many of digits, lower and upper case the tail must have.
+    /// The number of character classes (digits, lowercase, uppercase) that the tail must contain.
     mix: u8,
 }
 

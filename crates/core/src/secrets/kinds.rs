@@ -8,16 +8,16 @@ macro_rules! kinds {
         pub enum Kind { $(#[doc = concat!("It is ", $words, ".")] $name,)* }
 
         impl Kind {
-            /// Every kind; of two in one text the earlier is told.
+            /// Every kind. If a text contains two, the earlier one is reported.
             pub const ALL: &'static [Kind] = &[$(Kind::$name,)*];
 
-            /// The kind as it stands in an error's `data.kind` and in the log.
+            /// Returns the name used in an error's `data.kind` and in the log.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
                 match self { $(Kind::$name => $text,)* }
             }
 
-            /// The kind in words, with its article.
+            /// Returns a human-readable name, with its article.
             #[must_use]
             pub const fn words(self) -> &'static str {
                 match self { $(Kind::$name => $words,)* }

@@ -1,5 +1,5 @@
-//! Examples of every kind of credential, for tests. They are put together at run time: no file holds a text that would be
-//! refused.
+//! Examples of every kind of credential, for tests. They are assembled at run time, so that no
+//! source file triggers the scanner.
 //! Spec: §8.7
 
 use alloc::format;
@@ -13,7 +13,7 @@ fn cycle(pattern: &str, length: usize) -> String {
     pattern.chars().cycle().take(length).collect()
 }
 
-/// All three kinds of characters.
+/// Returns a mix of digits, lowercase and uppercase letters.
 #[must_use]
 pub fn mixed(length: usize) -> String {
     cycle("aB3dE5gH7jK9mN2pQ4sT6vW8xY0z", length)
@@ -33,12 +33,12 @@ fn hex(length: usize) -> String {
     cycle("0a1b2c3d4e5f6789", length)
 }
 
-/// What a placeholder looks like.
+/// Returns placeholder text.
 fn filler(length: usize) -> String {
     cycle("x", length)
 }
 
-/// Of each kind two that are refused and two that are not.
+/// Returns, for each kind, two examples that are detected and two that are not.
 #[must_use]
 pub fn table() -> Vec<(Kind, [String; 2], [String; 2])> {
     let pem = |word: &str| ["-----BEGIN ", word, "PRIVATE KEY-----"].concat();

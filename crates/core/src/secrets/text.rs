@@ -1,35 +1,37 @@
-//! Reading bytes from the front: each step gives what is left, or says that it does not fit.
+//! Byte parsing helpers. Each consumes a prefix and returns the remainder, or fails if it does not
+//! match.
 //! Spec: §8.7
 
-/// What follows `literal`.
+/// Strips the prefix `literal`.
 pub(super) fn after<'a>(text: &'a [u8], literal: &str) -> Option<&'a [u8]> {
     text.strip_prefix(literal.as_bytes())
 }
 
-/// What follows `literal`, whose ASCII letters may be in either case.
+/// Strips the prefix `literal`, ignoring ASCII case.
 pub(super) fn after_any_case<'a>(text: &'a [u8], literal: &str) -> Option<&'a [u8]> {
     let (head, rest) = text.split_at_checked(literal.len())?;
     head.eq_ignore_ascii_case(literal.as_bytes()).then_some(rest)
 }
 
-/// What follows `literal` when it is there, else all.
+/// Strips the prefix `literal` if it is present.
 pub(super) fn without<'a>(text: &'a [u8], literal: &str) -> &'a [u8] {
     after(text, literal).unwrap_or(text)
 }
 
-/// The longest start whose bytes are all in `class`, and what follows.
+/// Splits off the longest prefix whose bytes are all in `class`.
 pub(super) fn run(text: &[u8], class: fn(u8) -> bool) -> (&[u8], &[u8]) {
     let length = text.iter().position(|byte| !class(*byte)).unwrap_or(text.len());
     text.split_at(length)
 }
 
-/// The longest start of bytes in `class`, when it has at least `least`.
+/// Returns the longest prefix of bytes in `class`, if it has at least `least` bytes.
 pub(super) fn run_of_at_least(text: &[u8], class: fn(u8) -> bool, least: usize) -> Option<&[u8]> {
     let (run, _) = run(text, class);
     (run.len() >= least).then_some(run)
 }
 
-/// The start of bytes in `class`, when it is exactly `length` long and what follows it is not in `more` either.
+/// Returns the longest prefix of bytes in `class`, if it has exactly `length` bytes and the next
+/// byte is not in `more`.
 pub(super) fn run_of(
     text: &[u8],
     class: fn(u8) -> bool,
@@ -40,12 +42,12 @@ pub(super) fn run_of(
     (run.len() == length && !rest.first().is_some_and(|byte| more(*byte))).then_some(run)
 }
 
-/// What follows spaces and tabs.
+/// Skips spaces and tabs.
 pub(super) fn skip_blanks(text: &[u8]) -> &[u8] {
     run(text, is_blank).1
 }
 
-/// What follows a quotation mark, when there is one.
+/// Skips an optional quotation mark.
 pub(super) fn skip_quote(text: &[u8]) -> &[u8] {
     match text.split_first() {
         Some((b'"' | b'\'', rest)) => rest,
@@ -53,7 +55,8 @@ pub(super) fn skip_quote(text: &[u8]) -> &[u8] {
     }
 }
 
-/// What follows one line break: a real one, or one escaped up to four times over, as in JSON within JSON.
+/// Strips one line break, either literal or escaped with up to four backslashes, as in JSON within
+/// JSON.
 pub(super) fn after_break(text: &[u8]) -> Option<&[u8]> {
     match text.split_first()? {
         (b'\r', rest) => Some(without(rest, "\n")),
@@ -68,7 +71,7 @@ pub(super) fn after_break(text: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// What follows one or more line breaks, each with blanks after it.
+/// Strips one or more line breaks and the blanks after each.
 pub(super) fn after_breaks(text: &[u8]) -> Option<&[u8]> {
     let mut rest = skip_blanks(after_break(text)?);
     while let Some(more) = after_break(rest) {
@@ -78,7 +81,7 @@ pub(super) fn after_breaks(text: &[u8]) -> Option<&[u8]> {
 }
 
 fn after_escaped<'a>(text: &'a [u8], letter: &str) -> Option<&'a [u8]> {
-    // No more than five are looked at: a long run of them must not be read again from each of its bytes.
+    // Read at most five backslashes, so that a long run is not rescanned from each of its bytes.
     let few = text.iter().take(5).take_while(|byte| **byte == b'\\').count();
     if !(1..=4).contains(&few) {
         return None;
@@ -121,7 +124,7 @@ pub(super) fn is_base64(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'+' || byte == b'/'
 }
 
-/// How many of digits, lower and upper case a text has: an issued key mixes them.
+/// Counts the character classes (digits, lowercase, uppercase) in a text. Real keys mix them.
 pub(super) fn mix(text: &[u8]) -> u8 {
     let has = |class: fn(&u8) -> bool| u8::from(text.iter().any(class));
     has(u8::is_ascii_digit)

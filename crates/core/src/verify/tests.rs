@@ -1,4 +1,5 @@
-//! Each step of the order with its code, and that the first failing one decides.
+//! Tests each verification step's error code, and that the first failing step determines the
+//! result.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use crate::ids::Hash;
 use crate::keys::PublicKey;
 use crate::realm::{Anchor, DeviceView, TableView};
 
-/// The verdict of alice on an envelope, `NOW`.
+/// Verifies an envelope as Alice at `NOW`.
 fn verdict(raw: &Value) -> Result<(), Code> {
     verdict_at(raw, NOW)
 }
@@ -26,7 +27,7 @@ fn verdict_at(raw: &Value, now: Ms) -> Result<(), Code> {
         .map_err(|failure| failure.code)
 }
 
-/// Bob's line to alice with a change that bob signed.
+/// Returns Bob's chat message to Alice, changed and re-signed by Bob.
 fn changed(change: impl FnOnce(&mut Value)) -> Value {
     resigned(sealed_line("hi").envelope, &bob(), change)
 }
@@ -113,7 +114,7 @@ fn the_window_is_exact() {
     assert_eq!(window(0, u64::MAX, 0), expired);
 }
 
-/// Every pair of faults of two steps: the earlier step's code is the answer.
+/// For every pair of faults in two different steps, the earlier step's code is returned.
 #[test]
 fn the_first_failing_step_decides() {
     let break_realm = |raw: &mut Value| raw["realm"] = json!(Hash::from_bytes(&[9; 32]));
@@ -249,7 +250,7 @@ fn what_cannot_be_understood_is_answered_only_to_its_signer() {
     assert_eq!(answer(&resigned(good, &eve, |raw| raw["from"] = json!(eve.end))), None);
 }
 
-/// Every line of the header shape check, under a good signature.
+/// Tests every header rule on envelopes with a valid signature.
 #[test]
 fn a_header_out_of_shape_is_refused() {
     let line = sealed_line("hi").envelope;
@@ -348,7 +349,7 @@ fn a_header_out_of_shape_is_refused() {
     }));
 }
 
-/// Any JSON, deep and odd.
+/// Generates arbitrary nested JSON.
 fn anything() -> impl Strategy<Value = Value> {
     let leaf = prop_oneof![
         Just(Value::Null),
@@ -368,13 +369,14 @@ fn anything() -> impl Strategy<Value = Value> {
     })
 }
 
-/// Any JSON as it comes out of the strict reader.
+/// Whether the strict parser could have produced this value.
 fn readable(value: &Value) -> bool {
     crate::json::check(value).is_ok()
 }
 
 proptest! {
-    /// Whatever stands in a member's place is judged, never a panic; and what passes keeps its canonical texts.
+    /// No value in any field causes a panic, and an accepted envelope has the correct canonical
+    /// texts.
     #[test]
     fn any_value_in_any_place_is_judged(
         pointer in prop::sample::select(vec![

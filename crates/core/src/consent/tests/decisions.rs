@@ -1,4 +1,4 @@
-//! Every decision there is, and the rules that each one keeps.
+//! Exhaustive tests of consent decisions and their invariants.
 //! Spec: §6.9 "Evaluation"
 
 use std::vec::Vec;
@@ -12,7 +12,7 @@ use crate::consent::{
 const RELATIONS: [Relation; 4] =
     [Relation::Own, Relation::Org, Relation::Contact, Relation::Stranger];
 
-/// Everything that can arrive, with every shape of chain.
+/// Returns every kind of incoming envelope, with every form of chain.
 fn everything() -> Vec<Arrived<'static>> {
     let chains: [&[&str]; 5] = [
         &[],
@@ -32,7 +32,7 @@ fn everything() -> Vec<Arrived<'static>> {
     all
 }
 
-/// Every policy there can be.
+/// Returns every possible policy.
 fn policies() -> Vec<EffectivePolicy> {
     let mut all = Vec::new();
     for chat in [Chat::Open, Chat::Muted, Chat::Blocked, Chat::RequestRequired] {
@@ -65,7 +65,7 @@ fn through(what: &Arrived<'_>) -> bool {
     }
 }
 
-/// Every relation, policy and kind: the rules as they are told, checked over all of them.
+/// Checks the documented rules for every combination of relation, policy and envelope kind.
 #[test]
 fn there_is_a_decision_for_everything_and_it_keeps_the_rules() {
     for relation in RELATIONS {
@@ -114,7 +114,8 @@ fn check(what: &Arrived<'_>, relation: Relation, policy: &EffectivePolicy, decis
         Decision::Refuse(code) => {
             assert!(!answer, "{at:?}");
             assert!(matches!(code, Code::Refused | Code::RequestRequired), "{at:?}");
-            // The team is never told to ask first, but about lines that nobody opened.
+            // A teammate never gets `request_required`, unless the chat level itself requires a
+            // request.
             if code == Code::RequestRequired && policy.chat != Chat::RequestRequired {
                 assert_ne!(relation, Relation::Org, "{at:?}");
             }
@@ -151,7 +152,8 @@ fn a_trusted_ask_went_through_the_sender_and_the_receiver_only() {
         (&["alice", "carol", "alice", "bob"], ConsentClass::Guarded),
     ] {
         assert_eq!(class(&Arrived::Ask { chain }, trusting()), expected, "{chain:?}");
-        // A task request that answers passes whatever the grants, but is trusted by the same rule.
+        // A task request that is a response is delivered regardless of grants, but follows the same
+        // trust rule.
         assert_eq!(class(&Arrived::Answer { chain }, trusting()), expected, "{chain:?}");
         let blocked = EffectivePolicy { chat: Chat::Blocked, trusted: false, ..trusting() };
         assert_eq!(class(&Arrived::Answer { chain }, blocked), ConsentClass::Guarded);

@@ -1,8 +1,9 @@
-//! Bob, who grants, his devices, and what he says.
+//! Fixtures for Bob, who issues the grants, and his devices.
+
+use std::vec::Vec;
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use std::vec::Vec;
 
 use crate::consent::{GrantDraft, Levels, Subject, VerifiedGrant};
 use crate::ids::{Hash, PersonId, Ulid};
@@ -29,7 +30,7 @@ pub(super) fn levels(value: Value) -> Levels {
     serde_json::from_value(value).unwrap()
 }
 
-/// Bob's grant about Alice, signed by a device of his.
+/// Returns Bob's grant about Alice, signed by one of his devices.
 pub(super) fn grant(said: Value, by: &SigningKey) -> VerifiedGrant {
     about(&Subject::Person(person("alice")), levels(said), NOW, by)
 }
@@ -40,7 +41,8 @@ pub(super) fn about(subject: &Subject, levels: Levels, ts: Ms, by: &SigningKey) 
     GrantDraft { realm: realm(), id, person: &bob, ts, subject, levels }.sign(by).unwrap()
 }
 
-/// Every combination of levels that a grant about another person may have, trust `until` a while after [`NOW`].
+/// Generates every valid combination of levels for a grant about another person, with trust `until`
+/// some time after [`NOW`].
 pub(super) fn any_levels() -> impl Strategy<Value = Levels> {
     let chat =
         prop::sample::select(Vec::from([None, Some("open"), Some("muted"), Some("blocked")]));

@@ -1,4 +1,4 @@
-//! Merging: whatever came, in whatever order, the same copy counts.
+//! Tests that merging picks the same copy regardless of arrival order.
 //! Spec: §6.9 "Merging"
 
 use core::cmp::Ordering;
@@ -13,12 +13,13 @@ use crate::consent::{ConsentGrant, GrantDraft, Subject, VerifiedGrant, merge, pr
 use crate::ids::{MachineId, Ulid};
 use crate::time::Ms;
 
-/// Four devices of Bob.
+/// Returns Bob's four devices.
 fn machines() -> [MachineId; 4] {
     [1, 2, 3, 4].map(|seed| *device(seed).machine())
 }
 
-/// Copies for one subject, out of few times, ids and signers, so that ties of every kind come up; some were signed anew.
+/// Generates copies for one subject, some re-signed. Uses few times, ids and signers, so that every
+/// kind of tie occurs.
 fn any_copies() -> impl Strategy<Value = Vec<VerifiedGrant>> {
     let copy = (0u64..3, 0u8..3, 0u8..4, any_levels(), prop::option::of((0u8..4, any::<bool>())));
     let copy =
@@ -40,7 +41,7 @@ fn any_copies() -> impl Strategy<Value = Vec<VerifiedGrant>> {
     prop::collection::vec(copy, 1..8)
 }
 
-/// Any of the devices, none and all included.
+/// Generates any subset of the devices, including the empty and the full set.
 fn any_current() -> impl Strategy<Value = BTreeSet<MachineId>> {
     prop::collection::vec(any::<bool>(), 4).prop_map(|on| {
         machines().into_iter().zip(on).filter_map(|(machine, on)| on.then_some(machine)).collect()
@@ -93,7 +94,7 @@ proptest! {
         }
     }
 
-    /// Whichever device re-signs, and whoever sees which copy first: a later change wins over it.
+    /// A later change wins over a re-signed grant, regardless of the signer or the arrival order.
     #[test]
     fn a_re_sign_never_overrides_a_later_change(levels in any_levels(), later in any_levels(), all: bool, current in any_current()) {
         let bob = person("bob");

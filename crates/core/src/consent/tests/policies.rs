@@ -1,9 +1,10 @@
 //! Relations, defaults, levels and cards.
 //! Spec: §6.9 "Effective policy"
 
+use std::vec::Vec;
+
 use proptest::prelude::*;
 use serde_json::json;
-use std::vec::Vec;
 
 use super::fixture::{ID, NOW, about, any_levels, device, grant, levels, person};
 use crate::consent::{
@@ -101,7 +102,7 @@ fn a_card_tells_the_grant_over_the_defaults_and_no_trust_that_ended() {
 }
 
 proptest! {
-    /// A level that the person's own grant sets is that level, whatever the channels say.
+    /// A level set in the grant about a person overrides any channel grant.
     #[test]
     fn what_the_grant_sets_holds(said in any_levels(), channels in prop::collection::vec(any_levels(), 0..4)) {
         let own = about(&Subject::Person(person("alice")), said, NOW, &device(1));

@@ -1,4 +1,4 @@
-//! Signing anew: what is kept, what lapses, and that nothing is ever wider.
+//! Tests re-signing: which levels are kept, which lapse, and that permissions never widen.
 //! Spec: §6.9 "Signers"
 
 use proptest::prelude::*;
@@ -77,7 +77,7 @@ fn a_replacement_keeps_every_level_and_members_of_later_versions() {
     assert_eq!(kept.raw().get("later"), None, "nobody knows whether it widens");
 }
 
-/// How much a policy lets in, level by level.
+/// Ranks each level of a policy by permissiveness.
 fn openness(policy: &EffectivePolicy) -> [u8; 4] {
     let chat = match policy.chat {
         EffectiveChat::Blocked => 0,
@@ -99,7 +99,7 @@ proptest! {
     fn a_re_sign_never_widens(said in any_levels(), when in 0u64..100 * 86_400_000) {
         let old = about(&Subject::Person(person("alice")), said, NOW, &device(1));
         let new = resign(&old, &device(2), LATER, false).unwrap();
-        // Nothing is lost and nothing made up: each level is kept or waits for the person.
+        // Each level is either kept or lapses. None is lost or added.
         let kept = new.grant.as_ref().map(|grant| grant.levels()).unwrap_or_default();
         prop_assert_eq!(kept, said.restricting());
         prop_assert_eq!(new.lapsed, said.widening());
@@ -111,7 +111,7 @@ proptest! {
             let after = openness(&EffectivePolicy::of(relation, grant, &[], now));
             prop_assert!(after.iter().zip(before).all(|(after, before)| *after <= before));
         }
-        // Signing it once more takes nothing away.
+        // Re-signing a second time removes nothing.
         if let Some(kept) = new.grant {
             let again = resign(&kept, &device(3), LATER.plus(1), false).unwrap();
             prop_assert_eq!(again.lapsed, Levels::default());

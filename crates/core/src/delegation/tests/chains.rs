@@ -1,4 +1,4 @@
-//! Each rule of a chain at its edge, and the order in which they are judged.
+//! Tests the boundary of each chain rule, and the order in which the rules are checked.
 
 use alloc::vec;
 
@@ -54,7 +54,7 @@ fn a_chain_takes_the_bounds_of_the_one_before_and_narrows_them() {
     assert_eq!((summary.depth, summary.max_depth, summary.exp), (2, 2, NOW.plus(60_000)));
     assert_eq!(summary.scope, Some(labels(&["read", "read"])));
     assert_eq!(summary.persons().collect::<vec::Vec<_>>(), ["alice", "bob", "carol"]);
-    // An empty scope is the narrowest, and stays.
+    // An empty scope is the narrowest, and cannot be widened.
     let empty = Bounds { scope: Some(vec![]), ..Bounds::default() };
     let chain = pass(Some(&root), 1, 2, &empty).unwrap();
     assert_eq!(verify(&chain, 2).unwrap().scope, Some(vec![]));
@@ -264,7 +264,7 @@ fn a_chain_is_good_for_one_hop() {
         let verdict = verify_chain(&two, &view(), &hop, NOW);
         assert_eq!(verdict, Err(Failure::new(Code::Forbidden, at)));
     }
-    // Nor for the hop before, with its last grant cut away or left on.
+    // The chain is also invalid for another hop, with or without its last grant.
     assert_eq!(verify_hop(&two, 0, 1).unwrap_err().code, Code::Forbidden);
     assert_eq!(verify(&chain(1), 2).unwrap_err().code, Code::Forbidden);
 }

@@ -1,4 +1,4 @@
-//! A realm of four machines, each with a session, and the chains between them.
+//! A realm of four devices, each with a session, and the chains between them.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -15,10 +15,10 @@ use crate::realm::{Anchor, DeviceView, TableView};
 use crate::time::Ms;
 
 pub(super) const NOW: Ms = Ms(1_700_000_000_000);
-/// A root's end in these tests.
+/// The expiry time of root grants in these tests.
 pub(super) const END: Ms = Ms(NOW.0 + 86_400_000);
 
-/// The sessions in the order in which the chains go.
+/// The sessions, in chain order.
 pub(super) const WHO: [&str; 6] = [
     "alice/lead@laptop",
     "bob/builder@desk",
@@ -32,7 +32,7 @@ pub(super) fn who(index: usize) -> SessionAddress {
     SessionAddress::parse(WHO[index]).unwrap()
 }
 
-/// The key of the machine on which that session runs.
+/// Returns the key of the device on which that session runs.
 pub(super) fn key(index: usize) -> SigningKey {
     SigningKey::from_seed(&[u8::try_from(index % 4 + 1).unwrap(); 32])
 }
@@ -59,7 +59,7 @@ pub(super) fn labels(names: &[&str]) -> Vec<ScopeLabel> {
     names.iter().map(|name| ScopeLabel::parse(name).unwrap()).collect()
 }
 
-/// What one hop asks for beside its ends.
+/// The limits that one hop requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bounds {
     pub(super) exp: Option<Ms>,
@@ -67,7 +67,7 @@ pub(super) struct Bounds {
     pub(super) scope: Option<Vec<ScopeLabel>>,
 }
 
-/// Passes `held` on from one session to another.
+/// Extends `held` with a grant from one session to another.
 pub(super) fn pass(
     held: Option<&Value>,
     from: usize,
@@ -89,7 +89,7 @@ pub(super) fn pass(
     extend_chain(held, &request, &key(from), &view(), NOW).map(|(chain, _)| chain)
 }
 
-/// The chain along the first sessions of the list.
+/// Builds a chain through the first sessions in the list.
 pub(super) fn chain(grants: usize) -> Value {
     let root = Bounds { exp: Some(END), ..Bounds::default() };
     let mut chain = pass(None, 0, 1, &root).unwrap();
@@ -99,12 +99,12 @@ pub(super) fn chain(grants: usize) -> Value {
     chain
 }
 
-/// Verifies as the machine that the last of `grants` grants asks.
+/// Verifies a chain of `grants` grants as its final recipient.
 pub(super) fn verify(chain: &Value, grants: usize) -> Result<DelegationSummary, Failure> {
     verify_hop(chain, grants - 1, grants)
 }
 
-/// Verifies as the machine of session `to`, asked by session `from`.
+/// Verifies a chain as session `to`, receiving it from session `from`.
 pub(super) fn verify_hop(
     chain: &Value,
     from: usize,
@@ -117,7 +117,8 @@ pub(super) fn verify_hop(
     verify_chain(chain, &view(), &Hop { device: &device, from: &from, to: &to, task: &task }, NOW)
 }
 
-/// `chain` with one member of one grant changed, and that grant signed again by its own signer.
+/// Returns `chain` with one field of one grant changed, and that grant re-signed by its original
+/// signer.
 pub(super) fn forged(chain: &Value, at: usize, name: &str, member: Option<Value>) -> Value {
     let mut chain = chain.clone();
     let grant = chain[at].as_object_mut().unwrap();
@@ -134,7 +135,7 @@ pub(super) fn sign(grant: &mut Value, key: &SigningKey) {
     grant["sig"] = json!(key.sign(Domain::Delegation, &text));
 }
 
-/// The members of a grant.
+/// Returns the fields of a grant.
 pub(super) fn members(grant: &Value) -> BTreeMap<&str, &Value> {
     grant.as_object().unwrap().iter().map(|(name, member)| (name.as_str(), member)).collect()
 }

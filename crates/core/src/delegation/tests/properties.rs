@@ -1,4 +1,4 @@
-//! What holds for every chain: it verifies as it was made, and in no other form.
+//! Property tests: a chain verifies as it was created, and fails after any change.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ use crate::time::Ms;
 
 const SCOPE: [&str; 4] = ["read", "write", "repo:x/y", "deploy"];
 
-/// The bounds of each hop, as wishes: they may or may not fit under the ones before.
+/// Generates the requested limits of each hop, which may exceed those of earlier hops.
 fn hops() -> impl Strategy<Value = Vec<Bounds>> {
     let scope = prop::option::of(prop::collection::vec(prop::sample::select(&SCOPE[..]), 0..5));
     let bounds = (prop::option::of(1..90_000_u64), prop::option::of(1..5_u8), scope).prop_map(
@@ -26,7 +26,7 @@ fn hops() -> impl Strategy<Value = Vec<Bounds>> {
     prop::collection::vec(bounds, 1..5)
 }
 
-/// Whether `next` is within what stands, by the rule's own words; and what stands afterwards.
+/// Reference model: returns the effective limits after `next`, or `None` if it exceeds `held`.
 fn narrows(held: &Bounds, next: &Bounds) -> Option<Bounds> {
     let exp = next.exp.or(held.exp);
     let max_depth = next.max_depth.or(held.max_depth);
@@ -64,7 +64,8 @@ proptest! {
         }
     }
 
-    /// Signed by the right machine, in the right place, and yet wider than the one before.
+    /// A grant with the right signer and parent is still refused if it is broader than the previous
+    /// one.
     #[test]
     fn a_widening_is_refused_wherever_it_stands(at in 1..3_usize, kind in 0..3_usize, more in 1..1_000_u64) {
         let root = Bounds { exp: Some(END), max_depth: Some(3), scope: Some(labels(&["read"])) };
@@ -103,7 +104,8 @@ proptest! {
         prop_assert!(verify(&changed, grants).is_err());
     }
 
-    /// Any byte of the text, signatures and hashes included: the chain no longer reads, or no longer verifies.
+    /// Changing any byte, including in signatures and hashes, makes the chain fail to parse or
+    /// verify.
     #[test]
     fn one_changed_byte_fails(grants in 1..5_usize, pick in any::<prop::sample::Index>(), to in 0x20..0x7f_u8) {
         let good = jcs::canonical(&chain(grants)).unwrap();
@@ -118,7 +120,8 @@ proptest! {
 
     #[test]
     fn unknown_members_are_kept_and_covered(grants in 1..4_usize, name in "[a-z]{1,8}x", number in any::<u32>()) {
-        // A later release signs a member that this one does not know; this one passes the chain on.
+        // A later version signs a field that this version does not know, and this version extends
+        // the chain.
         let mut held = forged(&chain(grants), grants - 1, &name, Some(json!({"n": number})));
         held = pass(Some(&held), grants, grants + 1, &Bounds::default()).unwrap();
         prop_assert_eq!(&held[grants - 1][&name], &json!({"n": number}));

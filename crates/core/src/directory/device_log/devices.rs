@@ -1,4 +1,4 @@
-//! The devices of a log, found at one price however many came and went.
+//! An index of a log's devices that keeps lookups fast however many devices were removed.
 //! Spec: §15.3
 
 use alloc::collections::BTreeMap;
@@ -9,41 +9,41 @@ use crate::ids::MachineId;
 
 /// Every device that was ever bound.
 ///
-/// A log may bind and remove devices without end, and each entry is judged by those before it: a search that went through
-/// all of them would take the square of the log's length.
+/// A log can bind and remove any number of devices, and each entry is checked against earlier ones.
+/// A linear search would make verification quadratic in the log's length.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Devices {
-    /// In the order of their binding.
+    /// All devices, in binding order.
     all: Vec<BoundDevice>,
-    /// The places of those that are bound now, of which there are few, in the same order.
+    /// The indexes of the few currently bound devices, in binding order.
     current: Vec<usize>,
-    /// The places of the others.
+    /// The indexes of removed devices.
     removed: BTreeMap<MachineId, usize>,
 }
 
 impl Devices {
-    /// All of them, in the order of their binding.
+    /// Returns all devices, in binding order.
     pub(super) fn all(&self) -> &[BoundDevice] {
         &self.all
     }
 
-    /// Those that are bound now, in the same order.
+    /// Returns the currently bound devices, in binding order.
     pub(super) fn current(&self) -> impl Iterator<Item = &BoundDevice> {
         self.current.iter().filter_map(move |place| self.at(*place))
     }
 
-    /// One that is bound now.
+    /// Looks up a currently bound device.
     pub(super) fn bound(&self, device: &MachineId) -> Option<&BoundDevice> {
         self.current().find(|bound| bound.device == *device)
     }
 
-    /// One that is bound now, to be changed.
+    /// Looks up a currently bound device for modification.
     pub(super) fn bound_mut(&mut self, device: &MachineId) -> Option<&mut BoundDevice> {
         let place = self.place(device)?;
         self.all.get_mut(place)
     }
 
-    /// One that was ever bound.
+    /// Looks up a device that is or was bound.
     pub(super) fn ever_bound(&self, device: &MachineId) -> Option<&BoundDevice> {
         match self.removed.get(device) {
             Some(place) => self.at(*place),
@@ -51,13 +51,13 @@ impl Devices {
         }
     }
 
-    /// Takes in a device that was never bound before.
+    /// Adds a device that was never bound before.
     pub(super) fn bind(&mut self, bound: BoundDevice) {
         self.current.push(self.all.len());
         self.all.push(bound);
     }
 
-    /// Removes a device, which stays one that was bound.
+    /// Marks a device as removed, but keeps its record.
     pub(super) fn remove(&mut self, device: &MachineId) {
         let Some(removed) = self.place(device) else { return };
         if let Some(bound) = self.all.get_mut(removed) {
@@ -72,7 +72,7 @@ impl Devices {
         self.current.iter().copied().find(is_it)
     }
 
-    /// The device at a place. Whatever searches, searches through here.
+    /// Returns the device at an index. All searches use this, so that tests can count the work.
     fn at(&self, place: usize) -> Option<&BoundDevice> {
         #[cfg(test)]
         crate::work::add(|work| work.devices += 1);

@@ -1,4 +1,4 @@
-//! One entry of a device log as a shape.
+//! The format of a device log entry.
 //! Spec: §15.3
 
 use alloc::boxed::Box;
@@ -26,7 +26,7 @@ use crate::version::Version;
 #[serde(transparent)]
 pub struct LogSeq(pub u64);
 
-/// A place in a log: the number of an entry and its hash.
+/// A position in a log: an entry's sequence number and hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LogHead {
@@ -36,7 +36,7 @@ pub struct LogHead {
     pub hash: Hash,
 }
 
-/// What a device is.
+/// The type of a device.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
@@ -46,7 +46,7 @@ pub enum DeviceKind {
     JellyHost,
     /// A person's own computer.
     Laptop,
-    /// A computer that nobody sits at.
+    /// An unattended computer.
     Server,
     /// Something else.
     Other,
@@ -56,20 +56,20 @@ pub enum DeviceKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum UnbindReason {
-    /// It removed itself.
+    /// The device removed itself.
     #[serde(rename = "self")]
     Itself,
     /// Another device removed it.
     Removed,
     /// It was lost.
     Lost,
-    /// Another device took its place.
+    /// Another device replaced it.
     Replaced,
     /// The account was deleted.
     AccountDeleted,
 }
 
-/// Who vouches for an entry.
+/// The party that authorizes an entry.
 #[derive(Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub enum Authority {
@@ -82,7 +82,7 @@ pub enum Authority {
     Device {
         /// The device that approved.
         approver: MachineId,
-        /// What it approved.
+        /// The approved link request.
         link: Box<LinkRequest>,
     },
     /// The directory, with its epoch key.
@@ -92,31 +92,32 @@ pub enum Authority {
     Itself,
 }
 
-/// What an entry does.
+/// An entry's operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogOp {
     /// Binds a device.
     Bind {
         /// The device's name.
         label: Label,
-        /// What it is.
+        /// The device's type.
         kind: DeviceKind,
     },
-    /// Vouches for a bound device again.
+    /// Renews the attestation of a bound device.
     Attest {
         /// A new name.
         label: Option<Label>,
-        /// What it is now.
+        /// A new device type.
         kind: Option<DeviceKind>,
     },
     /// Removes a device.
     Unbind {
-        /// Why.
+        /// The reason for the removal.
         reason: UnbindReason,
     },
 }
 
-/// An entry of the right shape and size. Nothing is said yet about its place, signature or authority.
+/// An entry with a valid structure and size. Its position, signature and authority have not been
+/// checked.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LogEntry {
     members: Members,
@@ -125,7 +126,7 @@ pub struct LogEntry {
     hash: Hash,
 }
 
-/// The members of an entry, as they are written.
+/// The wire form of an entry.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Members {
@@ -148,7 +149,7 @@ pub(super) struct Members {
     pub(super) sig: Sig,
 }
 
-/// The hash of the entry before: `null` in the first one, and never absent.
+/// The previous entry's hash. It is `null` in the first entry, and never absent.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub(super) struct Prev(pub(super) Option<Hash>);
@@ -162,10 +163,10 @@ pub(super) enum OpName {
 }
 
 impl LogEntry {
-    /// Reads an entry: shape and size.
+    /// Parses an entry and checks its structure and size.
     ///
-    /// Errors: `invalid_request`, also for a member of no known name or one that the operation does not have;
-    /// `too_large` over [`LOG_ENTRY_BYTES`].
+    /// Errors: `invalid_request`, including for an unknown field or one that does not belong to the
+    /// operation; `too_large` over [`LOG_ENTRY_BYTES`].
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         Self::of(json::decode(raw).map_err(|_| Failure::invalid("entry"))?)
     }
@@ -190,19 +191,20 @@ impl LogEntry {
         Ok(Self { members, op, canonical, hash })
     }
 
-    /// The realm it names.
+    /// Returns the entry's realm.
     #[must_use]
     pub fn realm(&self) -> &Hash {
         &self.members.realm
     }
 
-    /// The person it names.
+    /// Returns the entry's person.
     #[must_use]
     pub fn person(&self) -> &HostedPerson {
         &self.members.person
     }
 
-    /// Whether it comes right after this head; without one, whether it begins a log. It costs nothing.
+    /// Checks that the entry directly follows `head`, or starts a log if there is no head. This
+    /// check is cheap.
     ///
     /// Errors: `log_conflict`.
     pub fn extends(&self, head: Option<&LogHead>) -> Result<(), Failure> {
@@ -215,37 +217,37 @@ impl LogEntry {
         Ok(())
     }
 
-    /// Its number.
+    /// Returns the sequence number.
     #[must_use]
     pub fn seq(&self) -> LogSeq {
         self.members.seq
     }
 
-    /// The hash of the entry before it; none for the first.
+    /// Returns the previous entry's hash, or `None` for the first entry.
     #[must_use]
     pub fn prev(&self) -> Option<&Hash> {
         self.members.prev.0.as_ref()
     }
 
-    /// When its author says it was signed.
+    /// Returns the signing time claimed by the author.
     #[must_use]
     pub fn ts(&self) -> Ms {
         self.members.ts
     }
 
-    /// What it does.
+    /// Returns the operation.
     #[must_use]
     pub fn op(&self) -> &LogOp {
         &self.op
     }
 
-    /// The device it is about.
+    /// Returns the device that the operation applies to.
     #[must_use]
     pub fn device(&self) -> &MachineId {
         &self.members.device
     }
 
-    /// Who vouches for it.
+    /// Returns the party that authorizes the entry.
     #[must_use]
     pub fn authority(&self) -> &Authority {
         &self.members.authority
@@ -269,20 +271,20 @@ impl LogEntry {
         &self.hash
     }
 
-    /// Its place in the log.
+    /// Returns the entry's sequence number and hash.
     #[must_use]
     pub fn head(&self) -> LogHead {
         LogHead { seq: self.members.seq, hash: self.hash }
     }
 
-    /// The entry as it is sent.
+    /// Returns the entry's wire form.
     ///
-    /// Errors: none for an entry, which was made of a value.
+    /// Errors: none in practice, because the entry was already serialized once.
     pub fn to_value(&self) -> Result<Value, Failure> {
         crate::jcs::to_value(&self.members)
     }
 
-    /// Whether `by` is a usable key that signed it. Cost: one signature check.
+    /// Whether `by` is a usable key and signed the entry. Cost: one signature check.
     #[must_use]
     pub fn is_signed(&self) -> bool {
         signed::is_signed(self.by(), Domain::DeviceLog, &self.members, &self.members.sig)
@@ -290,7 +292,7 @@ impl LogEntry {
 }
 
 impl fmt::Debug for LogEntry {
-    // It may hold a token.
+    // Omit the contents, which may include a token.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "LogEntry({}, {})", self.members.seq.0, self.hash)
     }
@@ -342,7 +344,7 @@ impl<'de> Deserialize<'de> for Authority {
             #[serde(rename = "kind")]
             _kind: String,
         }
-        // The kind decides which members there are.
+        // `kind` determines the other fields.
         let value = Value::deserialize(deserializer)?;
         match value.get("kind").and_then(Value::as_str) {
             Some("jelly") => json::decode(&value).map(|Jelly { token, .. }| Self::Jelly { token }),

@@ -1,4 +1,4 @@
-//! Writing entries: an act becomes the signed entry that extends a log.
+//! Creates signed device log entries.
 //! Spec: §15.3, §2
 
 use super::super::signed;
@@ -10,9 +10,10 @@ use crate::keys::SigningKey;
 use crate::time::Ms;
 use crate::version::Version;
 
-/// Signs the entry that does `op` to `device` after `head`; without one, the first entry of the person.
+/// Signs an entry that applies `op` to `device` and follows `head`. Without a head, it is the
+/// person's first entry.
 ///
-/// Nothing about authority is checked here: whoever appends the entry does. Errors: `too_large` over 16 KiB,
+/// Does not check authority; appending does that. Errors: `too_large` over 16 KiB,
 /// `invalid_request` for a time past 2^53 − 1.
 pub fn sign_log_entry(
     realm: &Hash,

@@ -1,4 +1,4 @@
-//! What a log's entries say: devices, who vouches for them, and who may change them.
+//! The state derived from a log: its devices, who vouches for them, and who may change them.
 //! Spec: §15.3 "Authority rules"
 
 use alloc::collections::BTreeSet;
@@ -21,7 +21,7 @@ use crate::limits::{CLOCK_SKEW_MS, DEVICES_PER_PERSON, LINK_TTL_MS};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Vouch {
-    /// The account service: it may approve and remove others.
+    /// The account service. Such a device may approve and remove others.
     Jelly,
     /// Another device, which approved its link request.
     Device,
@@ -32,29 +32,29 @@ pub enum Vouch {
 pub struct BoundDevice {
     /// The device.
     pub device: MachineId,
-    /// Its name among the person's devices; two may have the same one.
+    /// The device's name, which need not be unique among the person's devices.
     pub label: Label,
-    /// What it is.
+    /// The device's type.
     pub kind: DeviceKind,
-    /// Who vouches for it.
+    /// Who vouches for the device.
     pub vouch: Vouch,
-    /// Whether it is bound still.
+    /// Whether the device is still bound.
     pub current: bool,
 }
 
-/// What the newest token says of the person.
+/// The person's details from the newest token.
 #[derive(Clone, PartialEq, Eq, Serialize)]
 pub struct Profile {
     /// Their name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<Str<1, 200>>,
-    /// Their address, which the issuer verified.
+    /// Their email address, verified by the issuer.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub email: Option<Email>,
 }
 
 impl core::fmt::Debug for Profile {
-    // A person's name and address.
+    // Omit the person's name and email address.
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.write_str("Profile")
     }
@@ -65,9 +65,10 @@ impl core::fmt::Debug for Profile {
 pub(super) struct State {
     pub(super) devices: Devices,
     pub(super) profile: Option<Profile>,
-    /// Removed devices, and who took their place.
+    /// Pairs of a removed device and its replacement.
     replaced: Vec<(MachineId, MachineId)>,
-    /// Sign-ins' tokens, by name: those that a bind or attest carried, and all of them.
+    /// The ids of sign-in tokens: `spent` has those used by a bind or attest, and `carried` has all
+    /// of them.
     spent: BTreeSet<String>,
     carried: BTreeSet<String>,
 }
@@ -85,12 +86,13 @@ impl State {
         self.devices.bound(device).is_some_and(|bound| bound.vouch == Vouch::Jelly)
     }
 
-    /// Whether a signed entry that extends the chain is for its signer to make: step 5.
+    /// Step 5: checks that the signer is authorized to make this entry, which must be signed and
+    /// extend the chain.
     pub(super) fn judge(&self, entry: &LogEntry, epoch_keys: &[MachineId]) -> Result<(), Failure> {
         let device = entry.device();
         let by = entry.by();
         match entry.op() {
-            LogOp::Bind { label, kind } => self.judge_bind(entry, label, *kind),
+            LogOp::Bind { label, kind } => self.check_bind_authority(entry, label, *kind),
             LogOp::Attest { .. } => {
                 allow(self.is_current(device), "device")?;
                 allow(by == device, "by")?;
@@ -116,7 +118,12 @@ impl State {
         }
     }
 
-    fn judge_bind(&self, entry: &LogEntry, label: &Label, kind: DeviceKind) -> Result<(), Failure> {
+    fn check_bind_authority(
+        &self,
+        entry: &LogEntry,
+        label: &Label,
+        kind: DeviceKind,
+    ) -> Result<(), Failure> {
         let device = entry.device();
         let by = entry.by();
         allow(entry.seq().0 > 0 || matches!(entry.authority(), Authority::Jelly { .. }), "seq")?;
@@ -142,12 +149,12 @@ impl State {
         }
     }
 
-    /// Whether a sign-in's token may still be carried by this entry: step 7.
+    /// Step 7: checks that a sign-in token is not being reused.
     pub(super) fn judge_use(&self, entry: &LogEntry, claims: &Claims) -> Result<(), Failure> {
         if claims.minted_by() != Some(MintedBy::SignIn) {
             return Ok(());
         }
-        // The same token in another spelling has the same name.
+        // Compare by `jti`, which is the same for every encoding of a token.
         let used = match entry.op() {
             LogOp::Bind { .. } | LogOp::Attest { .. } => &self.carried,
             LogOp::Unbind { .. } => &self.spent,
@@ -155,7 +162,7 @@ impl State {
         allow(!used.contains(claims.jti.as_str()), "authority.token")
     }
 
-    /// Takes in an entry that was judged.
+    /// Applies a verified entry.
     pub(super) fn take(&mut self, logged: &Logged) {
         let entry = &logged.entry;
         match entry.op() {
@@ -199,7 +206,8 @@ impl State {
 
     pub(super) fn successor(&self, device: &MachineId) -> Option<&BoundDevice> {
         let mut last = None;
-        // A device is removed once, after what it replaced: the replacements, in their order, are one walk.
+        // A device is removed only once, and after any device that it replaced, so one pass in
+        // order is enough.
         for (old, new) in &self.replaced {
             if old == last.unwrap_or(device) {
                 last = Some(new);
@@ -209,7 +217,7 @@ impl State {
     }
 }
 
-/// Verifies the token of an entry that the account service vouches for: step 6.
+/// Step 6: verifies the token of an entry that the account service authorizes.
 pub(super) fn judge_token(
     entry: &LogEntry,
     rules: &LogRules<'_>,
@@ -217,7 +225,8 @@ pub(super) fn judge_token(
     let Authority::Jelly { token } = entry.authority() else {
         return Ok(None);
     };
-    // Whoever vouches for a bind or attest is the device itself; for a removal, the remover.
+    // The token must be bound to the signer: the device itself for a bind or attest, and the
+    // removing device for an unbind.
     let token = JellyToken::decode(token)?;
     let claims = token.verify(rules.realm, rules.keys, Some(entry.by()), None)?;
     allow(claims.person()? == *entry.person(), "authority.token.sub")?;

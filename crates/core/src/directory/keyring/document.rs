@@ -1,9 +1,9 @@
-//! The two documents of keys, as the account service serves them.
+//! Parses the account service's two key documents.
 //! Spec: §15.2
 //!
-//! Members of no known name are ignored, and so are keys of another kind. A document in which an Ed25519 key cannot be
-//! read, or two have one name, is no such document: half of one would turn a fault of the service into a refusal of a
-//! person.
+//! Unknown fields and other key types are ignored. A malformed Ed25519 key or a duplicate key id
+//! invalidates the whole document, because using part of it would turn a service fault into the
+//! rejection of a person.
 
 use alloc::borrow::ToOwned as _;
 use alloc::collections::BTreeMap;
@@ -15,7 +15,7 @@ use super::super::jelly_keys::KeyWindow;
 use crate::ids::MachineId;
 use crate::json;
 
-/// Largest document, bytes.
+/// The maximum document size, in bytes.
 const DOCUMENT_BYTES: usize = 262_144;
 
 pub(super) fn key_set(text: &[u8]) -> Option<BTreeMap<String, MachineId>> {
@@ -53,7 +53,7 @@ fn x(key: &Value) -> Option<MachineId> {
     MachineId::parse(key.get("x")?.as_str()?).ok()
 }
 
-/// A time that may be `null`, which is none.
+/// Parses a time that may be `null`.
 fn seconds(value: &Value) -> Option<Option<u64>> {
     if value.is_null() { Some(None) } else { json::decode(value).ok().map(Some) }
 }

@@ -1,4 +1,5 @@
-//! The keyring: which documents it asks for, what it believes, and when it says that nobody answered.
+//! Tests which documents the keyring fetches, how it caches them, and when it reports the service
+//! as unavailable.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -30,7 +31,7 @@ fn history(keys: &[(&str, u8, u64, Option<u64>)]) -> Vec<u8> {
     json!({"keys": keys}).to_string().into_bytes()
 }
 
-/// What the service serves, and what was asked of it.
+/// A mock service: the documents it serves and the requests it received.
 struct Service {
     key_set: Option<Vec<u8>>,
     history: Option<Vec<u8>>,
@@ -86,7 +87,7 @@ fn a_key_is_found_once_and_then_in_the_archive() {
     assert!(service.find(&mut ring, "k", DAY).is_ok());
     assert_eq!(service.asked, [], "for a day nothing is asked");
 
-    // A store gives it back.
+    // Restore the keyring from its stored archive.
     let kept: Vec<_> = ring.archive().map(|(kid, key)| (kid.to_string(), *key)).collect();
     let mut again = JellyKeyring::new(kept);
     assert_eq!(Service::new(None, None).find(&mut again, "k", 1), Ok(key));
@@ -146,7 +147,7 @@ fn a_source_that_did_not_answer_makes_nothing_invalid() {
     ] {
         let mut ring = JellyKeyring::default();
         assert_eq!(Service::new(set, past).find(&mut ring, "k", 0), Err(Code::JellyUnavailable));
-        // Held back by the minute, the outcome stays that of the last attempt.
+        // While refetching is rate limited, the result of the last fetch still applies.
         let mut other = Service::new(Some(key_set(&[])), Some(history(&[])));
         assert_eq!(other.find(&mut ring, "k", 59_999), Err(Code::JellyUnavailable));
         assert_eq!(other.find(&mut ring, "k", 120_000), Err(Code::BindingInvalid));

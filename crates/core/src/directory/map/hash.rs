@@ -1,18 +1,19 @@
 //! The hashes of the map and of the epoch log.
 //! Spec: §15.5, §15.6, §2
 //!
-//! A node is 65 bytes, of which SHA-256 makes two blocks; here they are laid out once, since a check of one map proof
-//! is 257 of them and nothing else.
+//! A node is 65 bytes, which SHA-256 pads to two blocks. This module lays the blocks out directly,
+//! because checking a map proof consists entirely of 257 such hashes.
 
 use sha2::block_api::compress256;
 use sha2::{Digest as _, Sha256};
 
 use crate::ids::{Hash, HostedPerson};
 
-/// A hash of a tree, raw: trees hold too many for texts.
+/// A tree hash as raw bytes. Trees have too many hashes to store them as text.
 pub type NodeHash = [u8; 32];
 
-/// A person's place in the map: 256 bits, the most significant bit of the first byte first.
+/// A person's position in the map: 256 bits, starting with the most significant bit of the first
+/// byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MapKey(pub(super) NodeHash);
 
@@ -23,7 +24,7 @@ impl MapKey {
         Self(Sha256::digest(person.as_str().as_bytes()).into())
     }
 
-    /// A key from its 32 bytes, as a store keeps it.
+    /// Creates a key from its 32 stored bytes.
     #[must_use]
     pub fn from_bytes(bytes: NodeHash) -> Self {
         Self(bytes)
@@ -35,13 +36,13 @@ impl MapKey {
         self.0
     }
 
-    /// The bit that chooses the child at depth `at`: bit 0 the root's.
+    /// Returns the bit that selects the child at depth `at`. The root has depth 0.
     #[must_use]
     pub(super) fn bit(&self, at: usize) -> bool {
         self.0.get(at >> 3).is_some_and(|byte| byte & (0x80 >> (at & 7)) != 0)
     }
 
-    /// How many leading bits two keys share; 256 for equal ones.
+    /// Returns the number of leading bits that two keys share, which is 256 for equal keys.
     #[must_use]
     pub(super) fn shared(&self, other: &Self) -> usize {
         for (at, (a, b)) in self.0.iter().zip(&other.0).enumerate() {
@@ -54,7 +55,7 @@ impl MapKey {
     }
 }
 
-/// How many levels a path has.
+/// The number of levels in a path.
 pub(super) const DEPTH: usize = 256;
 
 /// `H(00 ‖ key ‖ value)`.
@@ -69,7 +70,8 @@ pub(in super::super) fn node(left: &NodeHash, right: &NodeHash) -> NodeHash {
     pair(0x01, left, right)
 }
 
-/// The hash of a subtree without a leaf: `E[height]`, 0 for a leaf's place and 256 for a whole map.
+/// Returns `E[height]`, the hash of an empty subtree. Height 0 is a leaf and height 256 is the
+/// whole map.
 ///
 /// A height past 256 counts as 256.
 #[must_use]
@@ -78,14 +80,15 @@ pub fn empty_subtree(height: usize) -> &'static NodeHash {
     rows.get(height).unwrap_or(&EMPTY_ROOT)
 }
 
-/// The subtree one level up, on the path of `key`: the sibling is `sibling`, or empty.
+/// Hashes one level up the path of `key`, by combining `below` with `sibling`, which may be an
+/// empty subtree.
 #[must_use]
 pub(super) fn up(key: &MapKey, height: usize, below: &NodeHash, sibling: &NodeHash) -> NodeHash {
     let at = DEPTH.saturating_sub(1).saturating_sub(height);
     if key.bit(at) { node(sibling, below) } else { node(below, sibling) }
 }
 
-/// The subtree at height `to` that holds nothing but the subtree `below` at height `from`, on the path of `key`.
+/// Hashes `below` up the path of `key` from height `from` to height `to`, with empty siblings.
 #[must_use]
 pub(super) fn climb(key: &MapKey, below: NodeHash, from: usize, to: usize) -> NodeHash {
     (from..to).fold(below, |below, height| up(key, height, &below, empty_subtree(height)))
@@ -131,7 +134,7 @@ const INITIAL: [u32; 8] = [
     0x5be0_cd19,
 ];
 
-/// `E[0]` to `E[256]`, 32 bytes each; a test computes them again.
+/// `E[0]` to `E[256]`, 32 bytes each. A test recomputes them.
 static EMPTY: &[u8; 257 * 32] = include_bytes!("empty.bin");
 /// `E[256]`, the root of an empty map.
 const EMPTY_ROOT: NodeHash = [
@@ -139,7 +142,7 @@ const EMPTY_ROOT: NodeHash = [
     0x78, 0xa4, 0x23, 0x03, 0x54, 0xde, 0xce, 0x72, 0x0b, 0xbb, 0xef, 0xcf, 0xce, 0x8d, 0xe5, 0xa0,
 ];
 
-/// A raw hash as its text.
+/// Converts a raw hash to its text form.
 #[must_use]
 pub(in super::super) fn as_text(hash: &NodeHash) -> Hash {
     Hash::from_bytes(hash)

@@ -1,7 +1,7 @@
-//! A map proof, and its check.
+//! Map proofs and their verification.
 //! Spec: §15.5 "map proof"
 //!
-//! A check is one hash a level: its cost is the same for every proof, and no proof can make it more.
+//! Verification takes one hash per level, so its cost is the same for every proof.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -15,19 +15,20 @@ use crate::b64;
 use crate::code::Failure;
 use crate::ids::{Hash, HostedPerson};
 
-/// The siblings of a person's path, from the leaf up, less the empty ones.
+/// The non-empty siblings on a person's path, from the leaf up.
 ///
-/// Holding one means that it is well formed: as many siblings as bits, and none of them empty.
+/// A value of this type is always well formed: it has one sibling per set bit, and no sibling is
+/// empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MapProof {
     /// Bit `h` is set when the sibling at height `h` is not empty.
     bitmap: NodeHash,
-    /// Those siblings, bottom up.
+    /// The non-empty siblings, bottom up.
     siblings: Vec<NodeHash>,
 }
 
 impl MapProof {
-    /// A proof of these siblings, bottom up, each with its height, which rises.
+    /// Builds a proof from `(height, sibling)` pairs in ascending order of height.
     pub(super) fn of(siblings: impl Iterator<Item = (usize, NodeHash)>) -> Self {
         let mut bitmap = [0; 32];
         let siblings = siblings
@@ -41,10 +42,10 @@ impl MapProof {
         Self { bitmap, siblings }
     }
 
-    /// Reads a proof's parts.
+    /// Builds a proof from its parts and validates it.
     ///
-    /// Errors: `invalid_request` for a malformed one: another count of siblings than of bits, or a sibling that is
-    /// the empty subtree of its height.
+    /// Errors: `invalid_request` if the number of siblings differs from the number of set bits, or
+    /// a sibling is the empty subtree of its height.
     pub fn new(bitmap: NodeHash, siblings: Vec<NodeHash>) -> Result<Self, Failure> {
         let proof = Self { bitmap, siblings };
         let set: u32 = proof.bitmap.iter().map(|byte| byte.count_ones()).sum();
@@ -64,7 +65,7 @@ impl MapProof {
         self.bitmap.get(height >> 3).is_some_and(|byte| byte & (0x80 >> (height & 7)) != 0)
     }
 
-    /// The root of the map that holds `leaf` on the path of `key`. Cost: 257 hashes.
+    /// Computes the root of the map that has `leaf` at `key`. Cost: 257 hashes.
     #[must_use]
     pub fn root(&self, key: &MapKey, leaf: MapLeaf) -> NodeHash {
         let bottom = leaf.hash(key);
@@ -83,13 +84,13 @@ impl MapProof {
     }
 }
 
-/// The root of the map that a proof leads to. Cost: 257 hashes.
+/// Computes the map root that a proof implies. Cost: 257 hashes.
 #[must_use]
 pub fn map_root_from_proof(person: &HostedPerson, leaf: MapLeaf, proof: &MapProof) -> Hash {
     hash::as_text(&proof.root(&MapKey::of(person), leaf))
 }
 
-/// Whether the map of `root` holds `leaf` for a person. Cost: 257 hashes.
+/// Whether the map with `root` contains `leaf` for a person. Cost: 257 hashes.
 #[must_use]
 pub fn verify_map_proof(
     root: &Hash,
@@ -100,11 +101,12 @@ pub fn verify_map_proof(
     map_root_from_proof(person, leaf, proof) == *root
 }
 
-/// The root that a map has after these changes and no others; `None` without a change.
+/// Computes the map root after exactly these changes. Returns `None` if there are no changes.
 ///
-/// Each change is a person's key, their proof in the map before, and what the map holds for them now. Whoever knows
-/// everybody that an epoch changed makes its map root again, without the map. The proofs must have been verified
-/// against one root; of two changes of one key, one counts. Cost: 257 hashes a change at most.
+/// Each change is a person's key, their proof in the previous map, and their new value. Given all
+/// of an epoch's changes, this recomputes its map root without the map. The proofs must have been
+/// verified against the same root. Only one change per key is used. Cost: at most 257 hashes per
+/// change.
 #[must_use]
 pub fn map_root_after(changes: &[(MapKey, &MapProof, MapLeaf)]) -> Option<NodeHash> {
     let mut nodes: Vec<_> =
@@ -117,7 +119,7 @@ pub fn map_root_after(changes: &[(MapKey, &MapProof, MapLeaf)]) -> Option<NodeHa
         let mut rest = nodes.into_iter().peekable();
         while let Some((key, mut beside, below)) = rest.next() {
             let before = beside.next()?;
-            // A sibling that changed too is not what it was.
+            // If the sibling changed too, use its new hash.
             let sibling = match rest.next_if(|(next, ..)| key.shared(next) >= above) {
                 Some((_, _, changed)) => changed,
                 None => *before,
@@ -136,7 +138,7 @@ struct Wire {
     siblings: Siblings,
 }
 
-/// Hashes on the wire, read to bytes at once: a proof may hold 256.
+/// Sibling hashes, decoded directly to bytes because a proof may have 256 of them.
 struct Siblings(Vec<NodeHash>);
 
 impl Serialize for MapProof {

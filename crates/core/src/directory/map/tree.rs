@@ -1,9 +1,10 @@
-//! The whole map, as a persistent value: an old map stays what it was, and shares what did not change.
+//! The whole map as a persistent data structure: an update leaves the old map intact and shares
+//! unchanged nodes with it.
 //! Spec: §15.5, §15.10 "Epochs"
 //!
-//! Paths without a fork are folded: the tree holds one leaf a person and one branch less, and beside each child the
-//! hash that stands in the branch's own hash. So a proof of a person is read off the path and hashes nothing, and a
-//! batch of changes hashes each node above them once.
+//! Paths without a fork are compressed, so a tree with n persons has n leaves and n − 1 branches.
+//! Each branch caches the hashes of its two children. Proving a person's value therefore needs no
+//! hashing, and a batch of changes hashes each affected node once.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -29,22 +30,23 @@ pub struct Changed {
     pub edges: Vec<LeafEdge>,
 }
 
-/// The hash of the folded path above a leaf: all but one in twenty of a map's hashes are in these.
+/// The hash of the compressed path above a leaf. These paths account for 95% of a map's hashing.
 ///
-/// A store that keeps them starts without making them again: see [`PersonMap::resume`].
+/// Storing them avoids recomputing them at startup: see [`PersonMap::resume`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeafEdge {
     /// The leaf's key.
     pub key: MapKey,
     /// The leaf's value.
     pub value: NodeHash,
-    /// The hash of the subtree that holds the leaf alone, where it meets a branch.
+    /// The hash of the subtree that contains only this leaf, at the height where it joins a branch.
     pub hash: NodeHash,
 }
 
-/// How two independent halves of a batch are done: one after the other, or on two threads that the caller lends.
+/// A strategy for running two independent halves of a batch: sequentially, or on threads that the
+/// caller provides.
 pub trait Split: Sync {
-    /// Does both.
+    /// Runs both closures and returns their results.
     fn both<A: Send, B: Send>(
         &self,
         left: impl FnOnce() -> A + Send,
@@ -52,7 +54,7 @@ pub trait Split: Sync {
     ) -> (A, B);
 }
 
-/// One after the other.
+/// Runs the two halves sequentially.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct InOrder;
 
@@ -66,7 +68,7 @@ impl Split for InOrder {
     }
 }
 
-/// A subtree on its own: one person, or a fork.
+/// An owned subtree: a leaf or a branch.
 #[derive(Clone, Debug)]
 enum Link {
     Leaf(Leaf),
@@ -79,9 +81,10 @@ struct Leaf {
     value: NodeHash,
 }
 
-/// A fork, by what hangs below it.
+/// A branch, with one variant for each combination of child types.
 ///
-/// Leaves stand in the node itself: an allocation, its counts and a pointer for each would be a fifth of the map.
+/// Leaves are stored inline. A separate allocation, reference counts and pointer for each would
+/// take a fifth of the map's memory.
 #[derive(Clone, Debug)]
 enum Branch {
     Leaves(Arc<Node<Leaf, Leaf>>),
@@ -92,7 +95,7 @@ enum Branch {
 
 #[derive(Debug)]
 struct Node<L, R> {
-    /// The bit on which its persons differ first.
+    /// The first bit at which the keys below this node differ.
     at: u8,
     left: L,
     right: R,
@@ -101,14 +104,14 @@ struct Node<L, R> {
     right_hash: NodeHash,
 }
 
-/// A subtree in its place.
+/// A borrowed subtree.
 #[derive(Clone, Copy, Debug)]
 enum Below<'a> {
     Leaf(&'a Leaf),
     Branch(&'a Branch),
 }
 
-/// A node, whatever it holds.
+/// A borrowed view of a node, independent of its child types.
 #[derive(Clone, Copy, Debug)]
 struct Fork<'a> {
     at: usize,
@@ -134,19 +137,19 @@ impl PersonMap {
         Self { top: None, root: *empty_subtree(DEPTH), len: 0 }
     }
 
-    /// How many persons it holds, erased ones included.
+    /// Returns the number of persons, including erased ones.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether it holds nobody.
+    /// Whether the map is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Its root, which commits to everybody.
+    /// Returns the root hash, which commits to every person.
     #[must_use]
     pub fn root(&self) -> Hash {
         hash::as_text(&self.root)
@@ -159,15 +162,16 @@ impl PersonMap {
         (leaf.key == *key).then_some(leaf.value)
     }
 
-    /// This map with these changes; of two for one person the later one counts. Nobody ever leaves a map.
+    /// Returns a new map with these changes. The last change for a person wins. Persons are never
+    /// removed.
     ///
-    /// Cost: about 256 hashes a change, less one for each level that changes share.
+    /// Cost: about 256 hashes per change, minus one for each level that changes share.
     #[must_use]
     pub fn update(&self, changes: impl IntoIterator<Item = (MapKey, NodeHash)>) -> Changed {
         self.update_split(changes, &InOrder)
     }
 
-    /// As [`update`](Self::update), with the halves of large batches done as `split` does them.
+    /// Like [`update`](Self::update), but uses `split` to run the halves of large batches.
     #[must_use]
     pub fn update_split(
         &self,
@@ -186,8 +190,8 @@ impl PersonMap {
         Changed { map: Self { top: Some(top), root, len: self.len.saturating_add(new) }, edges }
     }
 
-    /// The proof of what this map holds for a key. A person's own proof is read and not hashed; that a person is
-    /// absent may cost up to 256 hashes.
+    /// Returns the proof for a key. An inclusion proof needs no hashing; an absence proof may cost
+    /// up to 256 hashes.
     #[must_use]
     pub fn prove(&self, key: &MapKey) -> MapProof {
         let mut path: Vec<Fork<'_>> = Vec::with_capacity(32);
@@ -195,7 +199,7 @@ impl PersonMap {
             return MapProof::of(core::iter::empty());
         };
         let shared = key.shared(&leaf.key);
-        // Below the bit on which the path is left, the neighbours are no longer the person's.
+        // Forks below the bit where `key` diverges from the leaf are not on the person's path.
         let below = path.iter().position(|fork| fork.at > shared).unwrap_or(path.len());
         let (on, off) = path.split_at(below);
         let left_at = (shared < DEPTH).then(|| {
@@ -213,10 +217,10 @@ impl PersonMap {
         MapProof::of(left_at.into_iter().chain(siblings))
     }
 
-    /// The map of leaves whose edges a store kept, in the order of their keys.
+    /// Rebuilds a map from stored leaf edges, which must be sorted by key.
     ///
-    /// `None` unless it has this root: a stored edge is believed for no other reason. Cost: about one hash a person,
-    /// against 245 for making the map anew.
+    /// Returns `None` unless the result has this root, which is the only check on the stored edges.
+    /// Cost: about one hash per person, compared with 245 for building the map from scratch.
     #[must_use]
     pub fn resume(leaves: &[LeafEdge], root: &Hash) -> Option<Self> {
         if !leaves.is_sorted_by(|a, b| a.key < b.key) {
@@ -229,7 +233,7 @@ impl PersonMap {
         (map.root() == *root).then_some(map)
     }
 
-    /// Every leaf and its edge, in the order of the keys: what [`resume`](Self::resume) takes.
+    /// Returns every leaf and its edge in key order, as input for [`resume`](Self::resume).
     #[must_use]
     pub fn leaves(&self) -> Vec<LeafEdge> {
         let mut leaves = Vec::with_capacity(self.len);
@@ -239,7 +243,7 @@ impl PersonMap {
         leaves
     }
 
-    /// The leaf that a walk by the bits of `key` ends at: the key's own if the map holds it.
+    /// Follows the bits of `key` to a leaf, which is the key's own leaf if the map contains it.
     fn nearest<'a>(&'a self, key: &MapKey, mut pass: impl FnMut(Fork<'a>)) -> Option<&'a Leaf> {
         let mut below = self.top.as_ref()?.below();
         loop {
@@ -273,7 +277,7 @@ impl<L, R> Node<L, R> {
 }
 
 impl Branch {
-    /// The fork at bit `at` of two subtrees with their hashes one level below it.
+    /// Creates a branch at bit `at` from two subtrees and their hashes one level below it.
     fn new(
         at: u8,
         (left, left_hash): (Link, NodeHash),
@@ -317,7 +321,7 @@ impl Link {
 }
 
 impl Below<'_> {
-    /// It on its own: a copy of a leaf, a share of a branch.
+    /// Returns an owned subtree, by copying a leaf or sharing a branch.
     fn link(self) -> Link {
         match self {
             Self::Leaf(leaf) => Link::Leaf(*leaf),
@@ -325,7 +329,7 @@ impl Below<'_> {
         }
     }
 
-    /// A key in it: its leading bits are those of the folded path.
+    /// Returns a key from the subtree. Its leading bits are those of the compressed path.
     fn key(self) -> MapKey {
         let mut below = self;
         loop {
@@ -336,7 +340,7 @@ impl Below<'_> {
         }
     }
 
-    /// The bit on which it forks.
+    /// Returns the bit at which the subtree forks.
     fn place(self) -> usize {
         match self {
             Self::Leaf(_) => DEPTH,
@@ -344,7 +348,7 @@ impl Below<'_> {
         }
     }
 
-    /// Its hash at a height to which its path was not folded before; a leaf's edge is written down.
+    /// Computes the subtree's hash at a new height. For a leaf, also records the edge.
     fn hash_at(self, height: usize, edges: &mut Vec<LeafEdge>) -> NodeHash {
         match self {
             Self::Leaf(leaf) => edge(leaf, height, edges),
@@ -373,15 +377,18 @@ fn edge(leaf: &Leaf, height: usize, edges: &mut Vec<LeafEdge>) -> NodeHash {
     hash
 }
 
-/// A subtree, its hash at a height, and how many persons are new in it.
+/// A subtree, its hash at a given height, and the number of new persons in it.
 type Put = (Link, NodeHash, usize);
 
-/// Batches of this size are split: below it, a thread costs more than it brings.
+/// The minimum size of each half for splitting a batch. Below this, a thread costs more than it
+/// saves.
 const SPLIT_FROM: usize = 512;
 
-/// The subtree of `old` and `changes`, whose keys share their first `depth` bits; its hash is that at their end.
+/// Applies `changes` to the subtree `old`. All keys share their first `depth` bits, and the
+/// returned hash is the one at that depth.
 ///
-/// `None` when there is neither. `changes` are in order, one a key. The recursion is at most 256 deep.
+/// Returns `None` if both are empty. `changes` must be sorted, with one per key. The recursion is
+/// at most 256 deep.
 fn put(
     old: Option<Below<'_>>,
     changes: &[Change],
@@ -396,14 +403,14 @@ fn put(
     let old_fork = old.map_or(DEPTH, |old| old.place().min(old.key().shared(first)));
     let at = old_fork.min(first.shared(last));
     let Ok(place) = u8::try_from(at) else {
-        // One person: new, or with another value.
+        // A single person, who is new or has a new value.
         let leaf = Leaf { key: *first, value: *value };
         let hash = edge(&leaf, height, edges);
         return Some((Link::Leaf(leaf), hash, usize::from(old.is_none())));
     };
     let (left, right) = changes.split_at(changes.partition_point(|(key, _)| !key.bit(at)));
     let below = at.saturating_add(1);
-    // What hangs to either side so far, with its hash where that is known.
+    // The existing subtree on each side, with its hash if known.
     let (old_left, old_right) = match old {
         Some(Below::Branch(branch)) if branch.fork().at == at => {
             let Fork { left, right, left_hash, right_hash, .. } = branch.fork();
@@ -427,7 +434,7 @@ fn put(
         let left = side(old_left, left, edges);
         (left, side(old_right, right, edges))
     };
-    // Always: a fork has persons on both sides.
+    // Never `None`, because a fork has persons on both sides.
     let ((left, left_hash, left_new), (right, right_hash, right_new)) = left.zip(right)?;
     let branch = Branch::new(place, (left, left_hash), (right, right_hash));
     let fork = branch.fork();
@@ -435,7 +442,7 @@ fn put(
     Some((Link::Branch(branch), hash, left_new.saturating_add(right_new)))
 }
 
-/// The subtree of leaves with known edges, which share their first `depth` bits.
+/// Builds the subtree of leaves that have known edges and share their first `depth` bits.
 fn gather(leaves: &[LeafEdge], depth: usize) -> Option<(Link, NodeHash)> {
     let first = leaves.first()?;
     let last = leaves.last()?;

@@ -1,4 +1,4 @@
-//! What the map holds of a person: the head of their log and their keys, or that they were erased.
+//! A person's value in the map: their log head and keys, or a tombstone if they were erased.
 //! Spec: §15.5, §2
 
 use alloc::vec::Vec;
@@ -25,14 +25,14 @@ pub struct MapValue {
 }
 
 impl MapValue {
-    /// A value.
+    /// Creates a value.
     ///
     /// Errors: `invalid_request` for more than [`DEVICES_PER_PERSON`] keys.
     pub fn new(log: LogHead, keys: Vec<Hash>) -> Result<Self, Failure> {
         Ok(Self { log, keys: List::new(keys)? })
     }
 
-    /// The hash that stands in the map.
+    /// Returns the hash that is stored in the map.
     ///
     /// Errors: `invalid_request` for a number past 2^53 − 1.
     pub fn digest(&self) -> Result<NodeHash, Failure> {
@@ -40,18 +40,18 @@ impl MapValue {
     }
 }
 
-/// What the map holds for an erased person. A person never leaves the map.
+/// Returns the map value of an erased person. Persons are never removed from the map.
 #[must_use]
 pub fn tombstone() -> NodeHash {
     Sha256::digest(b"messaging/1/tombstone").into()
 }
 
-/// What a proof is about: what the map is said to hold for a person.
+/// The claim that a proof verifies: a person's value in the map, or their absence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MapLeaf {
-    /// This value.
+    /// The map contains this value.
     Holds(NodeHash),
-    /// Nothing: the directory never had the person.
+    /// The directory never contained the person.
     Absent,
 }
 
@@ -62,7 +62,7 @@ impl MapLeaf {
         Self::Holds(tombstone())
     }
 
-    /// What stands at the person's place in the tree.
+    /// Returns the hash at the person's position in the tree.
     pub(super) fn hash(self, key: &MapKey) -> NodeHash {
         match self {
             Self::Holds(value) => hash::leaf(key, &value),

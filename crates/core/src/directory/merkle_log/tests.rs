@@ -1,4 +1,4 @@
-//! Every proof of every small tree, against the recursion that RFC 9162 defines.
+//! Tests every proof of every small tree against the recursive definitions in RFC 9162.
 
 use alloc::vec::Vec;
 
@@ -11,7 +11,7 @@ fn leaf(number: u64) -> NodeHash {
     leaf_hash(&number.to_be_bytes())
 }
 
-/// `MTH`, as the RFC writes it.
+/// `MTH`, as the RFC defines it.
 fn root_of(leaves: &[NodeHash]) -> NodeHash {
     match leaves {
         [] => Sha256::digest([]).into(),

@@ -1,11 +1,11 @@
-//! Whether a proof leads from one root to another.
+//! Verifies inclusion and consistency proofs.
 //! Spec: §15.6
 
 use super::super::map::{NodeHash, hash_node};
 
 /// Whether the leaf at `index` of the tree of `size` leaves with `root` has this hash.
 ///
-/// Cost: one hash an element, of which at most 64 are looked at.
+/// Cost: one hash per path element, for at most 64 elements.
 #[must_use]
 pub fn verify_inclusion(
     index: u64,
@@ -26,7 +26,7 @@ pub fn verify_inclusion(
         }
         if at & 1 == 1 || at == last {
             hash = hash_node(sibling, &hash);
-            // Up the right edge, where nothing is beside the path.
+            // Skip levels on the right edge, where the path has no sibling.
             while at & 1 == 0 && at != 0 {
                 at >>= 1;
                 last >>= 1;
@@ -40,10 +40,12 @@ pub fn verify_inclusion(
     last == 0 && hash == *root
 }
 
-/// The root that the log had when the leaf at `index` was its last one, read off the leaf's path in a later tree.
+/// Computes the root that the log had when the leaf at `index` was its last, from the leaf's path
+/// in a later tree.
 ///
-/// What stands to the left of a path is all that was there before its leaf. It is the log's only if the path
-/// [verifies](verify_inclusion); `None` for one longer than the tree is high. Cost: as `verify_inclusion`.
+/// The left siblings of a path cover all earlier leaves. The result is trustworthy only if the path
+/// [verifies](verify_inclusion). Returns `None` if the path is longer than the tree's height. Cost:
+/// as `verify_inclusion`.
 #[must_use]
 pub fn root_through(index: u64, size: u64, leaf: &NodeHash, path: &[NodeHash]) -> Option<NodeHash> {
     let mut at = index;
@@ -66,10 +68,11 @@ pub fn root_through(index: u64, size: u64, leaf: &NodeHash, path: &[NodeHash]) -
     Some(hash)
 }
 
-/// Whether the tree of `first` leaves with `first_root` is a start of the tree of `second` leaves with `second_root`.
+/// Whether the tree of `first` leaves with `first_root` is a prefix of the tree of `second` leaves
+/// with `second_root`.
 ///
-/// Between equal sizes the proof is empty and the roots are equal; from the empty tree nothing is proven. Cost: two
-/// hashes an element, of which at most 65 are looked at.
+/// For equal sizes, the proof must be empty and the roots equal. An empty first tree always fails.
+/// Cost: two hashes per proof element, for at most 65 elements.
 #[must_use]
 pub fn verify_consistency(
     first: u64,
@@ -84,7 +87,7 @@ pub fn verify_consistency(
     if first == second {
         return proof.is_empty() && first_root == second_root;
     }
-    // A full tree stands in the second one as it is.
+    // If the first tree is full, it is a subtree of the second, so the proof omits its root.
     let (start, rest) = match proof.split_first() {
         None => return false,
         Some(_) if first.is_power_of_two() => (first_root, proof),

@@ -1,4 +1,5 @@
-//! What a client keeps when the directory contradicts itself, and what it remembers so that it notices.
+//! Evidence that the directory contradicted itself, and the state that a client keeps to detect
+//! this.
 //! Spec: §15.7 "carries its evidence"
 
 use alloc::boxed::Box;
@@ -14,26 +15,26 @@ use crate::code::Failure;
 use crate::ids::MachineId;
 use crate::time::Ms;
 
-/// Proof that the directory said two things, or did not commit to what it said.
+/// Proof that the directory gave conflicting answers, or did not commit to an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// Two signed entries, of which a log can hold one.
+    /// Two signed entries that cannot both be in one log.
     Fork {
-        /// The one held.
+        /// The stored entry.
         held: Box<LogEntry>,
-        /// The one served.
+        /// The served entry.
         served: Box<LogEntry>,
     },
-    /// A keys statement older than the held one, or none where one was held.
+    /// A keys statement is older than the stored one, or is missing.
     Rollback {
         /// The device.
         device: MachineId,
-        /// The number held.
+        /// The stored sequence number.
         held: KeysSeq,
-        /// The number served.
+        /// The served sequence number, if any.
         served: Option<KeysSeq>,
     },
-    /// A signed tree head whose map does not hold what was served.
+    /// A signed tree head whose map does not contain the served state.
     Uncommitted {
         /// The tree head.
         sth: Box<TreeHead>,
@@ -65,12 +66,12 @@ impl Evidence {
     }
 }
 
-/// Why a view was refused, with the evidence when it contradicts what is held.
+/// The reason why a view was rejected, with evidence if it contradicts the stored state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ViewFailure {
     /// The refusal.
     pub failure: Failure,
-    /// What to keep.
+    /// The evidence to store.
     pub evidence: Option<Box<Evidence>>,
 }
 
@@ -93,7 +94,8 @@ impl ViewFailure {
         Self { failure, evidence: Some(Box::new(evidence)) }
     }
 
-    /// Two entries where a log has one. Only a served one that its author signed proves anything.
+    /// Reports two conflicting entries. Includes evidence only if the served entry has a valid
+    /// signature.
     pub(super) fn fork(held: &LogEntry, served: &LogEntry) -> Self {
         let failure = inconsistent("view.log");
         if !served.is_signed() {
@@ -113,24 +115,26 @@ impl ViewFailure {
 
 /// Sizes and times of the tree heads that a client adopted.
 ///
-/// With a key that the account service retired and somebody stole, a directory could sign a token of the past and date
-/// an epoch back to it; but not before a head that the client saw, nor under one.
+/// With a stolen, retired key of the account service, a directory could sign a backdated token and
+/// backdate an epoch to match. These records stop it from dating the epoch before a head that the
+/// client saw, or inserting it under one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeptHeads(BTreeMap<u64, Ms>);
 
 impl KeptHeads {
-    /// Nothing is remembered.
+    /// Creates an empty record.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// What a store remembered: the number of each head's last epoch, and its time.
+    /// Restores the record from each head's last epoch number and time.
     pub fn of(heads: impl IntoIterator<Item = (u64, Ms)>) -> Self {
         Self(heads.into_iter().collect())
     }
 
-    /// Remembers a head that was adopted. Cost: 16 bytes a head, to be thinned out by whoever keeps them for years.
+    /// Records an adopted head. Cost: 16 bytes per head, so a caller that keeps them for years
+    /// should prune them.
     pub fn keep(&mut self, sth: &TreeHead) {
         self.0.insert(sth.last_epoch(), sth.ts);
     }
@@ -140,7 +144,7 @@ impl KeptHeads {
         self.0.iter().map(|(epoch, ts)| (*epoch, *ts))
     }
 
-    /// Whether an epoch's time lies between those of the heads around it.
+    /// Checks that an epoch's time lies between those of the surrounding heads.
     ///
     /// Errors: `directory_inconsistent`.
     pub fn check(&self, leaf: &EpochLeaf) -> Result<(), Failure> {

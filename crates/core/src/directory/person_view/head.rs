@@ -1,4 +1,4 @@
-//! A person's head: what the map commits them to, without their log.
+//! A person's head: their committed map value, without their log.
 //! Spec: §15.7, §15.9 "First bind"
 
 use schemars::JsonSchema;
@@ -19,33 +19,33 @@ pub struct PersonHead {
     pub person: HostedPerson,
     /// The proof.
     pub map_proof: MapProof,
-    /// What they are committed to.
+    /// The committed value.
     #[serde(flatten)]
     pub committed: CommittedPerson,
 }
 
-/// What the map says of a person.
+/// A person's status in the map.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(untagged)]
 pub enum CommittedPerson {
-    /// This value.
+    /// The person exists and has a value.
     Live {
         /// The value.
         value: MapValue,
     },
     /// They were erased.
     Erased {
-        /// True.
+        /// Always true.
         tombstone: bool,
     },
-    /// It never held them.
+    /// The map never contained the person.
     Absent {},
 }
 
 impl PersonHead {
-    /// Reads a head.
+    /// Parses a head.
     ///
-    /// Errors: `invalid_request`, also for one with a value and a tombstone.
+    /// Errors: `invalid_request`, including for a head with both a value and a tombstone.
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase", deny_unknown_fields)]

@@ -1,4 +1,4 @@
-//! A person view as it is sent.
+//! The wire format of a person view.
 //! Spec: §15.7
 
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ use crate::jcs;
 use crate::json;
 use crate::limits::DEVICES_PER_PERSON;
 
-/// Where an entry was first committed.
+/// Proof of the epoch in which an entry was first committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct EpochWitness {
@@ -26,15 +26,15 @@ pub struct EpochWitness {
     pub seq: LogSeq,
     /// The epoch.
     pub epoch: EpochProof,
-    /// The person's value at it.
+    /// The person's value in that epoch.
     pub value: MapValue,
-    /// The proof that the map of that epoch holds the value.
+    /// The proof that the epoch's map contains the value.
     pub map_proof: MapProof,
 }
 
-/// What the directory says of a person at a tree head.
+/// The directory's view of a person at a tree head.
 ///
-/// Reading one checks its shape and sizes, entries and statements included, and nothing else.
+/// Parsing checks only structure and sizes, including those of entries and statements.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PersonView {
     /// The person.
@@ -45,13 +45,13 @@ pub struct PersonView {
     pub keys: Vec<KeysStatement>,
     /// The person's map proof at the tree head's last epoch.
     pub map_proof: MapProof,
-    /// One for each entry of `log` that carries a token.
+    /// One witness for each entry of `log` that carries a token.
     pub epochs: Vec<EpochWitness>,
     /// Whether they were erased.
     pub tombstone: bool,
 }
 
-/// The members as they are written; entries are read one by one.
+/// The wire form of a view. Entries are parsed separately.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Members {
@@ -66,10 +66,10 @@ struct Members {
 }
 
 impl PersonView {
-    /// Reads a view.
+    /// Parses a view.
     ///
-    /// Errors: `invalid_request`, also for a tombstone with a log, statements or witnesses, and for one that is
-    /// false; `too_large` for an entry past its limit.
+    /// Errors: `invalid_request`, including for a tombstone that is false or comes with a log,
+    /// statements or witnesses; `too_large` for an oversized entry.
     pub fn read(raw: &Value) -> Result<Self, Failure> {
         let members: Members = json::decode(raw).map_err(|_| Failure::invalid("view"))?;
         if members.tombstone == Some(false) {
@@ -91,7 +91,7 @@ impl PersonView {
         })
     }
 
-    /// The view as it is sent.
+    /// Returns the view's wire form.
     ///
     /// Errors: `invalid_request` for more statements than a person has devices.
     pub fn to_value(&self) -> Result<Value, Failure> {

@@ -1,9 +1,10 @@
-//! Two states of one person, verified at two tree heads: the later one has gone on from the earlier one.
+//! Checks that a person's state at a later tree head extends their state at an earlier one.
 //! Spec: §15.7 "checkPersonSuccession"
 
 use super::{Evidence, PersonState, ViewFailure, inconsistent};
 
-/// Holds a later state against an earlier one, by the sizes of their tree heads. An erased state is not compared.
+/// Checks a later state against an earlier one, ordered by tree head size. Erased states are not
+/// compared.
 ///
 /// Cost: linear in the shorter log. Errors: `directory_inconsistent`, with the evidence of a fork or a rollback.
 pub fn check_succession(earlier: &PersonState, later: &PersonState) -> Result<(), ViewFailure> {

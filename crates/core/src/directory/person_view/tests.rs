@@ -1,4 +1,5 @@
-//! Views, heads and successions: what is believed, and that each lie is caught with its evidence.
+//! Tests that valid views, heads and successions are accepted, and that each forgery is caught with
+//! evidence.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -129,7 +130,7 @@ fn a_fork_is_told_with_both_entries_and_a_gap_is_refused() {
     assert_eq!((ours.seq(), served.seq()), (LogSeq(1), LogSeq(1)));
     assert!(ours.is_signed() && served.is_signed());
 
-    // The tail alone: it does not follow what is held.
+    // Only the tail: it does not extend the stored log.
     other.attest("alice", 1);
     other.epoch();
     forked.attest("alice", 1);
@@ -177,7 +178,7 @@ fn every_new_token_has_a_witness_in_its_time() {
     );
     let swapped = change(&|view| view.epochs[0].epoch = view.epochs[1].epoch.clone());
     refused(swapped, INCONSISTENT, "view.epochs.mapProof");
-    // The witness of the first entry, which says nothing of the third.
+    // Substitute the first entry's witness, which does not cover the third entry.
     let early = change(&|view| {
         let first = view.epochs[0].clone();
         view.epochs[1] = EpochWitness { seq: view.epochs[1].seq, ..first };
@@ -185,7 +186,7 @@ fn every_new_token_has_a_witness_in_its_time() {
     refused(early, INCONSISTENT, "view.epochs.value");
     let dated = change(&|view| view.epochs[0].epoch.leaf.ts = Ms(0));
     refused(dated, INCONSISTENT, "epochProof.inclusion");
-    // One that nothing asks for is not looked at.
+    // An unneeded witness is ignored.
     let more = change(&|view| {
         let mut extra = view.epochs[0].clone();
         extra.seq = LogSeq(1);
@@ -256,7 +257,7 @@ fn keys_go_forward_only() {
     old.push(stale.clone());
     let evidence = refused(change(old.clone(), &held), INCONSISTENT, "view.keys");
     assert!(matches!(evidence, Some(Evidence::Rollback { served: Some(KeysSeq(1)), .. })));
-    // To somebody who never saw the newer one, it is the map that does not hold it.
+    // For a client that never saw the newer statement, the map proof fails instead.
     refused(change(old, &first), INCONSISTENT, "view.mapProof");
     let twice: Vec<KeysStatement> = good.keys.iter().chain(&good.keys).cloned().collect();
     refused(change(twice, &held), Code::InvalidRequest, "view.keys");
@@ -339,7 +340,7 @@ fn every_changed_byte_of_a_view_is_refused() {
     assert!(judged > 500, "most changes read, and are judged: {judged}");
 }
 
-/// Puts `value` in place of one of the values inside `within`, by number.
+/// Replaces the value at index `at` inside `within` with `value`.
 fn put(within: &mut Value, at: &mut usize, value: &Value) -> bool {
     if *at == 0 {
         *within = value.clone();
@@ -363,7 +364,7 @@ proptest! {
         let realm = realm();
         let good = realm.view("alice", None).to_value().unwrap();
         let mut copy = good.clone();
-        // A value of another place, or of another shape.
+        // Use a value from another position, or of another type.
         let other = [json!(null), json!([]), json!({}), json!(0), json!("x")];
         let value = other.get(kind).cloned().unwrap_or_else(|| {
             let marker = json!("here");
@@ -379,7 +380,7 @@ proptest! {
     }
 }
 
-/// The value of the first place in which two values differ.
+/// Returns the value at the first position where two values differ.
 fn picked<'a>(one: &'a Value, marked: &Value) -> Option<&'a Value> {
     if *marked == json!("here") {
         return Some(one);

@@ -12,26 +12,26 @@ use crate::jws;
 use crate::keys::SigningKey;
 use crate::time::Ms;
 
-/// An account service that signs whatever it is asked to.
+/// A mock account service that signs anything.
 #[derive(Clone, Debug)]
 pub struct Issuer {
     key: SigningKey,
     kid: String,
 }
 
-/// The issuer, as tokens write it.
+/// The `iss` value of tokens.
 pub const ISSUER: &str = "https://id.example";
 /// The resource that tokens are for.
 pub const RESOURCE: &str = "https://messaging.example";
 
 impl Issuer {
-    /// The issuer of a seed and the name of its key.
+    /// Creates an issuer from a key seed and a key id.
     #[must_use]
     pub fn new(seed: [u8; 32], kid: &str) -> Self {
         Self { key: SigningKey::from_seed(&seed), kid: kid.into() }
     }
 
-    /// The name of its key.
+    /// Returns the key id.
     #[must_use]
     pub fn kid(&self) -> &str {
         &self.kid
@@ -43,14 +43,14 @@ impl Issuer {
         *self.key.machine()
     }
 
-    /// An archive of its key, in use since the epoch.
+    /// Returns an archive of the issuer's key, valid since the Unix epoch.
     #[must_use]
     pub fn archive(&self) -> JellyKeyArchive {
         let key = JellyKey::new(self.public(), Some(KeyWindow::default()));
         JellyKeyArchive::new([(self.kid.clone(), key)])
     }
 
-    /// Signs claims under its header.
+    /// Signs claims with the standard header.
     #[must_use]
     pub fn sign(&self, claims: &Value) -> String {
         self.sign_with(
@@ -59,19 +59,19 @@ impl Issuer {
         )
     }
 
-    /// Signs claims under any header.
+    /// Signs claims with a custom header.
     #[must_use]
     pub fn sign_with(&self, header: &Value, claims: &Value) -> String {
         jws::sign(header, claims, &self.key)
     }
 
-    /// A host's token for a device, issued at `at` and good for 900 s.
+    /// Returns a host token for a device, issued at `at` and valid for 900 s.
     #[must_use]
     pub fn host_token(&self, account: &str, device: &MachineId, at: Ms) -> String {
         self.sign(&host_claims(account, device, at))
     }
 
-    /// A browser sign-in's token for a device, issued at `at` and good for 900 s.
+    /// Returns a browser sign-in token for a device, issued at `at` and valid for 900 s.
     #[must_use]
     pub fn sign_in_token(&self, account: &str, device: &MachineId, at: Ms, jti: &str) -> String {
         let mut claims = host_claims(account, device, at);
@@ -102,10 +102,10 @@ pub fn realm(id: Hash) -> DirectoryRealm {
     DirectoryRealm { realm: id, issuer: ISSUER.into(), resource: RESOURCE.into() }
 }
 
-/// The person of an account, which is named without its prefix.
+/// Returns the person id for an account name given without its prefix.
 ///
 /// # Panics
-/// For a name that is no account's.
+/// If the name is not a valid account name.
 #[must_use]
 pub fn person(account: &str) -> HostedPerson {
     person_id(ISSUER, &format!("acc_{account}")).expect("an account")

@@ -1,4 +1,5 @@
-//! A directory that keeps its word: persons, the map and the epoch log, with every key made from a number.
+//! An honest in-memory directory: persons, the map and the epoch log. Every key is derived from a
+//! number.
 //! Spec: §15.10 "Epochs"
 
 use alloc::boxed::Box;
@@ -23,29 +24,29 @@ use crate::time::Ms;
 /// When a realm's clock starts.
 pub const START: Ms = Ms(1_700_000_000_000);
 
-/// The number of the epoch key.
+/// The number from which the epoch key is derived.
 const EPOCH_KEY: u8 = 200;
-/// How far an epoch moves the clock, ms.
+/// How far an epoch advances the clock, in ms.
 const EPOCH_MS: u64 = 5_000;
 
-/// The signing key of a number.
+/// Derives a signing key from a number.
 #[must_use]
 pub fn key(number: u8) -> SigningKey {
     SigningKey::from_seed(&[number; 32])
 }
 
-/// The device of a number.
+/// Derives a device id from a number.
 #[must_use]
 pub fn device(number: u8) -> MachineId {
     *key(number).machine()
 }
 
-/// A directory. Accounts are named without their prefix.
+/// A mock directory. Accounts are named without their prefix.
 #[derive(Clone, Debug)]
 pub struct Realm {
     /// Its account service.
     pub issuer: Issuer,
-    /// Its clock, which appends and epochs move on.
+    /// The clock, which appends and epochs advance.
     pub clock: Ms,
     rules: DirectoryRealm,
     keys: JellyKeyArchive,
@@ -55,7 +56,7 @@ pub struct Realm {
     log: MerkleLog,
 }
 
-/// What it keeps of a person.
+/// The stored state of one person.
 #[derive(Clone, Debug)]
 struct Kept {
     state: VerifiedPerson,
@@ -77,7 +78,7 @@ impl Default for Realm {
 }
 
 impl Realm {
-    /// A directory without an epoch.
+    /// Creates a directory with no epochs.
     #[must_use]
     pub fn new() -> Self {
         let issuer = Issuer::new([70; 32], "k1");
@@ -93,7 +94,7 @@ impl Realm {
         }
     }
 
-    /// The directory of a relay: its id follows from the URL, as §15.8 says.
+    /// Creates a directory whose id is derived from a relay URL, as in §15.8.
     #[must_use]
     pub fn at(url: &str) -> Self {
         let id =
@@ -113,25 +114,25 @@ impl Realm {
         device(EPOCH_KEY)
     }
 
-    /// The key itself, for what the directory should never sign.
+    /// Returns the private epoch key, for forging invalid data.
     #[must_use]
     pub fn epoch_signer(&self) -> SigningKey {
         key(EPOCH_KEY)
     }
 
-    /// What its logs are judged with.
+    /// Returns the rules for verifying this directory's logs.
     #[must_use]
     pub fn rules(&self) -> LogRules<'_> {
         LogRules { realm: &self.rules, keys: &self.keys, epoch_keys: &self.epoch_keys }
     }
 
-    /// The person of an account.
+    /// Returns the person id of an account.
     #[must_use]
     pub fn person(&self, account: &str) -> HostedPerson {
         issuer::person(account)
     }
 
-    /// What it knows of an account now, committed or not.
+    /// Returns an account's current state, whether or not it is committed.
     #[must_use]
     pub fn state_of(&self, account: &str) -> VerifiedPerson {
         let person = self.person(account);
@@ -141,7 +142,7 @@ impl Realm {
         )
     }
 
-    /// As [`state_of`](Self::state_of), as a client holds it.
+    /// Like [`state_of`](Self::state_of), in the form that a client stores.
     #[must_use]
     pub fn state(&self, account: &str) -> PersonState {
         match self.persons.get(&self.person(account)) {
@@ -150,7 +151,7 @@ impl Realm {
         }
     }
 
-    /// The entry that does `op` after the account's head, signed at the clock.
+    /// Signs an entry for `op` that follows the account's head, at the current time.
     #[must_use]
     pub fn entry(
         &self,
@@ -167,7 +168,7 @@ impl Realm {
             .expect("an entry")
     }
 
-    /// Appends an entry that must be good, and moves the clock on by a second.
+    /// Appends an entry that must be valid, and advances the clock by a second.
     pub fn append(&mut self, account: &str, op: &LogOp, about: u8, authority: Authority, by: u8) {
         let entry = self.entry(account, op, about, authority, by);
         let mut state = self.state_of(account);
@@ -186,7 +187,7 @@ impl Realm {
         self.clock = self.clock.plus(1_000);
     }
 
-    /// A host's token of the account for a device.
+    /// Returns the account's host token for a device.
     #[must_use]
     pub fn token(&self, account: &str, about: u8) -> Authority {
         Authority::Jelly { token: self.issuer.host_token(account, &device(about), self.clock) }
@@ -198,7 +199,7 @@ impl Realm {
         self.append(account, &bind_op(), about, token, about);
     }
 
-    /// Binds a device by a link that another approves.
+    /// Binds a device through a link request that another device approves.
     pub fn link(&mut self, account: &str, about: u8, approver: u8) {
         let LogOp::Bind { label, kind } = bind_op() else { return };
         let draft = LinkDraft {
@@ -214,7 +215,7 @@ impl Realm {
         self.append(account, &bind_op(), about, authority, approver);
     }
 
-    /// Vouches for a device again.
+    /// Renews a device's attestation.
     pub fn attest(&mut self, account: &str, about: u8) {
         let token = self.token(account, about);
         self.append(account, &LogOp::Attest { label: None, kind: None }, about, token, about);
@@ -246,7 +247,8 @@ impl Realm {
         self.clock = self.clock.plus(1_000);
     }
 
-    /// Takes a person back to what they were, from the next epoch on: no directory may.
+    /// Rolls a person back to an earlier state from the next epoch on, which an honest directory
+    /// never does.
     pub fn take_back(&mut self, account: &str, state: VerifiedPerson) {
         let person = self.person(account);
         let kept = self.persons.get_mut(&person).expect("a bound person");
@@ -292,7 +294,7 @@ impl Realm {
         self.sth_at(self.log.size())
     }
 
-    /// The tree head of a size.
+    /// Returns the tree head at a given size.
     #[must_use]
     pub fn sth_at(&self, size: u64) -> TreeHead {
         let root = self.log.root_at(size).expect("a size it had");
@@ -316,13 +318,13 @@ impl Realm {
         self.proof(self.log.size().saturating_sub(1))
     }
 
-    /// The proof that the log of an earlier size is a start of the latest one.
+    /// Proves that the log at an earlier size is a prefix of the latest one.
     #[must_use]
     pub fn consistency(&self, first: u64) -> Path {
         self.consistency_between(first, self.log.size())
     }
 
-    /// The proof that the log of one size is a start of that of another.
+    /// Proves that the log at size `first` is a prefix of the log at size `second`.
     #[must_use]
     pub fn consistency_between(&self, first: u64, second: u64) -> Path {
         path(&self.log.prove_consistency(first, second).expect("a proof"))
@@ -334,7 +336,8 @@ impl Realm {
         &self.epochs.last().expect("an epoch").map
     }
 
-    /// The view of a person at the latest tree head, after the entries that a client knows. Everything is committed.
+    /// Returns a person's view at the latest tree head, with the entries after `known`. All entries
+    /// must be committed.
     #[must_use]
     pub fn view(&self, account: &str, known: Option<LogSeq>) -> PersonView {
         let person = self.person(account);

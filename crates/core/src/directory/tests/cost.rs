@@ -1,4 +1,5 @@
-//! No input makes a verifier do more than linear work. It is counted and not timed.
+//! Tests that no input makes a verifier do more than linear work. Operations are counted, not
+//! timed.
 //! Spec: §15.3, §15.5, §15.7
 
 use alloc::vec::Vec;
@@ -13,7 +14,7 @@ use crate::directory::{
 use crate::ids::Hash;
 use crate::work::{Work, counted};
 
-/// Alice has one device. In each round she bound another, and removed it.
+/// Builds a realm in which Alice has one device, and binds and removes another in each round.
 fn realm(rounds: u8) -> Realm {
     let mut realm = Realm::new();
     realm.epoch();
@@ -27,7 +28,7 @@ fn realm(rounds: u8) -> Realm {
     realm
 }
 
-/// What it costs to judge a view of alice, of whom nothing is held.
+/// Counts the work of verifying a view of Alice with no stored state.
 fn judged(realm: &Realm, view: &PersonView, good: bool) -> Work {
     let sth = realm.sth();
     let head = realm.head();
@@ -53,13 +54,13 @@ fn a_log_and_its_view_cost_what_their_entries_do_however_many_devices_went() {
         let log = counted(|| {
             assert!(DeviceLog::from_entries(alice.clone(), &entries, &rules).is_ok());
         });
-        // An entry, and its token.
+        // One signature for each entry and one for its token.
         assert_eq!(log.signatures, 2 * entries.len());
         let succession = counted(|| assert!(check_succession(&state, &state).is_ok()));
         [log, judged(&realm, &view, true), succession]
     };
     for (short, long) in costs(20).into_iter().zip(costs(160)) {
-        // Eight times the rounds, and numbers of a digit more.
+        // Eight times as many rounds, plus slack for numbers that are one digit longer.
         assert!(short.devices > 0 && long.at_most(9, short), "{short:?}, {long:?}");
     }
 }
@@ -103,6 +104,6 @@ fn a_map_proof_costs_one_path_whatever_it_holds() {
     let mut head = realm.person_head("alice");
     head.map_proof = full;
     let work = counted(|| assert!(verify_person_head(&head, at).is_err()));
-    // The path of the last epoch among two has one hash.
+    // With two epochs, the last one's inclusion path has one hash.
     assert_eq!((work.nodes, work.signatures), (258, 0));
 }

@@ -1,4 +1,4 @@
-//! Tokens: each step refuses what it must, and nothing of a token is shown.
+//! Tests that each verification step rejects invalid tokens, and that tokens are never printed.
 
 use alloc::format;
 use alloc::string::String;

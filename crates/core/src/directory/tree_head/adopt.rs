@@ -1,4 +1,4 @@
-//! Adopting a tree head: when a client takes the directory's word in place of an older one.
+//! Adopting a tree head: the checks that a client makes before it replaces an older head.
 //! Spec: §15.6 "Adopting an STH"
 //!
 //! | step | what                                                              | refusal                  |
@@ -9,7 +9,8 @@
 //! | 5    | neither smaller nor older than the held one                       | `directory_inconsistent` |
 //! | 6    | the held log is a start of its log                                | `directory_inconsistent` |
 //!
-//! Whoever is refused keeps what was given: the two signed heads and the statements are the evidence.
+//! On failure, the caller keeps the inputs: the two signed heads and the rotation statements are
+//! the evidence.
 
 use alloc::vec::Vec;
 
@@ -24,10 +25,11 @@ use crate::ids::{Hash, MachineId};
 pub struct Adopted {
     /// The tree head.
     pub sth: TreeHead,
-    /// The key that signed it, trusted from now on. Every key ever trusted is kept beside it.
+    /// The key that signed the head, which is trusted from now on. Previously trusted keys are kept
+    /// too.
     pub key: MachineId,
-    /// The statements that led to it from the key trusted before, oldest first. No other one is to be applied, whatever came with
-    /// the head.
+    /// The rotations from the previously trusted key to this one, oldest first. Apply only these,
+    /// even if the head came with others.
     pub rotations: Vec<KeyRotation>,
 }
 
@@ -35,9 +37,11 @@ fn inconsistent(at: &'static str) -> Failure {
     Failure::new(Code::DirectoryInconsistent, at)
 }
 
-/// Judges a tree head against the one held. `trusted` is the key that signed that one, or the realm's pinned key.
+/// Checks a tree head against the stored one. `trusted` is the key that signed the stored head, or
+/// the realm's pinned key.
 ///
-/// Cost: one signature check, two a rotation. Errors: `directory_inconsistent`, as the table of this module.
+/// Cost: one signature check, plus two per rotation. Errors: `directory_inconsistent`, as this
+/// module's table.
 pub fn adopt_tree_head(
     realm: &Hash,
     trusted: &MachineId,
@@ -72,13 +76,13 @@ pub fn adopt_tree_head(
     Ok(Adopted { sth: sth.clone(), key, rotations: ahead.to_vec() })
 }
 
-/// The statements after the last one that ends at the trusted key: those up to it are applied already.
+/// Returns the rotations not applied yet: those after the last one that leads to the trusted key.
 fn ahead<'a>(trusted: &MachineId, rotations: &'a [KeyRotation]) -> &'a [KeyRotation] {
     let applied = rotations.iter().rposition(|rotation| rotation.new == *trusted);
     rotations.get(applied.map_or(0, |at| at.saturating_add(1))..).unwrap_or_default()
 }
 
-/// The key that rotations reach from the trusted one.
+/// Follows the rotations from the trusted key and returns the final key.
 fn reached(
     realm: &Hash,
     trusted: &MachineId,

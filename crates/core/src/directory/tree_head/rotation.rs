@@ -13,11 +13,11 @@ use crate::json;
 use crate::keys::{PublicKey, SigningKey};
 use crate::version::Version;
 
-/// A statement by both keys that the new one signs from a size on.
+/// A statement, signed by both keys, that the new key signs tree heads from a given size on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct KeyRotation {
-    /// The protocol.
+    /// The protocol version.
     pub v: Version,
     /// The realm.
     pub realm: Hash,
@@ -27,9 +27,9 @@ pub struct KeyRotation {
     pub new: MachineId,
     /// The size of the first tree head that the new key signs.
     pub from_size: u64,
-    /// The old key's signature of the rest.
+    /// The old key's signature over the non-signature fields.
     pub sig_old: Sig,
-    /// The new key's signature of the rest.
+    /// The new key's signature over the non-signature fields.
     pub sig_new: Sig,
 }
 

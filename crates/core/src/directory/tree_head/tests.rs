@@ -1,4 +1,5 @@
-//! Heads, rotations and epoch proofs: what is adopted, and that every changed byte is refused.
+//! Tests tree heads, rotations and epoch proofs: which are adopted, and that any changed byte is
+//! rejected.
 
 use alloc::string::ToString as _;
 use alloc::vec::Vec;
@@ -171,7 +172,7 @@ fn an_epoch_proof_proves_its_own_leaf_only() {
         for index in 0..size {
             let good = proof(index, size);
             assert_eq!(good.verify(&sth), Ok(()));
-            // The path tells the root of every earlier log.
+            // An inclusion path yields the log's root at that earlier size.
             assert_eq!(good.root_then(&sth), Ok(head(index + 1, 3).root), "{index} of {size}");
             let mut other = good.clone();
             other.leaf.epoch += 1;
@@ -189,7 +190,7 @@ fn the_last_leaf_is_of_the_time_of_its_head() {
     assert_eq!(late.verify_last(&proof(2, 3)).unwrap_err().at, "head.leaf.ts");
 }
 
-/// Every text that differs from a good one by one bit of one byte and still reads as JSON.
+/// Returns the one-bit mutations of a valid text that still parse as JSON.
 fn flipped(good: &Value) -> Vec<Value> {
     let text = good.to_string();
     let mut out = Vec::new();

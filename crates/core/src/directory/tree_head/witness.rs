@@ -1,4 +1,5 @@
-//! A witness line: what is kept of a tree head beside the database, so that a restored directory cannot forget it.
+//! Witness lines: a record of each tree head, kept outside the database so that restoring a backup
+//! cannot lose it.
 //! Spec: §15.10 "Restores", §7
 
 use alloc::string::String;
@@ -15,7 +16,8 @@ use crate::time::Ms;
 
 /// One published tree head, as a line of the witness file.
 ///
-/// The lines of a realm, in order, hold the hash of every leaf: they alone rebuild the epoch log.
+/// A realm's lines contain the hash of every leaf in order, so they are enough to rebuild the epoch
+/// log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WitnessLine {
@@ -23,7 +25,7 @@ pub struct WitnessLine {
     pub realm: Hash,
     /// How many epochs the head covers.
     pub size: NonZeroU64,
-    /// The root over them.
+    /// The Merkle root of those epochs.
     pub root: Hash,
     /// When it was signed.
     pub ts: Ms,
@@ -32,7 +34,7 @@ pub struct WitnessLine {
 }
 
 impl WitnessLine {
-    /// The line of a tree head and its last leaf.
+    /// Creates the line for a tree head and its last leaf.
     ///
     /// Errors: none for a leaf that was read or made here.
     pub fn of(sth: &TreeHead, last: &EpochLeaf) -> Result<Self, Failure> {
@@ -48,7 +50,7 @@ impl WitnessLine {
         json::decode(&value).map_err(|_| Failure::invalid("witness"))
     }
 
-    /// The line as it is written, its LF included.
+    /// Formats the line, including its LF.
     ///
     /// Errors: `invalid_request` for a number past 2^53 − 1.
     pub fn print(&self) -> Result<String, Failure> {
@@ -58,7 +60,7 @@ impl WitnessLine {
     }
 }
 
-/// Longest line, bytes.
+/// The maximum line length, in bytes.
 const LINE_BYTES: usize = 1_024;
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! Who may do what.
 //! Spec: §4 "Authority rules", §2
 
+use serde_json::json;
+
 use super::team::{
     ALICE, Team, add, admin, changed, genesis, id, identity, member, rekey, remove, role,
 };
 use crate::code::Code::{BadSignature, Forbidden};
 use crate::ids::EncKey;
 use crate::roster::{Role, Roster};
-use serde_json::json;
 
 const BOB: u8 = 2;
 const CAROL: u8 = 3;
@@ -59,7 +60,7 @@ fn the_last_admin_stays_one() {
     let mut team = team();
     team.refuses(ALICE, &remove(ALICE), Forbidden);
     team.refuses(ALICE, &role(ALICE, Role::Member), Forbidden);
-    // Saying again what already holds takes nothing away.
+    // Setting a role to its current value is allowed.
     team.put(ALICE, &role(ALICE, Role::Admin));
     team.put(ALICE, &role(BOB, Role::Member));
     team.refuses(ALICE, &role(ALICE, Role::Member), Forbidden);
@@ -144,7 +145,7 @@ fn a_signature_comes_before_authority_and_under_the_right_key() {
     let mut forged = entry.clone();
     forged["by"] = json!(id(ALICE));
     assert_eq!(team.attempt_raw(&forged).unwrap_err().code, BadSignature);
-    // An unusable key signs nothing: y = 1 is of small order.
+    // No signature verifies under an unusable key. y = 1 is of small order.
     let unusable = crate::ids::MachineId::from_bytes(&core::array::from_fn(|i| u8::from(i == 0)));
     let forged = changed(&entry, "by", json!(unusable), BOB);
     assert_eq!(team.attempt_raw(&forged).unwrap_err().code, BadSignature);

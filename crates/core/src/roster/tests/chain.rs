@@ -1,7 +1,9 @@
-//! Place, time, replay, heads and pages.
+//! Tests entry position, time, replay, heads and pages.
 //! Spec: §4 "Sequencing and forks", §2
 
 use alloc::vec::Vec;
+
+use serde_json::{Value, json};
 
 use super::team::{ALICE, START, Team, add, admin, changed, genesis, id, member, rekey, signed};
 use crate::code::Code::{BadSignature, Expired, Forbidden, InvalidRequest, RosterConflict};
@@ -10,7 +12,6 @@ use crate::jcs;
 use crate::limits::CLOCK_SKEW_MS;
 use crate::roster::{EntryStanding, HeadRelation, Live, Roster, RosterHead};
 use crate::time::Ms;
-use serde_json::{Value, json};
 
 const BOB: u8 = 2;
 
@@ -68,7 +69,7 @@ fn time_may_go_back_by_the_skew_and_no_further() {
     assert_eq!(team.attempt_raw(&early).unwrap_err().code, InvalidRequest);
     let edge = at(&team, START.minus(CLOCK_SKEW_MS));
     assert_eq!(team.attempt_raw(&edge), Ok(()));
-    // The bound moves with the head, backwards too.
+    // The earliest allowed time follows the head, even backwards.
     let edge = at(&team, START.minus(2 * CLOCK_SKEW_MS));
     assert_eq!(team.attempt_raw(&edge), Ok(()));
     let far_ahead = at(&team, START.plus(1 << 40));

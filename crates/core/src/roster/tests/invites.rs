@@ -3,6 +3,8 @@
 
 use alloc::string::ToString;
 
+use serde_json::json;
+
 use super::team::{ALICE, Team, add, changed, id, identity, member, remove};
 use crate::code::Code::{Expired, Forbidden, InvalidRequest, InviteInvalid};
 use crate::ids::Secret32Text;
@@ -11,7 +13,6 @@ use crate::keys::SigningKey;
 use crate::limits::TTL_MS;
 use crate::roster::{Live, Op, Role};
 use crate::testing::SeededRandom;
-use serde_json::json;
 
 const BOB: u8 = 2;
 
@@ -98,7 +99,8 @@ fn only_an_admin_opens_and_revokes() {
     let person = "carol".parse().unwrap();
     let new = invite::create(&person, 1_000, team.now, &mut SeededRandom::new(6)).unwrap();
     team.refuses(BOB, &new.op, Forbidden);
-    // An admin's removal leaves the admin's invites open: chain validity must not differ.
+    // Removing an admin leaves their invites open, so that all implementations agree on which
+    // chains are valid.
     team.put(ALICE, &Op::MemberRole { machine: id(BOB), role: Role::Admin });
     team.put(BOB, &remove(ALICE));
     let op = team.redeem(&ticket, 3, "mini");
@@ -130,7 +132,7 @@ fn a_redeem_must_be_dated_before_the_invite_ends_and_live_it_must_be_true() {
     team.refuses(BOB, &op, InviteInvalid);
     team.now = ticket.expires.minus(1);
     assert_eq!(team.clone().attempt(BOB, &op), Ok(()));
-    // Backdated: the chain takes it, a relay that looks at its clock does not.
+    // A backdated entry is valid in the chain, but a relay rejects it by its clock.
     let backdated = team.entry(BOB, &op);
     let live = Live::append(ticket.expires.plus(crate::limits::CLOCK_SKEW_MS));
     assert_eq!(team.roster.apply(&backdated, Some(live)).unwrap_err().code, Expired);

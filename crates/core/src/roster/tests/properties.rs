@@ -1,4 +1,4 @@
-//! What holds for every history, good or not.
+//! Property tests over valid and invalid histories.
 
 use alloc::vec::Vec;
 
@@ -70,7 +70,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         1 => Just(Fault::Unsigned),
         1 => Just(Fault::Later),
     ];
-    // Alice signs half of the time, or most entries would fail for want of authority.
+    // Alice signs half of the time, or most entries would fail for lack of authority.
     let by = prop_oneof![Just(1), machine];
     prop::collection::vec(
         (by, deed, fault).prop_map(|(by, deed, fault)| Step { by, deed, fault }),
@@ -78,7 +78,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     )
 }
 
-/// The persons' machines are fixed, so that labels collide: machine n is of person n mod 3.
+/// Device n always belongs to person n mod 3, so that labels collide.
 fn person_of(machine: u8) -> &'static str {
     PERSONS[usize::from(machine % 3)]
 }
@@ -140,7 +140,7 @@ fn broken(entry: &Value, by: u8, fault: &Fault) -> Value {
     signed(entry, by)
 }
 
-/// What must hold of a roster at any time.
+/// Asserts the roster's invariants.
 fn check_invariants(roster: &Roster) {
     assert!(roster.members().any(|member| member.role == Role::Admin), "no admin");
     let mut names: Vec<_> =
@@ -183,7 +183,7 @@ proptest! {
                 }
                 Err(failure) => {
                     prop_assert_eq!(&team.roster, &before);
-                    // A live entry is judged no more kindly, and the reason before the clock's stays.
+                    // A rejected entry is also rejected when live, with the same code or `expired`.
                     let live = team.roster.clone().apply(&entry, Some(Live::append(team.now)));
                     let code = live.unwrap_err().code;
                     prop_assert!(code == failure.code || code == Code::Expired);
@@ -204,7 +204,7 @@ proptest! {
         }
     }
 
-    /// No change of one member of a signed entry goes unnoticed.
+    /// Changing any field of a signed entry is detected.
     #[test]
     fn a_changed_entry_is_never_applied(name in "[a-z]{1,8}", value in any::<u64>()) {
         let mut team = Team::new();
@@ -215,7 +215,7 @@ proptest! {
         prop_assert!(team.attempt_raw(&changed).is_err());
     }
 
-    /// Whatever stands where an entry should: a refusal, never a panic.
+    /// Arbitrary JSON is rejected as an entry, without a panic.
     #[test]
     fn junk_is_refused(text in "[\\[\\]{}\":,0-9a-z ]{0,64}") {
         if let Ok(value) = serde_json::from_str::<Value>(&text) {

@@ -3,16 +3,17 @@
 
 use alloc::vec::Vec;
 
+use serde_json::{Value, json};
+
 use super::team::{ALICE, Team, add, admin, changed, genesis, member, rekey, role, signed};
 use crate::code::Code::{InvalidRequest, TooLarge};
 use crate::jcs;
 use crate::limits::ROSTER_ENTRY_BYTES;
 use crate::roster::{Entry, Op, Role, Roster};
-use serde_json::{Value, json};
 
 const BOB: u8 = 2;
 
-/// One good entry of each kind, in an order that applies.
+/// Returns one valid entry of each kind, in a valid order.
 fn every_kind() -> Vec<Value> {
     let mut team = Team::new();
     let first = team.invite("bob");
@@ -145,7 +146,7 @@ fn an_entry_is_i_json_of_at_most_16_kib() {
 
 #[test]
 fn only_usable_keys_are_admitted() {
-    // Of small order, and not canonical (y = p + 3).
+    // One key of small order, and one that is not canonical (y = p + 3).
     let small = crate::ids::MachineId::from_bytes(&[0; 32]);
     let mut bytes = [0xff; 32];
     bytes[0] = 0xf0;
@@ -171,7 +172,7 @@ fn only_usable_keys_are_admitted() {
             InvalidRequest,
         );
         team.refuses(ALICE, &create, InvalidRequest);
-        // Before the place in the chain.
+        // Keys are checked before the position in the chain.
         let misplaced = changed(&team.entry(ALICE, &create), "seq", json!(9), ALICE);
         assert_eq!(team.attempt_raw(&misplaced).unwrap_err().code, InvalidRequest);
         let founder = crate::roster::Member { role: Role::Admin, ..unusable };

@@ -1,4 +1,4 @@
-//! A team to test with: machines named by a number, one second between entries.
+//! A test team: devices are identified by number, and entries are one second apart.
 
 use alloc::vec::Vec;
 
@@ -17,20 +17,20 @@ use crate::version::Version;
 /// When the genesis was signed.
 pub(super) const START: Ms = Ms(1_700_000_000_000);
 
-/// The admin who founds the team.
+/// The admin who creates the team.
 pub(super) const ALICE: u8 = 1;
 
-/// The identity of machine `n`.
+/// Returns the identity of device `n`.
 pub(super) fn identity(n: u8) -> Identity {
     Identity::from_secrets([n; 32], [n.wrapping_add(100); 32])
 }
 
-/// The id of machine `n`.
+/// Returns the id of device `n`.
 pub(super) fn id(n: u8) -> MachineId {
     *identity(n).machine()
 }
 
-/// Machine `n` as a member, `person/label`.
+/// Returns device `n` as the member `person/label`.
 pub(super) fn member(n: u8, person: &str, label: &str) -> Member {
     Member {
         machine: id(n),
@@ -61,7 +61,7 @@ pub(super) fn rekey(n: u8, byte: u8) -> Op {
     Op::MemberRekey { machine: id(n), enc: EncKey::from_bytes(&[byte; 32]) }
 }
 
-/// A growing team, founded by [`ALICE`].
+/// A growing team, created by [`ALICE`].
 #[derive(Clone)]
 pub(super) struct Team {
     pub(super) roster: Roster,
@@ -71,14 +71,14 @@ pub(super) struct Team {
 }
 
 impl Team {
-    /// Alice alone.
+    /// Creates a team with only Alice.
     pub(super) fn new() -> Self {
         let genesis = genesis(&admin(ALICE, "alice", "laptop"), ALICE);
         let roster = Roster::from_entries([&genesis]).unwrap();
         Self { roster, now: START.plus(1_000), rng: SeededRandom::new(1) }
     }
 
-    /// Alice, and these members.
+    /// Creates a team with Alice and these members.
     pub(super) fn with(members: &[Member]) -> Self {
         let mut team = Self::new();
         for member in members {
@@ -87,12 +87,12 @@ impl Team {
         team
     }
 
-    /// The next entry, signed by machine `by`.
+    /// Returns the next entry, signed by device `by`.
     pub(super) fn entry(&self, by: u8, op: &Op) -> Value {
         self.roster.sign_next(op, self.now, &identity(by).signing).unwrap()
     }
 
-    /// Applies the next entry, which must be good.
+    /// Applies the next entry, which must be valid.
     pub(super) fn put(&mut self, by: u8, op: &Op) -> Applied {
         let entry = self.entry(by, op);
         let applied = self.roster.apply(&entry, None).unwrap();
@@ -106,7 +106,7 @@ impl Team {
         self.attempt_raw(&entry)
     }
 
-    /// As [`attempt`](Self::attempt), for an entry in hand.
+    /// Like [`attempt`](Self::attempt), for an existing entry.
     pub(super) fn attempt_raw(&mut self, entry: &Value) -> Result<(), Failure> {
         let before = self.roster.clone();
         let result = self.roster.apply(entry, None);
@@ -116,13 +116,13 @@ impl Team {
         result.map(drop)
     }
 
-    /// The next entry must be refused so.
+    /// Asserts that the next entry is rejected with `code`.
     #[track_caller]
     pub(super) fn refuses(&mut self, by: u8, op: &Op, code: Code) {
         assert_eq!(self.attempt(by, op).map_err(|failure| failure.code), Err(code), "{op:?}");
     }
 
-    /// Opens an invite for `person`, of seven days, and gives its ticket.
+    /// Creates a seven-day invite for `person` and returns its ticket.
     pub(super) fn invite(&mut self, person: &str) -> InviteTicket {
         let person = person.parse().unwrap();
         let ttl_ms = crate::limits::TTL_MS;
@@ -150,7 +150,7 @@ impl Team {
         }
     }
 
-    /// The operation by which machine `n` uses a ticket.
+    /// Returns the operation with which device `n` redeems a ticket.
     pub(super) fn redeem(&self, ticket: &InviteTicket, n: u8, label: &str) -> Op {
         let team = self.roster.team_id().unwrap();
         ticket.redeem(team, &identity(n), &label.parse().unwrap()).unwrap()
@@ -168,12 +168,12 @@ impl Team {
     }
 }
 
-/// A genesis with this founder, signed by machine `by`.
+/// Returns a genesis with this founder, signed by device `by`.
 pub(super) fn genesis(founder: &Member, by: u8) -> Value {
     sign_genesis(&"demo".parse().unwrap(), founder, START, &identity(by).signing).unwrap()
 }
 
-/// `fields` signed by machine `by`, whatever they say.
+/// Signs `fields` as device `by`, without validating them.
 pub(super) fn signed(mut fields: Value, by: u8) -> Value {
     let key: SigningKey = identity(by).signing;
     fields.as_object_mut().unwrap().remove("sig");
@@ -182,7 +182,7 @@ pub(super) fn signed(mut fields: Value, by: u8) -> Value {
     fields
 }
 
-/// `entry` with one member changed, signed again by machine `by`.
+/// Returns `entry` with one field changed, re-signed by device `by`.
 pub(super) fn changed(entry: &Value, member: &str, value: Value, by: u8) -> Value {
     let mut entry = entry.clone();
     entry[member] = value;

@@ -1,4 +1,4 @@
-//! What is found of every kind, and what is not.
+//! Positive and negative examples for every kind of credential.
 //! Spec: §8.7
 
 use alloc::format;

@@ -1,4 +1,4 @@
-//! The detectors against the regular expressions that define them, on texts near the edge of each.
+//! Compares the detectors with the regular expressions that define them, on borderline inputs.
 //! Spec: §8.7
 
 use std::string::String;
@@ -19,7 +19,8 @@ struct Rule {
 }
 
 impl Rule {
-    /// Finds from left to right; a tail that does not count moves the search one byte on.
+    /// Searches from left to right. If a match's tail does not qualify, the search resumes one byte
+    /// later.
     fn holds(&self, text: &[u8]) -> bool {
         let mut at = 0;
         while let Some(groups) =
@@ -37,7 +38,7 @@ impl Rule {
     }
 }
 
-/// The rules as they are written down, `L` and `BR` put in place.
+/// The rules as specified, with `L` and `BR` expanded.
 static RULES: LazyLock<Vec<Rule>> = LazyLock::new(|| {
     let rule = |kind, pattern: &str, mix, example| {
         let pattern = pattern
@@ -125,7 +126,7 @@ fn check(text: &str) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// What texts near the edge are made of.
+/// Returns fragments for building borderline inputs.
 fn pieces() -> Vec<String> {
     let mut pieces: Vec<String> = [
         "",

@@ -1,4 +1,4 @@
-//! Documents of ordinary work, which must pass.
+//! Ordinary documents, which must not trigger the scanner.
 //! Spec: §8.7
 
 use alloc::format;

@@ -1,4 +1,4 @@
-//! What of a call is read, and how its field is named.
+//! Tests which parts of a call are scanned, and which field is reported.
 //! Spec: §8.7
 
 use alloc::format;
@@ -50,7 +50,7 @@ fn the_session_key_is_not_read_and_numbers_are_not_text() {
     assert_eq!(field(json!({"key": t, "text": "x", "n": [1, 2.5, null, true]})), None);
     tells(json!({"key": t, "text": t}), "text");
     assert_eq!(scan(&json!({"key": t}), &[]).unwrap().unwrap().field, "key");
-    // Only the parameter of that name, not a member further down.
+    // Only the top-level parameter of that name is skipped, not a nested field.
     tells(json!({"metadata": {"key": t}}), "metadata");
     assert_eq!(field(json!({})), None);
     assert_eq!(field(json!(null)), None);
@@ -80,7 +80,7 @@ fn a_part_whose_raw_is_no_base64_is_refused() {
         assert_eq!(scan(&json!({"parts": [{"raw": raw}]}), &[]), bad);
         assert_eq!(scan(&json!({"artifact": {"parts": [{"raw": raw}]}}), &[]), bad);
         assert_eq!(scan(&json!({"raw": raw}), &[]), bad);
-        // The sender's own member of that name may hold anything.
+        // A sender-defined field of that name may contain anything.
         assert_eq!(scan(&json!({"parts": [{"data": {"raw": raw}}]}), &[]), Ok(None));
         assert_eq!(scan(&json!({"metadata": {"x": [{"raw": raw}]}}), &[]), Ok(None));
     }
@@ -121,7 +121,7 @@ fn the_message_names_the_field_and_the_kind_only() {
     }
 }
 
-/// Ordinary JSON, at one place of which something is put.
+/// Generates ordinary JSON with `leaf` at one position.
 fn tree(leaf: Value) -> impl Strategy<Value = Value> {
     let ordinary =
         || prop_oneof![any::<u32>().prop_map(Value::from), "[ -~]{0,12}".prop_map(Value::from)];
@@ -134,7 +134,7 @@ fn tree(leaf: Value) -> impl Strategy<Value = Value> {
             }
             let mut members = serde_json::Map::new();
             members.extend(beside.into_iter().enumerate().map(|(n, v)| (format!("n{n}"), v)));
-            // A name of its own, and none that is read in another way.
+            // Use a unique name that gets no special treatment.
             members.insert(format!("{name}-"), inner);
             Value::Object(members)
         })

@@ -1,4 +1,4 @@
-//! Place, time, size and signature of entries.
+//! Tests the position, time, size and signature of entries.
 
 use alloc::string::String;
 

@@ -1,4 +1,4 @@
-//! A person with devices, and an account service that signs whatever it is asked to.
+//! A person with devices, and a mock account service that signs anything.
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -95,7 +95,7 @@ impl Fixture {
         Authority::Device { approver: id(approver), link: Box::new(self.link(device, self.clock)) }
     }
 
-    /// An entry after the head, at the fixture's clock.
+    /// Signs an entry that follows the head, at the fixture's current time.
     pub(super) fn entry(&self, op: &LogOp, device: u8, authority: Authority, by: u8) -> LogEntry {
         let head = self.log.head();
         let act = (op, &id(device), authority);
@@ -114,7 +114,7 @@ impl Fixture {
         self.log.check(&raw, &self.rules(), None)
     }
 
-    /// Appends an entry that must be good, and moves the clock on by a second.
+    /// Appends an entry that must be valid, and advances the clock by a second.
     pub(super) fn append(&mut self, op: &LogOp, device: u8, authority: Authority, by: u8) {
         let raw = self.entry(op, device, authority, by).to_value().unwrap();
         let mut log = self.log.clone();

@@ -1,4 +1,4 @@
-//! The map against a naive one, and its proofs against every changed byte.
+//! Tests the map against a naive implementation, and that changing any byte invalidates a proof.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -12,7 +12,7 @@ use super::*;
 use crate::json;
 use crate::work::counted;
 
-/// Every level of every path, by the definition.
+/// Computes the root from the definition, hashing every level of every path.
 fn naive(leaves: &[(MapKey, NodeHash)], depth: usize) -> NodeHash {
     let height = DEPTH - depth;
     match leaves {
@@ -75,7 +75,7 @@ proptest! {
         }
         let leaf = held.get(&probe).map_or(MapLeaf::Absent, |value| MapLeaf::Holds(*value));
         prop_assert_eq!(hash::as_text(&map.prove(&probe).root(&probe, leaf)), map.root());
-        // What a store kept of each batch is what the map says now, and gives the map back.
+        // The edges stored from each batch match the map's current edges, and restore the map.
         let kept: Vec<LeafEdge> = kept.into_values().collect();
         prop_assert_eq!(&kept, &map.leaves());
         let again = PersonMap::resume(&kept, &map.root()).expect("the same map");
@@ -110,7 +110,7 @@ proptest! {
             .collect();
         let after = map_root_after(&changes).unwrap();
         prop_assert_eq!(hash::as_text(&after), next.root());
-        // Whoever misses a change has another root.
+        // Omitting a change gives a different root.
         if !held.contains_key(&other) {
             let more = next.update([(other, [3; 32])]).map;
             prop_assert_eq!(hash::as_text(&after) == more.root(), next.get(&other) == Some([3; 32]));

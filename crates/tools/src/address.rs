@@ -1,4 +1,4 @@
-//! Where a tool's message goes, as an agent writes it.
+//! Recipient addresses, as an agent writes them in tool arguments.
 //! Spec: §11 "Addresses"
 
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
@@ -21,7 +21,7 @@ pub(crate) enum ToolAddress {
     Channel(ChannelName),
 }
 
-/// The longest address.
+/// The maximum address length.
 const CHARS: usize = 200;
 
 impl ToolAddress {
@@ -75,7 +75,7 @@ impl<'de> Deserialize<'de> for Recipients {
     }
 }
 
-/// An address whose person is known.
+/// An address with `me` resolved to a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Place {
     /// The session's own person.
@@ -89,7 +89,7 @@ pub(crate) enum Place {
 }
 
 impl ToolAddress {
-    /// The address with `me` resolved. `None` when it needs to know who `me` is and `own` does not say.
+    /// Resolves `me`. Returns `None` if the address uses `me` and `own` is not given.
     pub(crate) fn place(self, own: Option<&PersonId>) -> Option<Place> {
         Some(match self {
             Self::Me => Place::Own(own?.clone()),

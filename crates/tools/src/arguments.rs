@@ -1,4 +1,5 @@
-//! What each tool takes, parsed once. A schema only describes; these types check.
+//! The typed arguments of each tool. The schemas only describe the arguments; these types validate
+//! them.
 //! Spec: §11
 
 use messaging_core::bounded::{List, Str};
@@ -146,7 +147,7 @@ impl StateWord {
     }
 }
 
-/// The short name of a state: its name on the wire without the prefix, small.
+/// Returns a state's short name: its wire name in lowercase, without the prefix.
 pub(crate) fn state_word(state: TaskState) -> String {
     state.as_str().trim_start_matches("TASK_STATE_").to_ascii_lowercase()
 }

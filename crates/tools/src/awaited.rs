@@ -23,24 +23,25 @@ use crate::notes;
 use crate::parts::Spot;
 use crate::shown::put;
 
-/// The longest time between two looks, ms: an event that came between a look and the wait is missed no longer.
-const LOOK_MS: u64 = 2_000;
-/// Items of the inbox among which the answer is looked for.
+/// The maximum polling interval, in ms. It limits the delay if an event arrives between a poll and
+/// the wait.
+const POLL_INTERVAL_MS: u64 = 2_000;
+/// The number of inbox items to search for the answer.
 const ITEMS: u64 = 200;
 
-/// How a question stands.
+/// A question's status at one poll.
 struct Look {
     stage: Stage,
     code: Option<Code>,
     state: Option<TaskState>,
     present: bool,
-    /// What is said instead of waiting on, when that is of no use.
+    /// The note to return instead of waiting, if further waiting is pointless.
     nobody: Option<&'static str>,
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Waits until a question came to something, or until `until` on the link's clock, and adds to `shown` what it came
-    /// to.
+    /// Waits until a question has an outcome, or until `until` on the link's clock, and adds the
+    /// outcome to `shown`.
     pub(crate) async fn awaited(
         &self,
         session: &Session,
@@ -57,7 +58,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             if outcome != Outcome::Pending || now >= until || look.nobody.is_some() {
                 break (look, outcome);
             }
-            self.link().quiet(until.min(now.saturating_add(LOOK_MS))).await;
+            self.link().quiet(until.min(now.saturating_add(POLL_INTERVAL_MS))).await;
         };
         shown.insert("outcome".into(), outcome.as_str().into());
         shown.insert("stage".into(), look.stage.as_str().into());
@@ -99,7 +100,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let params = ReadItem { key: session.key.clone(), id: sent.envelope_id };
         let (stage, code) = match self.ask::<ItemRead>(&params).await? {
             Item::Sent { stage, code, .. } => (stage, code),
-            // An id of the session's own is never that of something it received.
+            // Not expected: the id of a sent item never matches a received one.
             Item::Received { .. } => (sent.stage, sent.code),
         };
         let state = match &sent.task_id {
@@ -113,14 +114,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             let listed = self.ask::<ContactsList>(&Nothing {}).await?;
             let entry = listed.entries.iter().find(|entry| entry.address.as_str() == sent.to);
             look.present = entry.is_some();
-            // As it is now: a send that is repeated gives what was expected at first.
+            // Prefer the current value, because a repeated send returns the original expectation.
             let expect = entry.and_then(|entry| entry.expect).or(sent.expect);
             look.nobody = notes::nobody(stage, expect, is_cut_off(&listed));
         }
         Ok(look)
     }
 
-    /// The item of the inbox that answers what was sent.
+    /// Finds the inbox item that replies to the sent message.
     async fn answer(
         &self,
         session: &Session,

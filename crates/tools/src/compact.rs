@@ -13,7 +13,8 @@ use serde_json::{Map, Value};
 use crate::Tools;
 use crate::link::AgentLink;
 
-/// Members that are left out: no tool accepts these ids, and the fences already show who wrote a text.
+/// Fields that are omitted: no tool accepts these ids, and the fences already show who wrote a
+/// text.
 const LEFT_OUT: [&str; 5] = ["messageId", "contextId", "author", "titleAuthor", "statusAuthor"];
 const FENCE: &str = "<messaging-peer-";
 
@@ -88,7 +89,7 @@ fn write_members(members: &Map<String, Value>, indent: &str, text: &mut String) 
     let mut line = Vec::new();
     let mut nested = Vec::new();
     for (name, value) in members.iter().filter(|(name, _)| !LEFT_OUT.contains(&name.as_str())) {
-        // The address of the other end already holds its person, agent and label.
+        // The peer's address already contains its person, agent and label.
         let is_peer = name == "from" || name == "with";
         match value.get("address").filter(|_| is_peer).unwrap_or(value) {
             Value::Bool(false) if name == "more" => {}

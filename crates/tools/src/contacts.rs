@@ -1,4 +1,4 @@
-//! `messaging_contacts`: who can be written to, and how.
+//! `messaging_contacts`: lists possible recipients and what each accepts.
 //! Spec: §11 "contacts"
 
 use std::collections::BTreeMap;
@@ -35,7 +35,8 @@ struct Found<'a> {
     colleague: Option<&'a Person>,
 }
 
-/// A place in the list: own person first, then by person, then by address; a person's own row has none.
+/// A row's sort key: the own person first, then by person, then by address. A person's own row has
+/// an empty address.
 type Row = (bool, String, String);
 
 fn cursor(row: &Row) -> String {
@@ -130,17 +131,17 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(Value::Object(answer))
     }
 
-    /// Whether a person is asked before something of this side reaches their agents.
+    /// Whether `person` must approve our messages before they reach their agents.
     pub(crate) async fn is_asked_first(&self, person: &PersonId) -> bool {
         let listed = self.ask::<ContactsList>(&Nothing {}).await;
-        // What was sent is sent, whether or not this is known.
+        // Ignore errors: the message has been sent either way.
         listed.is_ok_and(|listed| {
             let mut reach = listed.reach.iter();
             reach.any(|reach| reach.person == *person && reach.can.ask == Ask::Request)
         })
     }
 
-    /// Whether this machine itself has no connection, as far as is known.
+    /// Whether this device is known to be offline.
     pub(crate) async fn is_cut_off(&self) -> bool {
         self.ask::<ContactsList>(&Nothing {}).await.is_ok_and(|listed| is_cut_off(&listed))
     }
@@ -158,7 +159,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let tie = found.reach.and_then(|reach| reach.org).unwrap_or(OrgTie::None);
         let org = if is_team || person == own { OrgTie::Same } else { tie };
         shown.insert("org".into(), json!(org));
-        // A handle in the grammar of addresses needs no fence. A stranger's is not shown: it may equal a colleague's.
+        // A handle that matches the address grammar needs no fence. A stranger's handle is hidden,
+        // because it may equal a colleague's.
         let handle = found.agents.iter().find_map(|entry| entry.handle.as_ref());
         let handle =
             handle.filter(|_| org == OrgTie::Same).or_else(|| found.colleague?.handle.as_ref());
@@ -256,13 +258,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown
     }
 
-    /// A text of a presence, which its daemon bounds, on one line.
+    /// Truncates and fences a presence text, whose length only the sender's daemon limits.
     fn short(&self, text: &PeerText, from: &str, kind: FenceKind) -> String {
         self.fenced(messaging_core::json::utf16_cut(text.as_untrusted(), 200), from, kind)
     }
 }
 
-/// Whether this machine itself has no connection: then everybody elsewhere seems to be away.
+/// Whether this device is offline, in which case all remote agents appear offline too.
 pub(crate) fn is_cut_off(listed: &Listed) -> bool {
     let mut own = listed.entries.iter().filter(|entry| entry.own.is_some());
     own.any(|entry| entry.expect == Some(Expect::Offline))
@@ -295,7 +297,7 @@ fn by_person<'a>(
     persons
 }
 
-/// Every row that the call asks for, in order.
+/// Returns the rows that match the call, sorted.
 fn rows<'a>(
     persons: &'a BTreeMap<PersonId, Found<'a>>,
     own: &PersonId,
@@ -347,12 +349,12 @@ const fn presence(online: bool) -> &'static str {
     if online { "online" } else { "offline" }
 }
 
-/// What a person's agents do with a request; open when nothing says otherwise.
+/// Returns how a person's agents handle requests. Defaults to open.
 fn ask_of(reach: Option<&Reach>) -> Ask {
     reach.map_or(Ask::Open, |reach| reach.can.ask)
 }
 
-/// A terminal takes no task.
+/// Whether the session accepts tasks. A `cli` session does not.
 fn takes_tasks(entry: &DirectoryEntry) -> bool {
     entry.client.as_str() != "cli"
 }

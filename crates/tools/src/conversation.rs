@@ -1,4 +1,5 @@
-//! `messaging_read` of a conversation: a channel's lines, or what the session exchanged with an agent.
+//! `messaging_read` of a conversation: a channel's chat messages, or the session's exchanges with
+//! an agent.
 //! Spec: §11 "Conversations"
 
 use std::collections::BTreeMap;
@@ -26,17 +27,18 @@ use crate::link::{AgentLink, Session};
 use crate::output_budget::OutputBudget;
 use crate::shown::{Author, from_of, put};
 
-/// The latest messages of the session's own among which those of a page are looked for.
+/// The number of recently sent messages to search for the previews on a page.
 const OWN: u64 = 200;
 
-/// A place among lines: a line's number, and a byte of its text when a line is longer than an answer.
+/// A position in a chat: a message's sequence number, and a byte offset if the message does not fit
+/// in one answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct LineSpot {
+struct LinePosition {
     seq: u64,
     offset: usize,
 }
 
-impl LineSpot {
+impl LinePosition {
     fn cursor(self) -> String {
         b64::encode(format!("{}.{}", self.seq, self.offset).as_bytes())
     }
@@ -87,10 +89,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         asked: &Read,
     ) -> Result<Value, ToolError> {
         let after =
-            asked.after.as_ref().map(|cursor| LineSpot::parse("after", cursor)).transpose()?;
-        let before =
-            asked.before.as_ref().map(|cursor| LineSpot::parse("before", cursor)).transpose()?;
-        // A cursor into a line begins with that line.
+            asked.after.as_ref().map(|cursor| LinePosition::parse("after", cursor)).transpose()?;
+        let before = asked
+            .before
+            .as_ref()
+            .map(|cursor| LinePosition::parse("before", cursor))
+            .transpose()?;
+        // A cursor inside a message must fetch that message again.
         let from =
             after.map(|spot| if spot.offset > 0 { spot.seq.saturating_sub(1) } else { spot.seq });
         let params = ReadParams {
@@ -121,7 +126,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 Some((value, end)) => {
                     shown.push((line.seq, value));
                     if let Some(offset) = end {
-                        rest = Some(LineSpot { seq: line.seq, offset });
+                        rest = Some(LinePosition { seq: line.seq, offset });
                         all = shown.len() == lines.len();
                         break;
                     }
@@ -137,19 +142,20 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let first = shown.first().map(|(seq, _)| *seq);
         let last = shown.last().map(|(seq, _)| *seq);
-        let at = |seq: Option<u64>| seq.map(|seq| LineSpot { seq, offset: 0 }.cursor());
+        let at = |seq: Option<u64>| seq.map(|seq| LinePosition { seq, offset: 0 }.cursor());
         let mut answer = Map::new();
         answer.insert("kind".into(), "lines".into());
         answer.insert("conversation".into(), name.into());
         let lines: Vec<Value> = shown.into_iter().map(|(_, value)| value).collect();
         answer.insert("lines".into(), lines.into());
         put(&mut answer, "before", at(first));
-        put(&mut answer, "after", rest.map(LineSpot::cursor).or_else(|| at(last)));
+        put(&mut answer, "after", rest.map(LinePosition::cursor).or_else(|| at(last)));
         answer.insert("more".into(), (more || !all || rest.is_some()).into());
         Ok(Value::Object(answer))
     }
 
-    /// One line from a byte of its text on, and where it goes on. A line is cut only when it is the first of its answer.
+    /// Renders a chat message from byte `start`, and returns the offset to continue at. A message
+    /// is truncated only if it is the first in its answer.
     fn line(
         &self,
         line: &ChatLine,
@@ -212,7 +218,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("text".into(), text.into());
     }
 
-    /// A line among the hits of a search: its beginning, and where it stands.
+    /// Renders a search hit: the start of the chat message, and its conversation.
     pub(crate) fn hit(&self, line: &ChatLine) -> Value {
         let mut shown = self.line_head(line);
         for member in ["seq", "author", "notice", "state"] {
@@ -260,7 +266,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let ConvPage::Agent { conversation, entries, more } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };
-        let own = self.own_words(session, &entries).await;
+        let own = self.sent_previews(session, &entries).await;
         let mut room = OutputBudget::new(self.budget());
         let mut shown = Vec::new();
         let count = entries.len();
@@ -288,9 +294,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(Value::Object(answer))
     }
 
-    /// How the session's own mail among these entries begins: the daemon's page has no word of it, its list of what the
-    /// session sent does.
-    async fn own_words(
+    /// Fetches previews of the session's own mail among these entries. The daemon's conversation
+    /// page omits them, but its list of sent items has them.
+    async fn sent_previews(
         &self,
         session: &Session,
         entries: &[ConvEntry],
@@ -308,7 +314,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             limit: Count::clamped(OWN),
             before: Some(before),
         };
-        // A thread is worth showing without them.
+        // On failure, show the thread without previews.
         let sent = self.ask::<SentList>(&params).await.map(|page| page.items).unwrap_or_default();
         sent.into_iter().filter_map(|item| Some((item.id, item.preview?))).collect()
     }
@@ -358,7 +364,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// A notice is the daemon's and quotes names; a line of this side is ours.
+/// Returns a chat message's author. An outgoing message is ours, except for a daemon's
+/// notification, which quotes untrusted names.
 fn author_of(line: &ChatLine) -> Author {
     match line.direction {
         Direction::Out if line.notice.is_none() => Author::Ours,

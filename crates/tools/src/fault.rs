@@ -1,4 +1,4 @@
-//! How a tool says no: a code, what happened, and the one step that follows.
+//! Tool errors: a code, a message, and one next step.
 //! Spec: §11 "Errors", §13
 
 use messaging_core::code::Code;
@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 
 use crate::link::LinkError;
 
-/// A tool's refusal. Its message holds no value, body or peer text.
+/// A tool's error. Its message contains no value, body or peer text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ToolError {
     /// The code of §13.
     pub code: Code,
     /// What happened, without the code.
     pub message: String,
-    /// The one step that follows, where it is another than the code's: a sentence without its `Next: `.
+    /// A next step that overrides the code's default: a sentence without the `Next: ` prefix.
     pub step: Option<&'static str>,
     /// The reason of the daemon's refusal.
     pub reason: Option<Reason>,
@@ -26,13 +26,13 @@ impl ToolError {
         Self { code, message: message.into(), step: None, reason: None }
     }
 
-    /// `invalid_request` naming a field.
+    /// Creates an `invalid_request` error for a field.
     pub(crate) fn field(field: &str, rule: &str) -> Self {
         Self::new(Code::InvalidRequest, format!("{field}: {rule}"))
     }
 
-    /// Rewrites the error of a call that changes something, if the daemon may have carried the call out. `what` says what
-    /// may have happened, and `step` how to go on without doing it twice.
+    /// Rewrites the error of a mutating call if the daemon may have executed it. `what` describes
+    /// what may have happened, and `step` explains how to continue without doing it twice.
     pub(crate) fn if_unknown(self, what: &str, step: &'static str) -> Self {
         if !matches!(self.code, Code::DaemonUnavailable | Code::Internal) {
             return self;
@@ -73,7 +73,7 @@ impl From<Misshape> for ToolError {
     }
 }
 
-/// What an agent does next, a sentence without its `Next: `.
+/// Returns the agent's default next step for a code, as a sentence without the `Next: ` prefix.
 pub const fn remedy(code: Code) -> &'static str {
     match code {
         Code::InvalidRequest => "fix the named field and call again.",

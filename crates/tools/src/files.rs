@@ -1,4 +1,4 @@
-//! The files of a tool call: inside the message if they fit, and else stored.
+//! The attachments of a tool call. They are sent inline if they fit, and as stored files otherwise.
 //! Spec: §11 "send", §6.10
 
 use messaging_core::b64;
@@ -64,7 +64,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok((List::new(parts).map_err(|_| ToolError::field(field, "text or files"))?, stored))
     }
 
-    /// Ends a send: waits for the upload of its files, or discards them if it was refused. Returns a note if the upload goes on.
+    /// Finishes a send: waits for its files to upload, or discards them if it was refused. Returns
+    /// a note if the upload is still running.
     pub(crate) async fn settle<T>(
         &self,
         files: Vec<StoredFile>,
@@ -111,7 +112,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         )
     }
 
-    /// Returns an item's parts and their author. Of a task these are the request's for its executor, and else the artifacts'.
+    /// Returns an item's parts and their author. For a task, the executor gets the request's parts
+    /// and the requester gets the artifacts' parts.
     async fn files_of(
         &self,
         session: &Session,

@@ -1,8 +1,8 @@
 //! A guarded peer turn: the tools see only one person's items and write only to that person.
 //! Spec: §11 "Peer turns"
 //!
-//! The limits sit in a link between the tools and the daemon, so they hold for every tool and every way to name an item.
-//! A method that is not listed here is refused.
+//! The restrictions are enforced in a link between the tools and the daemon, so they apply to every
+//! tool and every way of naming an item. A method that is not listed here is refused.
 
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
@@ -25,7 +25,7 @@ use crate::link::{AgentLink, LinkError, Session};
 
 /// The message of `guarded_turn`.
 pub(crate) const GUARDED: &str = "this turn is guarded: it can access only the agents, mail and tasks of the person who started it";
-/// The most pages of a list that are searched for the person's items.
+/// The maximum number of pages to search for the person's items.
 const PAGES: usize = 100;
 
 /// A link that is limited to one person.
@@ -172,7 +172,8 @@ impl<L: AgentLink> Guarded<'_, L> {
         Ok(items)
     }
 
-    /// A page of the person's tasks. Its cursor counts the person's tasks: the daemon's would name another's.
+    /// Returns a page of the person's tasks. The cursor is an index into those tasks, because the
+    /// daemon's cursor could reveal another person's task.
     async fn tasks(&self, mut params: ListTasks) -> Result<TaskPage, LinkError> {
         let start = params.cursor.take().map_or(Ok(0), |cursor| cursor.parse::<usize>());
         let start = start.map_err(|_| {

@@ -1,4 +1,4 @@
-//! `messaging_inbox`: what waits for the session.
+//! `messaging_inbox`: lists the session's incoming mail and task requests.
 //! Spec: §11 "inbox"
 
 use messaging_core::bounded::List;
@@ -23,7 +23,7 @@ use crate::output_budget::OutputBudget;
 use crate::shown::{consent_of, from_of, lineage, put};
 use crate::{Tools, notes};
 
-/// Pages of the daemon's that one call looks through for items of one sender.
+/// The maximum number of daemon pages that one call searches for items from one sender.
 const PAGES: usize = 10;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
@@ -37,7 +37,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
         let mut before =
             asked.cursor.as_ref().map(|cursor| entry_cursor("cursor", cursor)).transpose()?;
-        // Before the look: what comes in from here on is news again.
+        // Reset the news flag before listing, so that anything that arrives later sets it again.
         self.tells_unread();
         let mut room = OutputBudget::new(self.budget());
         let mut items = Vec::new();
@@ -82,7 +82,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(Value::Object(answer))
     }
 
-    /// Says that items were handed to the agent: those of a result that is built, and no others.
+    /// Acknowledges items as handed to the agent. Pass only items that are in a completed result.
     pub(crate) async fn hand(&self, session: &Session, ids: Vec<Ulid>) -> Result<(), ToolError> {
         for some in ids.chunks(100) {
             if let Ok(ids) = List::new(some.to_vec()) {
@@ -93,8 +93,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(())
     }
 
-    /// Says that an item was read, since the agent answered it or ended its task.
-    /// Nothing hangs on it.
+    /// Marks an item as read, because the agent answered it or ended its task. Errors are ignored.
     pub(crate) async fn dealt_with(&self, session: &Session, id: Ulid) {
         if let Ok(ids) = List::new(vec![id]) {
             let params = Ack { key: session.key.clone(), ids, stage: AckStage::Read };
@@ -103,7 +102,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// The members of an item.
+    /// Renders an inbox item's fields.
     pub(crate) fn item(&self, session: &Session, item: &InboxItem) -> Map<String, Value> {
         let from = from_of(&item.from);
         let mut shown = Map::new();
@@ -155,12 +154,12 @@ fn is_from(item: &InboxItem, from: &Place) -> bool {
     }
 }
 
-/// The place of an entry as a cursor.
+/// Encodes an entry's position as a cursor.
 pub(crate) fn cursor_of(at: &EntryCursor) -> String {
     b64::encode(wire::print(&json!({"at": at.at.0, "id": at.id.as_str()})).as_bytes())
 }
 
-/// The place of a cursor.
+/// Decodes a cursor into an entry's position.
 pub(crate) fn entry_cursor(field: &str, cursor: &str) -> Result<EntryCursor, ToolError> {
     let read = || {
         let bytes = b64::decode(cursor).ok()?;

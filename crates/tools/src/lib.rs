@@ -1,13 +1,15 @@
-//! The tools with which an agent reads and writes messages and runs workers, over a link that somebody else keeps.
+//! The tools with which an agent reads and writes messages and runs workers. The caller provides
+//! the link to the daemon.
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! This crate knows nothing of sockets, processes or the protocol in which a host calls tools: it takes a tool's name
-//! and arguments and gives its answer. Whatever another person wrote is fenced before it is in an answer.
+//! This crate is independent of sockets, processes and the host's tool protocol: it takes a tool's
+//! name and arguments and returns an answer. All text from other people is fenced before it appears
+//! in an answer.
 //!
-//! - [`Tools`] the tools of one session; [`Answer`] what a call gives.
-//! - [`link`] what they need of the daemon; [`ToolError`] how they say no.
-//! - [`schema`] what a host is told about them, [`instructions`] what its model is.
+//! - [`Tools`] runs the tools of one session, and [`Answer`] is the result of a call.
+//! - [`link`] is the interface to the daemon, and [`ToolError`] is the error type.
+//! - [`schema`] describes the tools to a host, and [`instructions`] introduces them to its model.
 #![forbid(unsafe_code)]
 
 mod address;
@@ -60,43 +62,44 @@ pub use fault::{ToolError, remedy};
 pub use news::News;
 pub use notes::{UNTRUSTED_SENTENCE, instructions};
 
-/// The bytes of text that an answer takes at most, unless its client says otherwise.
+/// The default size limit of an answer's text, in bytes.
 pub const ANSWER_BYTES: usize = 24 * 1_024;
-/// The least that can be said.
+/// The smallest size limit that a client can set.
 pub const LEAST_ANSWER_BYTES: usize = 16 * 1_024;
 
-/// What one client's tools may do.
+/// The permissions and limits of one client's tools.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The only channels they reach, by local name.
+    /// The channels that the tools may access, by local name.
     pub channels: Vec<ChannelName>,
-    /// Whether they reach conversations with persons. Never over MCP, which has no approval for one conversation.
+    /// Whether the tools may access conversations with persons. Always false over MCP, which has no
+    /// per-conversation approval.
     pub persons: bool,
-    /// The most bytes of an answer's text.
+    /// The size limit of an answer's text, in bytes.
     pub answer_bytes: usize,
-    /// Tells one run of the client from another, for the keys of sends that name none.
+    /// Identifies one run of the client. Used to derive idempotency keys for sends that have none.
     pub instance: String,
 }
 
-/// What a call gives.
+/// The outcome of a tool call.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answer {
     /// The tool's result, or its refusal.
     pub result: Result<Value, ToolError>,
-    /// What came in since the last answer that said so.
+    /// New items since the last answer that reported any.
     pub news: Option<News>,
 }
 
-/// What is remembered between calls.
+/// The state kept between calls.
 #[derive(Debug, Default)]
 pub(crate) struct State {
     changes: Changes,
     progress: Progress,
-    /// Envelopes that this client sent, the latest last.
+    /// The envelopes that this client sent, oldest first.
     sent: Vec<Ulid>,
 }
 
-/// Envelopes that are remembered.
+/// The maximum number of sent envelope ids to remember.
 const SENT: usize = 500;
 
 /// The tools of one session.
@@ -106,15 +109,16 @@ pub struct Tools<L, R> {
     rng: Arc<Mutex<R>>,
     options: Options,
     state: Arc<Mutex<State>>,
-    /// The state of guarded turns. It is separate, so that they do not use up the session's news.
+    /// The state of guarded turns. It is separate, so that they do not consume the session's news.
     guarded_state: Arc<Mutex<State>>,
     is_guarded: bool,
-    /// The people to whose chats a line may be sent, beside the own person. With `None`, only the options count.
+    /// The people, besides the own person, to whom the agent may send chat messages. If `None`,
+    /// only the options apply.
     recipients: Option<Vec<PersonId>>,
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// The tools over a link. `rng` makes the fences' nonces.
+    /// Creates the tools for a link. `rng` generates the fences' nonces.
     pub fn new(link: L, rng: R, options: Options) -> Self {
         let rng = Arc::new(Mutex::new(rng));
         Self {
@@ -139,8 +143,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         &self.link
     }
 
-    /// Calls a tool by its name; `None` when there is none of that name. `call` is the host's id of the call: the same
-    /// call with the same arguments sends once.
+    /// Calls a tool by name. Returns `None` for an unknown tool. `call` is the host's call id:
+    /// repeating a call with the same id and arguments sends only once.
     pub async fn call(&self, tool: &str, arguments: Value, call: &Value) -> Option<Answer> {
         let optional = schema::WORKER_TOOLS.into_iter().filter(|_| self.link.has_workers());
         let known = schema::TOOLS.into_iter().chain(optional).find(|known| known.name == tool)?;
@@ -156,9 +160,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Some(Answer { result, news })
     }
 
-    /// As [`call`](Self::call), in a turn that `peer` started and that is guarded. The call sees only that person's agents,
-    /// mail and tasks, writes only to that person's agents, and attaches no file by path. Anything else is refused with
-    /// `guarded_turn`. The answer has no news.
+    /// Like [`call`](Self::call), in a guarded turn that `peer` started. The call sees only that
+    /// person's agents, mail and tasks, writes only to that person's agents, and cannot attach
+    /// files by path. Anything else is refused with `guarded_turn`. The answer has no news.
     pub async fn call_guarded(
         &self,
         peer: &PersonId,
@@ -213,13 +217,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// What is remembered between calls, for a process that takes this one's place.
+    /// Exports the state kept between calls, for a process that replaces this one.
     pub fn memory(&self) -> Value {
         let state = self.state();
         serde_json::json!({ "sent": state.sent, "progress": state.progress })
     }
 
-    /// Takes up what another process remembered. What is not understood is not remembered.
+    /// Restores the state exported by another process. Parts that fail to parse are ignored.
     pub fn recall(&self, memory: &Value) {
         let mut state = self.state();
         if let Some(sent) = memory.get("sent").and_then(|sent| json::decode(sent).ok()) {
@@ -239,7 +243,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        // Each change is one statement, so a panic elsewhere cannot have left half of one.
+        // Each update is a single statement, so a panic elsewhere cannot leave the state
+        // inconsistent.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -255,7 +260,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         state.sent.push(id);
     }
 
-    /// One call of the daemon.
+    /// Calls a daemon method.
     pub(crate) async fn ask<C: Call>(&self, params: &C::Params) -> Result<C::Result, ToolError> {
         let unreadable = || ToolError::new(Code::Internal, "the daemon's answer could not be read");
         let params = jcs::to_value(params).map_err(|_| {
@@ -268,8 +273,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         json::decode(&result).map_err(|_| unreadable())
     }
 
-    /// As [`ask`](Self::ask), for a call about an address: what the daemon does not know by that address is
-    /// `unknown_address`. With a reference beside the address, only what names the address is.
+    /// Like [`ask`](Self::ask), but reports an address that the daemon does not know as
+    /// `unknown_address`. If the call also has a reference, only errors that are clearly about the
+    /// address are converted.
     pub(crate) async fn ask_at<C: Call>(
         &self,
         params: &C::Params,
@@ -286,7 +292,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         })
     }
 
-    /// Whether these tools reach a conversation at all, before the daemon is asked.
+    /// Checks that these tools may access a conversation, before calling the daemon.
     pub(crate) fn admit(&self, place: &Place) -> Result<(), ToolError> {
         let allowed = match place {
             Place::Agent(_) => true,
@@ -321,7 +327,8 @@ fn decode<T: DeserializeOwned>(tool: &schema::Tool, arguments: &Value) -> Result
     })
 }
 
-/// The refusal of an address that the daemon does not know. Where it says how such an address is written, that is told.
+/// Converts an error to `unknown_address`. Keeps the daemon's message if it explains the address
+/// format.
 fn unknown_address(error: ToolError) -> ToolError {
     let message = match error.reason == Some(Reason::NeedsPersonId) {
         true => error.message,

@@ -1,4 +1,4 @@
-//! What the tools need of the daemon: a registered session, and calls of the method table.
+//! The tools' interface to the daemon: a registered session and method calls.
 //! Spec: §11 "MCP server"
 
 use messaging_ipc::error::Reason;
@@ -14,7 +14,7 @@ use messaging_ipc::shapes::{A2aObject, Worker, WorkerScope};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The session whose tools these are.
+/// The session that the tools act for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
     /// Its key. Never shown.
@@ -32,7 +32,7 @@ impl Session {
     }
 }
 
-/// Why a call gave no result.
+/// An error from a daemon call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkError {
     /// The code of §13.
@@ -70,7 +70,7 @@ pub struct SpawnRequest {
     pub scope: Option<WorkerScope>,
     /// Its working folder.
     pub cwd: Option<Str<1, 4_096>>,
-    /// Makes a repeated call start one worker.
+    /// An idempotency key, so that a repeated call starts only one worker.
     pub key: Option<Printable<1, 128>>,
 }
 
@@ -85,17 +85,18 @@ pub struct Attachment {
     pub content: Result<Vec<u8>, String>,
 }
 
-/// The way to the daemon. It connects, registers and reconnects by itself; the tools only call.
+/// The connection to the daemon. The implementation connects, registers and reconnects by itself.
 pub trait AgentLink: Send + Sync {
     /// The registered session.
     ///
-    /// Errors: `daemon_unavailable` and whatever registering is refused with.
+    /// Errors: `daemon_unavailable`, or any error from registration.
     fn session(&self) -> impl Future<Output = Result<Session, LinkError>> + Send;
 
-    /// Milliseconds of a clock that only goes forward.
+    /// Returns a monotonic clock reading in milliseconds.
     fn now(&self) -> u64;
 
-    /// Waits until something of the session's comes in, or until `until` on that clock. It may end early.
+    /// Waits for an event for the session, or until `until` on the monotonic clock. May return
+    /// early.
     fn quiet(&self, until: u64) -> impl Future<Output = ()> + Send;
 
     /// Reads a file that the agent attaches by its path. By default every path is refused.
@@ -105,7 +106,8 @@ pub trait AgentLink: Send + Sync {
         Err(LinkError::new(Code::Forbidden, "this client does not attach files by path"))
     }
 
-    /// Stores files that travel apart from their message, all or none. By default this is refused.
+    /// Stores files that are sent separately from their message, all or none. By default this is
+    /// refused.
     ///
     /// Errors: why one of them was not stored.
     fn store(
@@ -128,7 +130,7 @@ pub trait AgentLink: Send + Sync {
 
     /// Waits a short while for the upload of stored files. Returns the reason if it is still going on.
     ///
-    /// Errors: the upload has failed for good.
+    /// Errors: the upload failed permanently.
     fn await_uploads(
         &self,
         _files: Vec<StoredFile>,
@@ -147,7 +149,7 @@ pub trait AgentLink: Send + Sync {
         async { Err(LinkError::new(Code::Forbidden, "this client does not save files")) }
     }
 
-    /// Whether the agent has the tools for workers. By default it has not.
+    /// Whether the agent has the worker tools. False by default.
     fn has_workers(&self) -> bool {
         false
     }
@@ -165,8 +167,8 @@ pub trait AgentLink: Send + Sync {
 
     /// Calls a method of the agent tier.
     ///
-    /// Errors: the daemon's refusal, or why it could not be asked. If the daemon may have carried out the call, the code
-    /// is `daemon_unavailable` or `internal`.
+    /// Errors: the daemon's refusal, or a failure to reach it. If the daemon may have executed the
+    /// call, the code is `daemon_unavailable` or `internal`.
     fn call(
         &self,
         method: Method,

@@ -1,4 +1,4 @@
-//! What a session has not seen yet, said once with the next result.
+//! News: counts of items that a session has not seen, reported once with the next result.
 //! Spec: §11 "MCP server"
 
 use std::collections::BTreeSet;
@@ -19,17 +19,17 @@ use serde_json::{Value, json};
 use crate::link::{AgentLink, Session};
 use crate::{Tools, notes};
 
-/// How much waits.
+/// The counts of unseen items.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct News {
-    /// Items not read.
+    /// The number of unread items.
     pub unread: u64,
-    /// Tasks that the other side changed and nobody looked at since.
+    /// The number of tasks that the other side changed since they were last shown.
     pub tasks: usize,
 }
 
 impl News {
-    /// The sentence.
+    /// Formats the news as a sentence for the agent.
     pub fn sentence(self) -> String {
         format!(
             "You have {} unread messages and {} changed tasks; call messaging_inbox or messaging_tasks.",
@@ -38,10 +38,10 @@ impl News {
     }
 }
 
-/// What changed since the last result that said so.
+/// The changes since news was last reported.
 #[derive(Debug)]
 pub(crate) struct Changes {
-    /// Something came in, or nothing was ever said.
+    /// Whether something arrived since the last report, or there has been no report yet.
     fresh: bool,
     tasks: BTreeSet<Ulid>,
     /// Changed tasks that a result has shown since, which hooks need not show again.
@@ -54,11 +54,11 @@ impl Default for Changes {
     }
 }
 
-/// Changed tasks that are kept in mind.
+/// The maximum number of changed tasks to track.
 const TASKS: usize = 1_000;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Takes an event of the session.
+    /// Records an event for the session.
     pub fn heard(&self, event: &Event) {
         let mut state = self.state();
         match event {
@@ -76,12 +76,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Takes note that the link was down: events may have been missed.
+    /// Records that the link was down, so events may have been missed.
     pub fn reconnected(&self) {
         self.state().changes.fresh = true;
     }
 
-    /// The answer that is being made says itself how much is unread.
+    /// Records that the current answer already includes the unread count.
     pub(crate) fn tells_unread(&self) {
         let mut state = self.state();
         if state.changes.tasks.is_empty() {
@@ -89,7 +89,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// A task was shown, so its change is no news.
+    /// Records that a task was shown, so that its change is no longer news.
     pub(crate) fn looked_at(&self, task: &Ulid) {
         let changes = &mut self.state().changes;
         if changes.tasks.remove(task) && changes.shown.len() < TASKS {
@@ -97,8 +97,9 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// Adds `undelivered` to a tool's result: the sends that were refused or expired since the
-    /// agent was last told. Then takes all that the result shows off the daemon's news.
+    /// Adds `undelivered` to a tool's result: the sends that were refused or expired since the last
+    /// report. Then acknowledges everything that the result shows, to remove it from the daemon's
+    /// news.
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(Session { key, .. }) = self.link().session().await else { return };
         let list = ListNews {
@@ -108,7 +109,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             peer: None,
             at_stop: false,
         };
-        // A result is worth giving without its news.
+        // On failure, return the result without news.
         let Ok(page) = self.ask::<NewsList>(&list).await else { return };
         let mut ids = std::mem::take(&mut self.state().changes.shown);
         let mut failed = Vec::new();
@@ -126,12 +127,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         ids.truncate(100);
         if let Ok(ids) = List::new(ids) {
             let ack = AckNews { key, ids, read: None, pointers: None, as_of: Some(page.mark) };
-            // If this fails, the agent is told twice.
+            // If this fails, the agent sees the news twice.
             let _ = self.ask::<NewsAck>(&ack).await;
         }
     }
 
-    /// What is new since it was last said.
+    /// Returns the news since the last report.
     pub(crate) async fn news(&self, session: &Session) -> Option<News> {
         if !self.state().changes.fresh {
             return None;
@@ -142,7 +143,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             limit: Count::clamped(1),
             before: None,
         };
-        // A result is worth giving without its news.
+        // On failure, return the result without news.
         let unread = self.ask::<InboxList>(&params).await.ok()?.unread;
         let mut state = self.state();
         state.changes.fresh = false;

@@ -1,28 +1,28 @@
-//! How much of an answer is left: what does not fit waits for the next call.
+//! Tracks the space left in an answer. Content that does not fit is left for the next call.
 //! Spec: §11
 
 use messaging_core::json;
 use messaging_core::peer_text::is_hidden;
 use serde_json::Value;
 
-/// What an answer holds besides its list: names of members, counts, cursors.
+/// The space reserved for everything outside an answer's list: field names, counts and cursors.
 const FRAME: usize = 1_024;
-/// More than the two tags of a fence and the names around them.
+/// An upper bound on the size of a fence's two tags and the surrounding field names.
 const TAGS: usize = 512;
 
-/// The bytes that an answer may still take.
+/// The number of bytes still available in an answer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutputBudget {
     left: usize,
 }
 
 impl OutputBudget {
-    /// The room of an answer of at most `bytes`.
+    /// Creates the budget for an answer of at most `bytes`.
     pub(crate) const fn new(bytes: usize) -> Self {
         Self { left: bytes.saturating_sub(FRAME) }
     }
 
-    /// Takes the room of a value; false, and takes nothing, when it does not fit.
+    /// Reserves space for a value. If it does not fit, reserves nothing and returns false.
     pub(crate) fn take(&mut self, value: &Value) -> bool {
         match self.left.checked_sub(json::print(value).len().saturating_add(1)) {
             Some(left) => {
@@ -33,8 +33,8 @@ impl OutputBudget {
         }
     }
 
-    /// Takes the room of as much of a text, from its byte `start` on, as fits and is at most `most` bytes long. Returns
-    /// where it ends; `None` when not even a little fits.
+    /// Reserves space for as much of `text` from byte `start` as fits, up to `most` bytes. Returns
+    /// the end offset, or `None` if nothing fits.
     pub(crate) fn take_text(&mut self, text: &str, start: usize, most: usize) -> Option<usize> {
         let mut left = self.left.checked_sub(TAGS)?;
         let rest = text.get(start..).unwrap_or_default();
@@ -55,19 +55,20 @@ impl OutputBudget {
     }
 }
 
-/// The most bytes that a character takes in a fence in JSON.
+/// Returns the maximum size of a character after fencing and JSON escaping.
 fn cost(c: char) -> usize {
     match c {
         '"' | '\\' | '\n' | '\t' => 2,
-        // [U+10FFFF]
+        // The longest escape is [U+10FFFF].
         c if is_hidden(c) => 10,
         c if c.is_ascii() && c != '<' => 1,
-        // A bracket, or perhaps what looks like one, becomes &lt;
+        // A bracket or a look-alike may be escaped as &lt;
         _ => 4,
     }
 }
 
-/// The start of a text that is not worth more than `bytes` of room, and whether that is all of it.
+/// Returns the longest prefix of `text` that fits in `bytes` after escaping, and whether it is the
+/// whole text.
 pub(crate) fn head(text: &str, bytes: usize) -> (&str, bool) {
     let mut room = OutputBudget { left: bytes.saturating_add(TAGS) };
     let end = room.take_text(text, 0, usize::MAX).unwrap_or(0);

@@ -1,4 +1,4 @@
-//! Parts of messages and artifacts as an agent reads them, piece by piece when they are long.
+//! Renders the parts of messages and artifacts for an agent, in chunks if they are long.
 //! Spec: §11 "Authors"
 
 use messaging_core::b64;
@@ -14,10 +14,10 @@ use crate::link::AgentLink;
 use crate::output_budget::OutputBudget;
 use crate::shown::Author;
 
-/// The most bytes of one part's content in one answer.
+/// The maximum bytes of one part's content in one answer.
 const PER_PART: usize = 65_536;
 
-/// Parts of one author, with the members that stand beside them.
+/// The parts from one author, with the fields shown alongside them.
 pub(crate) struct Section<'a> {
     pub(crate) author: Author,
     pub(crate) from: &'a str,
@@ -28,24 +28,24 @@ pub(crate) struct Section<'a> {
     pub(crate) beside: Map<String, Value>,
 }
 
-/// A place in a list of sections: the section, the part in it, and the byte of its text.
+/// A position in a list of sections: the section, the part and the byte offset.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Spot {
     pub(crate) section: usize,
     pub(crate) part: usize,
     pub(crate) offset: usize,
-    /// Of what may change between two pages: when it last had, ms.
+    /// The item's last update time in ms, used to detect changes between pages.
     pub(crate) as_of: u64,
 }
 
 impl Spot {
-    /// The place as a cursor.
+    /// Encodes the position as a cursor.
     pub(crate) fn cursor(self) -> String {
         let Self { section, part, offset, as_of } = self;
         b64::encode(format!("{section}.{part}.{offset}.{as_of}").as_bytes())
     }
 
-    /// The place of a cursor.
+    /// Decodes a cursor.
     pub(crate) fn parse(cursor: &str) -> Option<Self> {
         let bytes = b64::decode(cursor).ok()?;
         let mut numbers = std::str::from_utf8(&bytes).ok()?.split('.');
@@ -58,15 +58,15 @@ impl Spot {
     }
 }
 
-/// What was shown of some sections.
+/// The rendered portion of a list of sections.
 pub(crate) struct Filled {
-    /// For each section with something to show: its number, and its parts.
+    /// The index and rendered parts of each section shown.
     pub(crate) shown: Vec<(usize, Vec<Value>)>,
-    /// Where to go on; `None` when all was shown.
+    /// The position to continue at, or `None` if everything was shown.
     pub(crate) next: Option<Spot>,
 }
 
-/// The text of a part that is shown piece by piece, and its member's name.
+/// A part's pageable text, and the name of the field that shows it.
 struct Body<'a> {
     kind: &'static str,
     member: &'static str,
@@ -90,7 +90,7 @@ fn body(content: Content<'_>) -> Body<'_> {
         Content::Raw(raw) => {
             let bytes = b64::decode_standard(raw).unwrap_or_default();
             let length = bytes.len();
-            // Bytes that are no text are counted, not shown.
+            // For binary data, show only the size.
             let text = String::from_utf8(bytes).unwrap_or_default();
             Body { kind: "file", member: "content", text: Cow::Owned(text), bytes: Some(length) }
         }
@@ -98,7 +98,7 @@ fn body(content: Content<'_>) -> Body<'_> {
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// Shows sections from `start` on, as far as there is room.
+    /// Renders sections from `start` until the budget runs out.
     pub(crate) fn fill(
         &self,
         sections: &[Section<'_>],
@@ -131,7 +131,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Filled { shown, next: None }
     }
 
-    /// One part from a byte of its text on, and where it goes on. `None` when there is no room for any of it.
+    /// Renders one part from byte `offset`, and returns the offset to continue at. Returns `None`
+    /// if none of it fits.
     fn part(
         &self,
         section: &Section<'_>,
@@ -164,13 +165,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if let Some(bytes) = body.bytes {
             part.insert("bytes".into(), bytes.into());
         }
-        let start = at_character(&body.text, offset);
+        let start = floor_to_char_boundary(&body.text, offset);
         let before = *room;
         if !room.take(&Value::Object(part.clone())) {
             return None;
         }
         let binary = body.bytes.is_some_and(|bytes| bytes > 0) && body.text.is_empty();
-        // A file that went along with this session's own request is here already.
+        // Omit the content of a file that this session attached to its own request.
         let own = body.bytes.is_some()
             && section.author == Author::Ours
             && section.kind == FenceKind::Task;
@@ -195,8 +196,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// The last place at or before `offset` at which a character begins.
-fn at_character(text: &str, offset: usize) -> usize {
+/// Rounds `offset` down to a character boundary.
+fn floor_to_char_boundary(text: &str, offset: usize) -> usize {
     let mut at = offset.min(text.len());
     while !text.is_char_boundary(at) {
         at = at.saturating_sub(1);
@@ -219,7 +220,7 @@ mod tests {
 
     #[test]
     fn an_offset_inside_a_character_goes_back_to_its_beginning() {
-        assert_eq!(at_character("aé", 2), 1);
-        assert_eq!(at_character("aé", 9), 3);
+        assert_eq!(floor_to_char_boundary("aé", 2), 1);
+        assert_eq!(floor_to_char_boundary("aé", 9), 3);
     }
 }

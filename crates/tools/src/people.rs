@@ -1,4 +1,5 @@
-//! Finds people in a directory realm, where an address holds a person's id and an agent knows only their handle.
+//! Finds people in a directory realm, where an address needs a person's id but an agent knows only
+//! their handle.
 //! Spec: §11 "Addresses"
 
 use messaging_core::code::Code;
@@ -14,7 +15,7 @@ use crate::address::{Place, ToolAddress};
 use crate::fault::ToolError;
 use crate::link::{AgentLink, Session};
 
-/// The errors of a search that the directory did not answer.
+/// The error codes that mean the directory did not answer a search.
 const NO_ANSWER: [Code; 3] =
     [Code::DirectoryUnavailable, Code::RelayUnavailable, Code::RateLimited];
 
@@ -41,7 +42,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             .ok_or_else(|| ToolError::new(Code::NoIdentity, "this device has no identity yet"))
     }
 
-    /// Whether the place is a chat that the agent was allowed to write to.
+    /// Whether `place` is a chat that the agent is allowed to write to.
     pub(crate) async fn is_recipient(&self, place: &Place, session: &Session) -> bool {
         let Some(names) = &self.recipients else { return false };
         let Place::Person(person) = place else { return matches!(place, Place::Own(_)) };

@@ -21,19 +21,20 @@ use crate::parts::{Section, Spot};
 use crate::shown::{Author, from_of, put};
 use crate::{Tools, notes};
 
-/// How far each part of a message was shown: what was read in pieces counts as read when all of it was.
+/// How much of each message part has been shown. A message read in chunks counts as read once all
+/// of it has been shown.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Progress {
     messages: Vec<(Ulid, Vec<usize>)>,
 }
 
-/// The room of what this session wrote itself, where its delivery is looked at.
+/// The byte limit for the session's own text in a delivery status.
 const OWN: usize = 4_000;
-/// Messages whose progress is kept in mind.
+/// The maximum number of messages whose progress is tracked.
 const MESSAGES: usize = 64;
 
 impl Progress {
-    /// Takes note that a part was shown from `start` to `end`.
+    /// Records that a part was shown from `start` to `end`.
     fn shown(&mut self, id: &Ulid, part: usize, start: usize, end: usize) {
         let at = self.messages.iter().position(|(known, _)| known == id);
         let entry = match at {
@@ -103,7 +104,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// One item from a place in its texts on, and all that follows from its being read.
+    /// Renders one item from position `start`, and updates its read state.
     pub(crate) async fn read_id(
         &self,
         session: &Session,
@@ -158,7 +159,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 }
                 Ok(Value::Object(shown))
             }
-            // It arrived between two calls: it is there to be read again.
+            // The item arrived between the two calls, so a retry will find it.
             Item::Received { .. } => {
                 Err(ToolError::new(Code::Internal, "the item changed; read it again"))
             }
@@ -175,12 +176,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let message = entry.message.unwrap_or_default();
         let from = from_of(&item.from).to_owned();
         let mut shown = self.item(session, item);
-        // Its parts begin with the same words.
+        // The parts already include the preview's text.
         shown.remove("preview");
         if message.typed_in() == Some(TypedIn::Terminal) && item.task_ended.is_none() {
             shown.insert("note".into(), notes::TYPED.into());
         }
-        // The item says what it is in `type`, since `kind` says what is read.
+        // Move the item's kind to `type`, because `kind` names the kind of result here.
         let kind = shown.insert("kind".into(), "message".into());
         shown.insert("type".into(), kind.unwrap_or_default());
         let mut room = OutputBudget::new(self.budget());
@@ -229,7 +230,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.insert("truncated".into(), true.into());
             shown.insert("cursor".into(), next.cursor().into());
         }
-        // The result is built: now the sender may hear of it, of no more than what was shown.
+        // Send the receipt only now that the result is built, and only for what it shows.
         if whole {
             let params = ReadItem { key: session.key.clone(), id: item.id };
             self.ask::<ItemRead>(&params).await?;
@@ -240,7 +241,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Where a call asks to begin.
+/// Returns the start position that a call requests.
 fn spot(asked: &Read) -> Result<Spot, ToolError> {
     let from_parts = asked.part.is_some() || asked.offset.is_some();
     match &asked.cursor {
@@ -258,7 +259,7 @@ fn spot(asked: &Read) -> Result<Spot, ToolError> {
     }
 }
 
-/// How many bytes of a part are shown when all of it is.
+/// Returns the number of bytes shown for a complete part.
 fn length(content: Content<'_>) -> usize {
     match content {
         Content::Text(text) => text.len(),

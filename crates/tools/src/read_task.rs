@@ -1,4 +1,4 @@
-//! `messaging_read` of a task: both sides' words, each with its author.
+//! `messaging_read` of a task: the texts from both sides, each with its author.
 //! Spec: §11 "Authors"
 
 use messaging_core::code::Code;
@@ -22,15 +22,17 @@ use crate::parts::{Section, Spot};
 use crate::shown::{Author, consent_of, from_of, put};
 use crate::{Tools, notes};
 
-/// The room of a status in a list, and in a task's own answer, where the rest of it follows.
+/// The byte limit for a task's status text. A task's full answer shows the complete text
+/// separately.
 pub(crate) const STATUS: usize = 1_200;
 
-/// Who wrote what of a task, by this session's part in it and never by what the other side says.
+/// The authors of a task's texts. They are derived from this session's role, never from the peer's
+/// claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Authors {
-    /// Of the title, the request and the follow-ups.
+    /// The author of the title, the request and the follow-ups.
     pub(crate) request: Author,
-    /// Of the status and the artifacts.
+    /// The author of the status and the artifacts.
     pub(crate) report: Author,
 }
 
@@ -43,7 +45,7 @@ impl Authors {
     }
 }
 
-/// The word for a session's part in a task.
+/// Returns the tools' name for a session's role in a task.
 pub(crate) const fn role_word(role: TaskRole) -> &'static str {
     match role {
         TaskRole::Requester => "mine",
@@ -51,29 +53,30 @@ pub(crate) const fn role_word(role: TaskRole) -> &'static str {
     }
 }
 
-/// How far a request came that nobody began with yet.
+/// Describes the request's delivery stage, for a task that has not started.
 pub(crate) fn reached(state: TaskState, delivery: Option<&TaskDelivery>) -> Option<String> {
     let delivery = delivery.filter(|_| state == TaskState::Submitted)?;
     Some(notes::of_stage(delivery.stage, delivery.code))
 }
 
-/// How many follow-ups nobody read.
+/// Counts the unread follow-ups.
 fn unread(record: &TaskRecord) -> usize {
     let all = record.follow_ups.as_deref().unwrap_or_default();
     all.iter().filter(|one| !was_read(one.stage)).count()
 }
 
-/// The number of a section in cursors, which stays when others come in: those of the first kind, `border` many now, have the
-/// odd ones, those of the second kind the even ones.
-const fn lasting(number: usize, border: usize) -> usize {
+/// Converts a section index to a cursor number that stays stable when sections are added. The
+/// `border` sections of the first kind get odd numbers, and those of the second kind get even
+/// numbers.
+const fn stable_section_number(number: usize, border: usize) -> usize {
     match number.checked_sub(border) {
         None | Some(0) => number.saturating_mul(2).saturating_sub(1),
         Some(second) => second.saturating_mul(2),
     }
 }
 
-/// Where the section of such a number stands now.
-const fn standing(lasting: usize, border: usize) -> usize {
+/// Converts a stable cursor number back to the current section index.
+const fn current_section_index(lasting: usize, border: usize) -> usize {
     match lasting {
         0 => 0,
         _ if lasting % 2 == 1 => lasting.div_ceil(2),
@@ -86,8 +89,8 @@ const fn was_read(stage: Stage) -> bool {
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// How a task that somebody asked for runs here: what the daemon decided on the request that it came from. None when that
-    /// is gone, or when the task was asked for here.
+    /// Returns the consent class that the daemon gave an incoming task's request. Returns `None` if
+    /// the request is gone or this session is the requester.
     pub(crate) async fn decided(
         &self,
         session: &Session,
@@ -105,7 +108,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// The members that a task has in a list and in an answer of its own.
+    /// Renders the fields that a task has both in a list and in its full answer.
     #[allow(
         clippy::too_many_arguments,
         reason = "the two records have these in common and no type"
@@ -142,14 +145,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 shown.insert("statusTruncated".into(), true.into());
             }
         }
-        // A task that came in is a request like any other; one that went out runs there, not here.
+        // Consent applies only to incoming tasks, because outgoing ones run on the peer's side.
         if role == TaskRole::Executor {
             shown.insert("consent".into(), consent_of(session, &peer.person, decided));
         }
         shown
     }
 
-    /// A task's answer, from a place in its texts on.
+    /// Renders a task's full answer from position `start`.
     pub(crate) fn task(
         &self,
         session: &Session,
@@ -229,7 +232,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 beside,
             });
         }
-        // Who asked knows what they asked: what came of it stands first.
+        // The requester already knows the request, so show them the results first.
         let is_mine = record.role == TaskRole::Requester;
         let (first, second) = if is_mine { (made, asked) } else { (asked, made) };
         let border = first.len();
@@ -245,7 +248,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         sections.extend(second);
         let beside: Vec<Map<String, Value>> =
             sections.iter().map(|section| section.beside.clone()).collect();
-        let section = standing(start.section, border);
+        let section = current_section_index(start.section, border);
         let start = Spot { section, as_of: record.updated_at.0, ..start };
         let filled = self.fill(&sections, start, &mut room);
         let mut history = Vec::new();
@@ -267,7 +270,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown.insert("artifacts".into(), artifacts.into());
         if let Some(next) = filled.next {
             shown.insert("truncated".into(), true.into());
-            let next = Spot { section: lasting(next.section, border), ..next };
+            let next = Spot { section: stable_section_number(next.section, border), ..next };
             shown.insert("cursor".into(), next.cursor().into());
         }
         Value::Object(shown)
@@ -312,10 +315,22 @@ mod tests {
     fn a_sections_number_outlasts_what_comes_in_beside_it() {
         for border in 0..4 {
             for number in 0..9 {
-                assert_eq!(standing(lasting(number, border), border), number, "{border}");
+                assert_eq!(
+                    current_section_index(stable_section_number(number, border), border),
+                    number,
+                    "{border}"
+                );
             }
         }
-        assert_eq!(standing(lasting(2, 2), 3), 2, "the second of the first kind");
-        assert_eq!(standing(lasting(3, 2), 3), 4, "the first of the second kind");
+        assert_eq!(
+            current_section_index(stable_section_number(2, 2), 3),
+            2,
+            "the second of the first kind"
+        );
+        assert_eq!(
+            current_section_index(stable_section_number(3, 2), 3),
+            4,
+            "the first of the second kind"
+        );
     }
 }

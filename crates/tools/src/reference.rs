@@ -1,4 +1,4 @@
-//! How an agent names an item: by its id, by the end of it, or as the newest.
+//! Resolves an agent's reference to an item: an id, an id suffix, or the newest item.
 //! Spec: §11
 
 use messaging_core::code::Code;
@@ -15,13 +15,15 @@ use crate::Tools;
 use crate::fault::ToolError;
 use crate::link::AgentLink;
 
-/// Pages of a list that are looked through for the end of an id.
+/// The maximum number of pages to search for an id suffix.
 const PAGES: usize = 20;
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// The id that a reference names. `unseen` says whether `last` may be an item that was not shown yet.
+    /// Resolves a reference to an id. `unseen` is whether `last` may refer to an item that has not
+    /// been shown yet.
     ///
-    /// Errors: `not_found`; `invalid_request` for the end of several ids; `invalid_state` for an unseen `last`.
+    /// Errors: `not_found`; `invalid_request` for a suffix that matches several ids;
+    /// `invalid_state` for an unseen `last`.
     pub(crate) async fn resolve(
         &self,
         field: &str,
@@ -49,12 +51,13 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
                 }
                 Ok(newest.id)
             }
-            Reference::End(end) => self.by_end(field, &end, key).await,
+            Reference::End(end) => self.resolve_id_suffix(field, &end, key).await,
         }
     }
 
-    /// The task of a role that a reference names: by its own id, by that of mail that belongs to it, or by that of the request
-    /// that this session sent. A hook shows a request under the second, and `messaging_send` returns the last as `id`.
+    /// Resolves a reference to a task in which this session has `role`. Accepts the task's id, the
+    /// id of mail that belongs to it (which hooks show for a request), or the id of the request
+    /// that this session sent (which `messaging_send` returns as `id`).
     ///
     /// Errors: those of [`Self::resolve`].
     pub(crate) async fn resolve_task(
@@ -69,15 +72,16 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         match self.ask::<InboxGet>(&params).await {
             Ok(entry) => Ok(entry.item.task_id.unwrap_or(id)),
             Err(error) if error.code == Code::NotFound && role == TaskRole::Requester => {
-                self.asked_with(id, key).await
+                self.task_of_request(id, key).await
             }
             Err(error) if error.code == Code::NotFound => Ok(id),
             Err(error) => Err(error),
         }
     }
 
-    /// The task that this session asked for with a request; the id itself when it is none's.
-    async fn asked_with(&self, id: Ulid, key: &SessionKey) -> Result<Ulid, ToolError> {
+    /// Returns the id of the task that this session requested with envelope `id`, or `id` itself if
+    /// there is none.
+    async fn task_of_request(&self, id: Ulid, key: &SessionKey) -> Result<Ulid, ToolError> {
         let mut cursor = None;
         for _ in 0..PAGES {
             let page = self.task_page(key, Some(TaskRole::Requester), cursor).await?;
@@ -93,7 +97,12 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Ok(id)
     }
 
-    async fn by_end(&self, field: &str, end: &str, key: &SessionKey) -> Result<Ulid, ToolError> {
+    async fn resolve_id_suffix(
+        &self,
+        field: &str,
+        end: &str,
+        key: &SessionKey,
+    ) -> Result<Ulid, ToolError> {
         let mut found: Vec<Ulid> = Vec::new();
         let mut take = |id: &Ulid| {
             if id.as_str().ends_with(end) && !found.contains(id) {

@@ -1,8 +1,9 @@
-//! What a host is told about each tool: its name, what it is for, and the schemas of what goes in and comes out.
+//! The tool definitions for a host: each tool's name, description, and input and output schemas.
 //! Spec: §11
 //!
-//! Schemas are JSON Schema 2020-12 without references and formats. They describe; the argument types check. A `description`
-//! is a hint that the model always gets. A `$comment` is the longer rule that only an error message shows.
+//! Schemas are JSON Schema 2020-12 without references and formats. They are only descriptive; the
+//! argument types do the validation. A `description` is a hint that the model always gets. A
+//! `$comment` is the longer rule that only an error message shows.
 
 mod workers;
 
@@ -16,21 +17,21 @@ pub use workers::WORKER_TOOLS;
 pub struct Tool {
     /// Its name.
     pub name: &'static str,
-    /// Its name for people.
+    /// The human-readable title.
     pub title: &'static str,
     what: &'static str,
-    /// Whether it only looks.
+    /// Whether the tool is read-only.
     pub read_only: bool,
-    /// Whether it may undo something.
+    /// Whether the tool may be destructive.
     pub destructive: bool,
-    /// Whether calling it twice is as calling it once.
+    /// Whether calling the tool twice has the same effect as calling it once.
     pub idempotent: bool,
     input: fn() -> Value,
     output: fn() -> (Value, Value),
 }
 
 impl Tool {
-    /// What it does, with the sentence about peers' words at its end.
+    /// Returns the description, followed by the warning about untrusted peer text.
     pub fn description(&self) -> String {
         format!("{} {UNTRUSTED_SENTENCE}", self.what)
     }
@@ -40,21 +41,22 @@ impl Tool {
         (self.input)()
     }
 
-    /// What it does, without the sentence about peers' words. Use it only where the model also gets the
-    /// [`instructions`](crate::instructions), which say the same.
+    /// Returns the description without the warning about peer text. Use it only where the model
+    /// also gets the [`instructions`](crate::instructions), which include that warning.
     pub const fn short_description(&self) -> &'static str {
         self.what
     }
 
-    /// The schema of its arguments as a model needs it: names, types and hints. A model pays for every byte of it in each
-    /// request, so the limits are left out; a call that breaks one is refused with the rule.
+    /// Returns a minimal argument schema: names, types and hints. The schema costs tokens in every
+    /// model request, so limits are omitted. A call that exceeds one is refused with the rule.
     pub fn short_input_schema(&self) -> Value {
         let mut schema = self.input_schema();
         shorten(&mut schema);
         schema
     }
 
-    /// An argument of a call that the tool does not have, when it reads like a name: nothing else of a call is repeated.
+    /// Returns an unknown argument's name, but only if it looks like an identifier, so that errors
+    /// never echo other input.
     pub(crate) fn unknown<'a>(&self, arguments: &'a Value) -> Option<&'a str> {
         let schema = self.input_schema();
         let known = schema.get("properties")?.as_object()?;
@@ -68,7 +70,7 @@ impl Tool {
         names.find(|name| !known.contains_key(*name) && is_name(name))
     }
 
-    /// What an argument has to be, in the words of its schema.
+    /// Describes an argument's constraints, based on its schema.
     pub(crate) fn rule(&self, argument: &str) -> Option<String> {
         let schema = self.input_schema();
         let about = schema.get("properties")?.get(argument)?;
@@ -90,7 +92,7 @@ impl Tool {
         (!rules.is_empty()).then(|| rules.join("; "))
     }
 
-    /// The schema of its result, in which an error fits too.
+    /// Returns the schema of the tool's result, which also allows an error.
     pub fn output_schema(&self) -> Value {
         let (required, properties) = (self.output)();
         let mut properties = match properties {
@@ -209,7 +211,8 @@ pub const TOOLS: [Tool; 8] = [
     },
 ];
 
-/// Removes from a schema all but names, types, choices and hints, and `request`, which MCP does not offer.
+/// Strips a schema down to names, types, choices and hints. Also removes `request`, which MCP does
+/// not offer.
 fn shorten(schema: &mut Value) {
     let Some(members) = schema.as_object_mut() else { return };
     members.retain(|name, value| match name.as_str() {
@@ -245,7 +248,8 @@ fn number(least: u64, most: u64, default: u64) -> Value {
     json!({ "type": "integer", "minimum": least, "maximum": most, "default": default })
 }
 
-/// A number that goes with some calls only: a default would be filled in where it is refused.
+/// Builds the schema of a number that only some calls accept. It has no default, which a host could
+/// add to calls that refuse it.
 fn number_with(least: u64, most: u64, what: &str) -> Value {
     json!({ "type": "integer", "minimum": least, "maximum": most, "$comment": what })
 }

@@ -1,4 +1,4 @@
-//! `messaging_search`: lines of channels.
+//! `messaging_search`: searches the chat messages in channels.
 //! Spec: §11 "search"
 
 use messaging_core::code::Code;

@@ -1,4 +1,4 @@
-//! `messaging_send`: mail, a task, or a line in a channel.
+//! `messaging_send`: sends mail, a task, or a chat message to a channel.
 //! Spec: §11 "send"
 
 use messaging_core::asked::Outcome;
@@ -151,7 +151,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let may_wait =
             matches!(result.stage, Stage::Accepted | Stage::Relayed) && !goes_on && until.is_none();
         let is_first = match agent {
-            // Nobody is asked for their own agents.
+            // Messages to the person's own agents never need approval.
             Some(agent) if may_wait && session.person().as_ref() != Some(&agent.person) => {
                 self.is_asked_first(&agent.person).await
             }
@@ -181,7 +181,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }))
     }
 
-    /// Whether a directory's relay puts off what was sent just now. Spec: §15.10
+    /// Returns why a directory's relay is delaying the message just sent, if it is. Spec: §15.10
     async fn waiting(&self, session: &Session, sent: &SendResult) -> Option<Waiting> {
         if sent.stage != Stage::Accepted || !session.person()?.is_hosted() {
             return None;
@@ -233,7 +233,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         shown
     }
 
-    /// The session's task of a role, if the id names one.
+    /// Looks up the task with this id in which the session has `role`.
     pub(crate) async fn task_of(
         &self,
         session: &Session,
@@ -248,13 +248,14 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         }
     }
 
-    /// The same for the same call of the same client, so that a repeated call sends once.
+    /// Derives an idempotency key from the client instance and the call, so that a repeated call
+    /// sends only once.
     pub(crate) fn derived_key(
         &self,
         call: &Value,
         arguments: &Value,
     ) -> Result<Printable<1, 128>, ToolError> {
-        // A client may count beyond the whole numbers of wire JSON.
+        // A client's call id may exceed the integer range of wire JSON.
         let id = if jcs::canonical(call).is_ok() { call.clone() } else { json!(call.to_string()) };
         let of = json!({ "instance": self.options().instance, "id": id, "args": arguments });
         let wrong = || {

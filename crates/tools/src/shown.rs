@@ -1,4 +1,4 @@
-//! Other people's words as a model may see them: fenced, or raw where their grammar makes them harmless.
+//! Renders peer text for a model: fenced, or raw if its grammar makes it harmless.
 //! Spec: §11 "Model-visible text", "Authors", §12
 
 use messaging_core::ids::{PersonId, SessionAddress};
@@ -10,12 +10,12 @@ use serde_json::{Map, Value, json};
 use crate::Tools;
 use crate::link::{AgentLink, Session};
 
-/// Whose words a text is.
+/// The author of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Author {
-    /// The other side's: fenced.
+    /// The peer. The text is fenced.
     Peer,
-    /// This session's, its person's or its daemon's: cleaned.
+    /// This session, its person or its daemon. The text is sanitized but not fenced.
     Ours,
 }
 
@@ -28,12 +28,13 @@ impl Author {
     }
 }
 
-/// Who a fence says wrote what is in it.
+/// Returns the `from` attribute for a fence around this peer's text.
 pub(crate) fn from_of(peer: &PeerRef) -> &str {
     peer.address.as_ref().map_or(peer.person.as_str(), SessionAddress::as_str)
 }
 
-/// How a request from this peer runs here: as the daemon decided. Where no decision is found, nobody vouched for it.
+/// Returns the consent class that the daemon recorded for a request. Without a record, another
+/// person's request is treated as guarded.
 pub(crate) fn consent_of(
     session: &Session,
     person: &PersonId,
@@ -49,7 +50,7 @@ pub(crate) fn lineage(item: &InboxItem) -> Option<Lineage<'_>> {
     Some(Lineage { relation: item.relation?.as_str(), key: item.steer_key.as_deref() })
 }
 
-/// Adds a member when there is one.
+/// Inserts a field if `value` is present.
 pub(crate) fn put(to: &mut Map<String, Value>, name: &str, value: Option<impl Into<Value>>) {
     if let Some(value) = value {
         to.insert(name.to_owned(), value.into());
@@ -57,7 +58,7 @@ pub(crate) fn put(to: &mut Map<String, Value>, name: &str, value: Option<impl In
 }
 
 impl<L: AgentLink, R: Random + Send> Tools<L, R> {
-    /// A text by its author: fenced, or cleaned when it is ours.
+    /// Fences a peer's text, or sanitizes our own.
     pub(crate) fn text(&self, text: &str, author: Author, from: &str, kind: FenceKind) -> String {
         match author {
             Author::Peer => self.fenced(text, from, kind),
@@ -69,7 +70,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         fence(text, from, kind, &mut *self.rng())
     }
 
-    /// An A2A id of a peer: raw in the safe alphabet, else fenced.
+    /// Renders a peer's A2A id: raw if it uses only safe characters, otherwise fenced.
     pub(crate) fn a2a_id(&self, id: &PeerText, from: &str) -> String {
         self.a2a_id_text(id.as_untrusted(), from)
     }
@@ -81,7 +82,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         if safe { text.to_owned() } else { self.fenced(text, from, FenceKind::Name) }
     }
 
-    /// `{address?, person, label, agent?}` of the other end.
+    /// Renders a peer as `{address?, person, label, agent?}`.
     pub(crate) fn peer(&self, peer: &PeerRef) -> Value {
         let mut shown = Map::new();
         put(&mut shown, "address", peer.address.as_ref().map(SessionAddress::as_str));
@@ -96,7 +97,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Value::Object(shown)
     }
 
-    /// Who asked whom, when there is more to it than one asker.
+    /// Renders the delegation chain, if it has more than one hop or a scope.
     pub(crate) fn chain(&self, chain: Option<&DelegationSummary>, from: &str) -> Option<String> {
         let chain = chain.filter(|chain| chain.depth > 1 || chain.scope.is_some())?;
         let addresses: Vec<&str> = chain.addresses.iter().map(SessionAddress::as_str).collect();

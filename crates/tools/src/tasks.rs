@@ -30,7 +30,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let peer = match asked.with.clone() {
             None => None,
             Some(with) => match self.place(with, session).await? {
-                Place::Agent(address) => Some(self.whole_address(&address).await?),
+                Place::Agent(address) => Some(self.qualified_address(&address).await?),
                 _ => return Err(ToolError::field("with", "an agent")),
             },
         };
@@ -62,14 +62,15 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
             shown.push((task.id, value));
         }
         if shown.len() < page.tasks.len() {
-            // The daemon's cursor stands behind its page: a page of what fits has one behind that.
+            // The daemon's cursor points past its whole page, so refetch only the tasks that fit to
+            // get the right cursor.
             params.limit = Count::clamped(u64::try_from(shown.len()).unwrap_or(1));
             page = self.ask::<TaskList>(&params).await?;
             shown.clear();
             for task in &page.tasks {
                 let class = match decided.get(&task.id) {
                     Some(class) => Some(*class),
-                    // It may have come since.
+                    // The task may have arrived since the first fetch.
                     None => self.decided(session, task.role, task.request_id).await?,
                 };
                 shown.push((task.id, self.listed(session, task, class)));
@@ -104,8 +105,8 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         Value::Object(shown)
     }
 
-    /// An address with its label, which the list of contacts knows.
-    async fn whole_address(&self, address: &Address) -> Result<SessionAddress, ToolError> {
+    /// Completes an address with its device label from the contact list.
+    async fn qualified_address(&self, address: &Address) -> Result<SessionAddress, ToolError> {
         if let Some(label) = &address.label {
             return Ok(SessionAddress::new(&address.person, &address.session, label));
         }
@@ -192,7 +193,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
         let mut shown = Map::new();
         shown.insert("taskId".into(), task.id.as_str().into());
         shown.insert("state".into(), state_word(task.status.state).into());
-        // A further piece of it needs the id that it was given.
+        // Return the generated id, which later chunks of the artifact need.
         let made = task.artifacts.last().filter(|_| is_unnamed);
         let id = made.and_then(|made| made.members().get("artifactId")).and_then(Value::as_str);
         put(&mut shown, "artifactId", id);

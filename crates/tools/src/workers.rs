@@ -22,7 +22,7 @@ use crate::fault::ToolError;
 use crate::link::{AgentLink, Session, SpawnRequest};
 use crate::output_budget::OutputBudget;
 
-/// The longest single call to the daemon, in ms. A link gives up on a call after 30 s.
+/// The longest wait in a single daemon call, in ms. A link times out a call after 30 s.
 const POLL_MS: u64 = 20_000;
 /// The shortest piece of an output that is worth showing, in bytes.
 const LEAST_OUTPUT: usize = 64;
@@ -230,7 +230,7 @@ impl<L: AgentLink, R: Random + Send> Tools<L, R> {
     }
 }
 
-/// Sets the next step of `not_found`, whose usual one is about mail.
+/// Overrides the next step for `not_found`, whose default is about mail.
 fn if_missing(error: ToolError, step: &'static str) -> ToolError {
     ToolError { step: (error.code == Code::NotFound).then_some(step).or(error.step), ..error }
 }

@@ -1,4 +1,4 @@
-//! `messaging_send` with `wait`: whatever comes first.
+//! Tests `messaging_send` with `wait`, which returns on the first outcome.
 //! Spec: §11
 
 use std::sync::atomic::AtomicUsize;
@@ -7,7 +7,8 @@ use super::*;
 
 const SENT: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
 
-/// A daemon on which a question stands as `at` says at the n-th look: its stage, its code, its task's state.
+/// Scripts a daemon for which `at` gives the question's stage, code and task state at the n-th
+/// poll.
 fn asked(
     task: bool,
     at: impl Fn(usize) -> (&'static str, Option<&'static str>, &'static str) + Send + Sync + 'static,
@@ -71,7 +72,7 @@ fn an_answer_ends_the_wait_and_is_shown_inside_its_fence() {
     assert_eq!((&answer["outcome"], &answer["stage"]), (&json!("reply"), &json!("replied")));
     assert_eq!(answer["answer"]["id"], ID);
     assert_eq!(tools.link().now(), 7 + 6_000, "three looks, two seconds apart");
-    // It is all there: nobody has to read it once more.
+    // The result includes the whole answer, so no separate read is needed.
     assert!(inside(&answer["answer"]["parts"][0]["text"]).starts_with("hi&lt;"), "{answer}");
     assert_eq!(answer["note"], "They answered: see answer.");
     assert_eq!(tools.calls("item.read").pop().unwrap()["id"], ID);
@@ -109,7 +110,8 @@ fn nobody_is_waited_for_who_is_away() {
     }
 }
 
-/// A list of contacts: when the one who was asked would see a message now, and what is said of this machine's own session.
+/// Returns a contact list with the given `expect` values for the recipient and for this device's
+/// own session.
 fn contacts(asked: &str, own: &str) -> Value {
     let entry = |person: &str, agent: &str, expect: &str| {
         json!({
@@ -133,7 +135,7 @@ fn who_is_away_is_seen_as_it_is_now_and_it_may_be_ones_own_machine() {
         ("offline", "offline", 0, "Your device is offline. The message will be sent"),
     ] {
         let tools = tools(move |method, _| match method {
-            // A repeated send says what was expected at first.
+            // A repeated send returns the original expectation.
             "msg.send" => Ok(json!({"results": [{
                 "to": "bob/api@desk", "envelopeId": SENT, "messageId": "m", "contextId": "c",
                 "stage": "accepted", "expect": "offline"
@@ -162,7 +164,7 @@ fn a_wait_is_never_longer_than_asked_and_says_how_to_go_on() {
     assert_eq!(tools.link().now(), 7 + 5_000);
     let key = answer["key"].as_str().unwrap().to_owned();
     assert!(answer["note"].as_str().unwrap().contains("this key"));
-    // With the key it is the same send.
+    // Repeating the call with the key counts as the same send.
     tools.ok("send", json!({"to": "bob/api", "text": "how far?", "wait": 5, "key": key}));
     let sends = tools.calls("msg.send");
     assert_eq!(sends[0]["idempotencyKey"], sends[1]["idempotencyKey"]);

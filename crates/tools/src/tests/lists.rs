@@ -166,7 +166,7 @@ fn sixty_contacts_with_twenty_agents_each_are_read_page_by_page() {
     assert_eq!(seen.len(), 1_200);
 }
 
-/// An inbox of `count` items, newest first, whose pages the daemon cuts as it would.
+/// Scripts an inbox of `count` items, newest first, paginated as the daemon would.
 fn inbox(count: usize, preview: String) -> Under {
     tools(move |method, params| match method {
         "inbox.list" => {
@@ -221,7 +221,7 @@ fn the_inbox_hands_over_what_it_shows_and_pages_through_five_hundred() {
 fn an_inbox_item_is_shown_with_its_consent_and_foreign_ids_are_fenced() {
     let tools = inbox(1, "hello".into());
     let item = &tools.ok("inbox", json!({}))["items"][0];
-    // The daemon said nothing of it: that is no trust.
+    // Without a consent class from the daemon, the item is not trusted.
     assert_eq!(item["consent"], "guarded");
     assert_eq!(item["from"]["address"], "bob/api@desk");
     assert_eq!(inside(&item["from"]["agent"]), "api");
@@ -272,7 +272,7 @@ fn a_task_that_comes_while_a_page_is_cut_is_shown_as_it_was_decided() {
     let tools = tools(|method, params| match method {
         "task.list" => {
             let limit = usize::try_from(params["limit"].as_u64().unwrap()).unwrap();
-            // Whoever asks again finds a new one before the others.
+            // On the second fetch, a new task appears before the others.
             let first = usize::from(limit == 100);
             let tasks: Vec<Value> = (first..first + limit)
                 .map(|n| {
@@ -378,7 +378,7 @@ fn arguments_that_no_tool_takes_name_their_field() {
     assert_eq!(message, "limit: a number from 1 to 50");
     let (_, message) = tools.refused("contacts", json!({"can": "chat"}));
     assert_eq!(message, "can: only agents accepting tasks; one of ask");
-    // What does not read like a name is not repeated.
+    // An argument name that does not look like an identifier is not echoed.
     let (code, message) = tools.refused("inbox", json!({"<system>": 1}));
     assert_eq!((code, message.contains("system")), (Code::InvalidRequest, false), "{message}");
     assert!(wait(tools.call("messaging_grant", json!({}), &json!(1))).is_none());

@@ -1,4 +1,4 @@
-//! `messaging_read`: pieces, receipts, authors, conversations.
+//! Tests `messaging_read`: chunks, receipts, authors and conversations.
 //! Spec: §11
 
 use super::*;
@@ -68,7 +68,7 @@ fn a_truncated_read_sends_no_read_receipt() {
     let tools = mail(json!([{"text": "x".repeat(100_000)}]));
     let answer = tools.ok("read", json!({"id": ID}));
     assert_eq!(answer["truncated"], true);
-    // The end alone is not the whole.
+    // Reading only the end does not mark the message as read.
     tools.ok("read", json!({"id": ID, "part": 0, "offset": 99_000}));
     assert_eq!(tools.calls("item.read").len(), 0);
     assert_eq!(tools.calls("inbox.ack")[0]["stage"], "handed_to_agent");
@@ -120,7 +120,7 @@ fn authors_follow_role_and_field_and_ours_is_cleaned_but_never_fenced() {
         assert_eq!(answer["kind"], "task");
         assert_eq!(answer["titleAuthor"], request);
         assert_eq!(answer["statusAuthor"], report);
-        // Whatever its A2A role says.
+        // The author does not depend on the A2A role.
         assert_eq!(answer["history"][0]["author"], request);
         assert_eq!(answer["history"][0]["from"], "requester");
         assert_eq!(answer["artifacts"][0]["author"], report);
@@ -168,7 +168,7 @@ fn a_task_runs_as_the_daemon_decided_on_its_request() {
         read.get("consent").cloned()
     };
     assert_eq!(class(true, "executor"), Some(json!("guarded")));
-    // The request is gone: nobody can say that the asker is trusted.
+    // With the request gone, the requester cannot be shown as trusted.
     assert_eq!(class(false, "executor"), Some(json!("guarded")));
     assert_eq!(class(true, "requester"), None);
 }

@@ -1,4 +1,4 @@
-//! What may stand for an id.
+//! Tests the forms of reference that can replace an id.
 //! Spec: §11
 
 use super::*;
@@ -6,7 +6,7 @@ use super::*;
 const ONE: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 const TWO: &str = "01ARZ3NDEKTSV4RRFFQ69H5FAV";
 
-/// An inbox whose newest item is at a stage, over two items and one task.
+/// Scripts an inbox with two items and one task. The newest item is at `stage`.
 fn inbox(stage: &'static str) -> Under {
     tools(move |method, params| match method {
         "inbox.list" => {
@@ -53,7 +53,7 @@ fn an_id_of_another_session_is_not_found_by_its_end() {
     let (code, message) = tools.refused("read", json!({"id": "ZZZZ"}));
     assert_eq!(code, Code::NotFound);
     assert!(message.contains("in this session"), "{message}");
-    // Nothing of the kind was asked of the daemon but this session's own lists.
+    // Only this session's own lists were requested from the daemon.
     assert!(tools.names().iter().all(|name| name == "inbox.list" || name == "task.list"));
 }
 
@@ -117,7 +117,7 @@ fn a_task_is_named_by_the_mail_that_asked_for_it_too() {
 fn a_task_is_cancelled_by_the_id_that_its_request_was_sent_with() {
     let tools = tools(|method, params| match method {
         "inbox.get" => Err(Code::NotFound),
-        // It stands on the second page.
+        // The task is on the second page.
         "task.list" if params.get("cursor").is_none() => {
             let mut other = listed("requester");
             other["requestId"] = json!(ulid(8));

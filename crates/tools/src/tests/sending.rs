@@ -142,7 +142,7 @@ fn what_was_answered_or_ended_was_read() {
         _ => Ok(page(vec![], 0, false)),
     });
     let done = json!({"taskId": ID, "state": "completed", "artifact": {"text": "t"}});
-    // The id of what was made without one is what a further piece needs.
+    // The result includes the generated artifact id, which later chunks need.
     assert_eq!(tools.ok("task_update", done)["artifactId"], "made");
     assert_eq!(tools.calls("inbox.ack")[0]["ids"], json!([ulid(7)]));
 }
@@ -224,7 +224,7 @@ fn reply_to_is_a_message_a_thread_or_a_task_that_was_asked_for() {
     assert_eq!((&sent[0]["taskId"], &sent[0]["replyTo"]), (&json!(ID), &Value::Null));
     assert_eq!((&sent[1]["taskId"], &sent[1]["replyTo"]), (&Value::Null, &json!(ulid(4))));
     assert_eq!(sent[2]["replyTo"], ID);
-    // Input goes to its executor only.
+    // A follow-up can only go to the task's executor.
     for (to, ask) in [
         ("carol/api", false),
         ("bob/other", false),
@@ -305,7 +305,7 @@ fn an_id_may_be_typed_by_its_end() {
         tools.refused("send", json!({"to": "bob/api", "text": "x", "replyTo": "9999"})).0,
         Code::NotFound
     );
-    // What was sent from here is known by its end too.
+    // A sent item can also be referenced by its id suffix.
     tools.ok("send", json!({"to": "bob/api", "text": "x", "replyTo": "5fav"}));
 }
 

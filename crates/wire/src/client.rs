@@ -15,34 +15,34 @@ use crate::text::{self, Frame};
 /// A frame that a client sends.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientFrame {
-    /// Authenticates the connection of a team's machine. One with members of the hosted form too (`realm`, `person`, `device`) is
-    /// malformed.
+    /// Authenticates the connection of a team's device. A frame that also has members of the hosted
+    /// form (`realm`, `person`, `device`) is malformed.
     Hello(RosterHello),
     /// Authenticates the connection of a hosted person's device.
     HostedHello(HostedHello),
-    /// Asks something of a key directory.
+    /// A request to a key directory.
     Directory(Box<DirRequest>),
     /// Asks for a team's entries with the proof of an open invite.
     Join(Join),
-    /// Hands in a signed entry.
+    /// Submits a signed entry.
     RosterAppend(RosterAppend),
-    /// Gives back a signed entry, of whomever, that the relay lacks. A relay of an older release ignores it.
+    /// Resubmits an entry, by any signer, that the relay lacks. Older relay versions ignore it.
     RosterReturn(RosterAppend),
     /// Asks for the entries after a seq.
     RosterSync(RosterSync),
-    /// Hands in an envelope: an object, otherwise unread.
+    /// Submits an envelope, checked only to be an object.
     Send(Value),
-    /// Hands in a presence envelope: an object, otherwise unread.
+    /// Submits a presence envelope, checked only to be an object.
     Presence(Value),
-    /// Says that a delivery is stored or dropped.
+    /// Acknowledges that a delivery was stored or dropped.
     RecvAck(RecvAck),
     /// Asks for a `pong`.
     Ping(Ping),
-    /// A frame of a later release: ignored, and charged.
+    /// A frame from a later version. It is ignored, but counts against the rate limit.
     Unknown,
 }
 
-/// The request of a machine that holds an invite.
+/// The request of a device that has an invite.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Join {
@@ -52,7 +52,7 @@ pub struct Join {
     pub team: Hash,
     /// The invite.
     pub invite_id: Ulid,
-    /// By the invite's key, over this connection's challenge.
+    /// A signature by the invite's key over this connection's challenge.
     pub proof: Sig,
     /// The seq after which entries are wanted; absent for all.
     pub after: Option<u64>,
@@ -63,7 +63,7 @@ pub struct Join {
 pub struct RosterAppend {
     /// Echoed by the reply.
     pub req: Req,
-    /// The entry: an object, otherwise unread.
+    /// The entry, checked only to be an object.
     pub entry: Value,
 }
 
@@ -76,16 +76,17 @@ pub struct RosterSync {
     pub after: Option<u64>,
 }
 
-/// The end of a delivery.
+/// The acknowledgement of a delivery.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct RecvAck {
     /// The envelope.
     pub id: Ulid,
-    /// The machine that sent it; ids are unique per sender only. Clients of this stack always write it.
+    /// The device that sent the envelope, since IDs are unique only per sender. This
+    /// implementation's clients always set it.
     pub from: Option<MachineId>,
 }
 
-/// A sign of life.
+/// A keepalive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 pub struct Ping {
     /// Echoed by the `pong`.
@@ -162,7 +163,8 @@ impl ClientFrame {
 
     /// The id that a `nack` of this frame carries; without one the refusal is an `error`.
     ///
-    /// A `recv.ack` has none: its id is of another machine's envelope, and a nack would be taken for one of the client's own.
+    /// A `recv.ack` has none: its ID names another device's envelope, and the client would mistake
+    /// the nack for one about its own.
     #[must_use]
     pub fn nack_id(&self) -> Option<Req> {
         match self {
@@ -228,7 +230,8 @@ impl ClientFrame {
     }
 }
 
-/// An ack as [`text::recv_ack`] writes it, recognised instead of parsed: a relay reads one for each delivery.
+/// The fast path for an ack exactly as [`text::recv_ack`] writes it. It skips JSON parsing, because
+/// a relay reads one ack per delivery.
 fn usual_ack(text: &[u8]) -> Option<RecvAck> {
     const ID: usize = 26;
     let rest = text.strip_prefix(br#"{"t":"recv.ack","id":""#)?;

@@ -1,7 +1,8 @@
 //! The frames of a key directory: requests, replies and pushes.
 //! Spec: §7 "Directory frames", "Wake tickets", §15.10
 //!
-//! Entries, statements and views stay raw here: who judges them reads them with the types of `core::directory`.
+//! Entries, statements and views stay raw here. The code that verifies them parses them with the
+//! types of `core::directory`.
 
 mod reply;
 mod request;

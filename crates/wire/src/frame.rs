@@ -1,4 +1,4 @@
-//! What both directions share: from a text to a named object, and what can be wrong with it.
+//! Code shared by both directions: parsing a text into a named object, and the errors from that.
 //! Spec: §7, §2
 
 use std::fmt;
@@ -9,12 +9,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Deserializer};
 use serde_json::{Map, Value};
 
-/// A text that is no frame of its direction. It holds nothing of the text but an id to answer with.
+/// The error for a text that is not a valid frame in its direction. It keeps nothing of the text
+/// except an ID to answer with.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FrameError {
     /// Not wire JSON, over the limit, or not an object with a string `t`.
     NoFrame,
-    /// A known `t`, and members of another shape.
+    /// A known `t` with malformed members.
     Shape {
         /// The frame's name.
         t: &'static str,
@@ -52,12 +53,12 @@ impl Named {
         }
     }
 
-    /// The members as a type.
+    /// Decodes the members into a type.
     pub(crate) fn decode<T: DeserializeOwned>(&self) -> Result<T, Misshape> {
         json::decode(&self.object)
     }
 
-    /// Takes the object at `member` out of the frame; what is left does not hold it.
+    /// Removes and returns the object at `member`.
     pub(crate) fn take_object(&mut self, member: &'static str) -> Result<Value, Misshape> {
         let taken = self.object.as_object_mut().and_then(|members| members.remove(member));
         match taken {
@@ -71,18 +72,19 @@ impl Named {
         self.object.get(member).is_some()
     }
 
-    /// The member `req`, when it can stand in a nack.
+    /// Returns the member `req`, if it is valid as a nack's ID.
     pub(crate) fn req(&self) -> Option<Req> {
         self.object.as_object().and_then(|members| id_of(members, "req"))
     }
 }
 
-/// The member `name` of an object, when it can stand in a nack: an envelope's id has that grammar too.
+/// Returns an object's member `name`, if it is valid as a nack's ID. Envelope IDs have the same
+/// grammar.
 pub(crate) fn id_of(members: &Map<String, Value>, name: &str) -> Option<Req> {
     members.get(name).and_then(Value::as_str).and_then(|id| Req::parse(id).ok())
 }
 
-/// A misshape at one of our own names.
+/// Creates a shape error for a member name defined by this crate.
 pub(crate) fn misshape(path: &str) -> Misshape {
     Misshape { path: path.to_owned() }
 }

@@ -1,11 +1,12 @@
 //! Relay frames as types: what a client and a relay say to each other, one JSON object per WebSocket text message.
 //! Spec: §7
 //!
-//! This crate knows shapes, not rules: who may say what, and when, is the engines' business. Envelopes and entries stay raw
-//! values here, because signatures cover members that we do not know.
+//! This crate checks shapes only. The engines decide who may send what, and when. Envelopes and
+//! entries stay raw values here, because signatures also cover unknown members.
 //!
 //! - [`ClientFrame`] from a client to a relay, [`RelayFrame`] from a relay to a client; both read and print.
-//! - [`text`] prints the frames whose envelope or entries are at hand as canonical text, without parsing it again.
+//! - [`text`] prints frames whose envelope or entries are already canonical text, without parsing
+//!   them again.
 //! - [`CloseCode`] says why a connection ends.
 //! - [`directory`] holds the frames of a key directory.
 #![forbid(unsafe_code)]

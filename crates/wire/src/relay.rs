@@ -19,12 +19,12 @@ use crate::text;
 /// A frame that a relay sends.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RelayFrame {
-    /// The first frame of every connection. A client refuses one whose `relay` is not, character for character, the origin it
-    /// dialled.
+    /// The first frame of every connection. A client refuses it unless `relay` is exactly the
+    /// origin that it connected to.
     Challenge(Challenge),
     /// The `hello` was accepted.
     Welcome(Welcome),
-    /// What a key directory says, its `welcome` included.
+    /// A key directory's reply or push, including its `welcome`.
     Directory(Box<DirReply>),
     /// Entries of the chain: a page asked for, or one new entry.
     Roster(RosterPage),
@@ -36,9 +36,9 @@ pub enum RelayFrame {
     Nack(Nack),
     /// A frame without an id was refused, or the connection is about to be closed.
     Error(ErrorFrame),
-    /// An envelope for this machine.
+    /// An envelope for this device.
     Deliver(Deliver),
-    /// Another member came or went.
+    /// Another member connected or disconnected.
     Peer(Peer),
     /// The answer to a `ping`, with its id.
     Pong(Option<Str<0, 64>>),
@@ -46,10 +46,10 @@ pub enum RelayFrame {
     Unknown,
 }
 
-/// The state of a team as its relay holds it.
+/// A team's state on its relay.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Welcome {
-    /// The newest entry. The client brings its chain up to it before it judges deliveries.
+    /// The newest entry. The client syncs its chain to it before verifying deliveries.
     pub head: RosterHead,
     /// The other members that are connected.
     pub online: Vec<MachineId>,
@@ -71,7 +71,7 @@ pub struct RosterPage {
 pub struct RosterOk {
     /// The request.
     pub req: Req,
-    /// The head that the entry made.
+    /// The chain's head after the entry.
     pub head: RosterHead,
 }
 
@@ -81,11 +81,11 @@ pub struct RosterOk {
 pub struct Nack {
     /// The envelope's id, or the request's `req`.
     pub id: Req,
-    /// Why.
+    /// The error code.
     pub code: Code,
-    /// The relay's words. They are another party's text: never logged.
+    /// The relay's explanation. It is untrusted text, and is never logged.
     pub message: Option<Str<0, 200>>,
-    /// When to ask again, ms, at least 1.
+    /// The delay before retrying, in ms, at least 1.
     #[serde(default, deserialize_with = "at_least_1")]
     pub retry_after_ms: Option<u64>,
 }
@@ -94,23 +94,23 @@ pub struct Nack {
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ErrorFrame {
-    /// Why.
+    /// The error code.
     pub code: Code,
-    /// The relay's words. They are another party's text: never logged.
+    /// The relay's explanation. It is untrusted text, and is never logged.
     pub message: Option<Str<0, 200>>,
-    /// When to ask again, ms, at least 1.
+    /// The delay before retrying, in ms, at least 1.
     #[serde(default, deserialize_with = "at_least_1")]
     pub retry_after_ms: Option<u64>,
 }
 
-/// An envelope, unread: one of a later release is still acked.
+/// An unparsed envelope, so that one from a later version can still be acked.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Deliver {
     /// The envelope, raw. It is an object.
     pub env: Value,
 }
 
-/// All that is read of an envelope before it is judged.
+/// The fields of an envelope that are read before it is verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliverHead {
     /// The envelope's version.
@@ -119,21 +119,21 @@ pub struct DeliverHead {
     pub id: Ulid,
     /// The envelope's type, known or not.
     pub kind: String,
-    /// The sender's machine, for the `recv.ack`.
+    /// The sender's device, for the `recv.ack`.
     pub from: Option<MachineId>,
 }
 
-/// A member that came or went.
+/// A member that connected or disconnected.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Peer {
-    /// The member's machine.
+    /// The member's device.
     pub machine: MachineId,
     /// Whether it is connected now.
     pub online: bool,
 }
 
 impl RelayFrame {
-    /// The names of the frames that a relay may send, for counting.
+    /// The names of the frames that a relay may send, for metrics.
     pub const NAMES: [&'static str; 10] = [
         "challenge",
         "welcome",
@@ -149,7 +149,8 @@ impl RelayFrame {
 
     /// Reads one text of at most `max_bytes`.
     ///
-    /// Errors: [`FrameError`]; a client ignores a frame with a wrong shape and drops a connection that sends no frames.
+    /// Errors: [`FrameError`]. A client ignores a malformed frame, and drops a connection that
+    /// sends text that is not a frame.
     pub fn parse(text: &[u8], max_bytes: usize) -> Result<Self, FrameError> {
         let mut frame = Named::read(text, max_bytes)?;
         if let Some(t) = DirReply::name(&frame) {

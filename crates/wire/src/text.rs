@@ -12,25 +12,26 @@ use serde_json::Value;
 
 use crate::PROTO;
 
-/// `deliver`, of an envelope's canonical text.
+/// `deliver`, from an envelope's canonical text.
 #[must_use]
 pub fn deliver(env: &str) -> String {
     Frame::sized("deliver", env.len()).raw("env", env).end()
 }
 
-/// `send`, of an envelope's text.
+/// `send`, from an envelope's text.
 #[must_use]
 pub fn send(env: &str) -> String {
     Frame::sized("send", env.len()).raw("env", env).end()
 }
 
-/// `presence`, of an envelope's text.
+/// `presence`, from an envelope's text.
 #[must_use]
 pub fn presence(env: &str) -> String {
     Frame::sized("presence", env.len()).raw("env", env).end()
 }
 
-/// `roster`, of entries' canonical texts: the page that answers `req`, or a broadcast without one.
+/// `roster`, from entries' canonical texts: the page that answers `req`, or a broadcast if there is
+/// no `req`.
 #[must_use]
 pub fn roster<'a>(
     req: Option<&Req>,
@@ -49,7 +50,7 @@ pub fn roster<'a>(
     if more { frame.raw("more", "true").end() } else { frame.end() }
 }
 
-/// `roster.return`, of an entry's canonical text.
+/// `roster.return`, from an entry's canonical text.
 #[must_use]
 pub fn roster_return(req: &Req, entry: &str) -> String {
     Frame::sized("roster.return", entry.len()).id("req", req).raw("entry", entry).end()
@@ -77,7 +78,7 @@ pub fn welcome<'a>(head: &RosterHead, online: impl IntoIterator<Item = &'a Machi
     Frame::sized("welcome", list.len()).head(head).raw("online", &list).end()
 }
 
-/// `roster.ok`: the head that the appended entry made.
+/// `roster.ok`: the chain's head after the appended entry.
 #[must_use]
 pub fn roster_ok(req: &Req, head: &RosterHead) -> String {
     Frame::new("roster.ok").id("req", req).head(head).end()
@@ -89,7 +90,7 @@ pub fn ack(id: &Ulid) -> String {
     Frame::new("ack").id("id", id).id("stage", "relayed").end()
 }
 
-/// `nack` of the frame that named itself `id`. `message` names a field or rule, in our own words.
+/// `nack` of the frame with this `id`. `message` names a field or rule, and is never a peer's text.
 #[must_use]
 pub fn nack(id: &str, code: Code, message: &str, retry_after_ms: Option<u64>) -> String {
     Frame::new("nack").text("id", id).refusal(code, message, retry_after_ms).end()
@@ -101,7 +102,7 @@ pub fn error(code: Code, message: &str, retry_after_ms: Option<u64>) -> String {
     Frame::new("error").refusal(code, message, retry_after_ms).end()
 }
 
-/// `peer`: another member came or went.
+/// `peer`: another member connected or disconnected.
 #[must_use]
 pub fn peer(machine: &MachineId, online: bool) -> String {
     let online = if online { "true" } else { "false" };
@@ -117,7 +118,7 @@ pub fn pong(id: Option<&str>) -> String {
     }
 }
 
-/// `recv.ack`: at most 128 bytes, so that its delivery has paid for it.
+/// `recv.ack`: at most 128 bytes, so that it qualifies as its delivery's free ack.
 #[must_use]
 pub fn recv_ack(id: &Ulid, from: Option<&MachineId>) -> String {
     Frame::new("recv.ack").id("id", id).some_id("from", from).end()
@@ -131,7 +132,7 @@ impl Frame {
         Self::sized(t, 128)
     }
 
-    /// With room for a member of `bytes`.
+    /// Starts a frame with capacity for a member of `bytes`.
     pub(crate) fn sized(t: &'static str, bytes: usize) -> Self {
         let mut text = String::with_capacity(bytes.saturating_add(64));
         text.push_str(r#"{"t":""#);
@@ -140,7 +141,7 @@ impl Frame {
         Self(text)
     }
 
-    /// A member whose text needs no escapes: an id, a name with a grammar, a word of ours.
+    /// Adds a string member that needs no escaping: an ID, a validated name, or a fixed word.
     pub(crate) fn id(mut self, name: &str, id: impl AsRef<str>) -> Self {
         self.name(name);
         self.0.push('"');
@@ -156,7 +157,7 @@ impl Frame {
         }
     }
 
-    /// A member of any text.
+    /// Adds a string member, escaping it.
     pub(crate) fn text(self, name: &str, text: &str) -> Self {
         self.raw(name, &json::print(&Value::from(text)))
     }
@@ -168,7 +169,7 @@ impl Frame {
         self
     }
 
-    /// A member that is JSON text already.
+    /// Adds a member that is already JSON text.
     pub(crate) fn raw(mut self, name: &str, json: &str) -> Self {
         self.name(name);
         self.0.push_str(json);
@@ -179,7 +180,7 @@ impl Frame {
         self.raw(name, &json::print(value))
     }
 
-    /// A value of ours.
+    /// Adds a member by serializing `value`.
     pub(crate) fn json(self, name: &str, value: &(impl Serialize + ?Sized)) -> Self {
         self.raw(name, &crate::directory::text::json(value))
     }

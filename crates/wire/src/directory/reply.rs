@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 use super::text::json as print;
 use crate::frame::{Named, misshape};
 
-/// What a directory says.
+/// A reply or push from a directory.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DirReply {
-    /// `welcome`: the `hello` of a hosted device was accepted. The latest tree head.
+    /// `welcome`: the `hello` of a hosted device was accepted. Carries the latest tree head.
     Welcome(TreeHead),
     /// `dir.sthIs`.
     SthIs(Box<SthIs>),
@@ -27,7 +27,7 @@ pub enum DirReply {
     Resolved {
         /// The request.
         req: Req,
-        /// Whom it found.
+        /// The persons found.
         persons: Vec<Found>,
     },
     /// `dir.ok`.
@@ -43,7 +43,7 @@ pub enum DirReply {
     },
 }
 
-/// A tree head and what was to be proven of it.
+/// A tree head and the requested proofs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SthIs {
     /// The request.
@@ -52,16 +52,16 @@ pub struct SthIs {
     pub sth: TreeHead,
     /// Its last leaf.
     pub head: EpochProof,
-    /// From the size that was asked.
+    /// The consistency proof from the requested size.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub consistency: Option<Path>,
-    /// The leaf that was asked.
+    /// The requested epoch's leaf and proof.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub epoch: Option<EpochProof>,
     /// The latest rotation of the epoch key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotation: Option<KeyRotation>,
-    /// All of them, oldest first, when there was more than one.
+    /// All rotations, oldest first, if there was more than one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotations: Option<List<KeyRotation, 2, 64>>,
 }
@@ -78,7 +78,7 @@ impl SthIs {
     }
 }
 
-/// Persons at a tree head. Fewer than were asked: ask again for the rest.
+/// Persons at a tree head. If there are fewer than requested, request the rest again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PersonsAt {
     /// The request.
@@ -91,7 +91,7 @@ pub struct PersonsAt {
     pub persons: List<Value, 0, DIR_LOOKUP_PERSONS>,
 }
 
-/// Somebody who was found.
+/// A person found by a lookup or search.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Found {
     /// The person.
@@ -110,13 +110,13 @@ pub struct Found {
 }
 
 impl std::fmt::Debug for Found {
-    // A person's name and address.
+    // Do not print the person's name and address.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Found({})", self.person)
     }
 }
 
-/// What was asked is done.
+/// The confirmation of a successful request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Done {
     /// The request.
@@ -141,7 +141,7 @@ pub struct ChangedPersons {
     pub sth: TreeHead,
 }
 
-/// The names of the replies and pushes, for counting.
+/// The names of the replies and pushes, for metrics.
 pub const NAMES: [&str; 7] = [
     "dir.sthIs",
     "dir.persons",
@@ -153,7 +153,8 @@ pub const NAMES: [&str; 7] = [
 ];
 
 impl DirReply {
-    /// The name of a frame, if it is one of these. A `welcome` with a tree head is one, too.
+    /// Returns the frame's name if it is a directory reply or push. That includes a `welcome` with
+    /// a tree head.
     pub(crate) fn name(frame: &Named) -> Option<&'static str> {
         if frame.t == "welcome" && frame.has("sth") {
             return Some("welcome");
@@ -188,7 +189,7 @@ impl DirReply {
         }
     }
 
-    /// Reads a frame that has one of the names.
+    /// Parses a frame whose name is a directory reply or push.
     pub(crate) fn read(frame: &mut Named) -> Result<Self, Misshape> {
         #[derive(Deserialize)]
         struct Sth {

@@ -20,40 +20,40 @@ use crate::frame::{Named, misshape};
 pub struct DirRequest {
     /// Echoed by the reply.
     pub req: Req,
-    /// What is asked.
+    /// The request's content.
     pub ask: DirAsk,
 }
 
-/// What can be asked of a directory.
+/// The requests that a directory supports.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DirAsk {
-    /// `dir.bind`: the first binding of this device, before `hello`. An object, otherwise unread.
+    /// `dir.bind`: the first binding of this device, before `hello`. Checked only to be an object.
     Bind(Value),
-    /// `dir.append`: another entry for one's own log. An object, otherwise unread.
+    /// `dir.append`: another entry for this person's log. Checked only to be an object.
     Append(Value),
-    /// `dir.keys`: this device's next keys statement. An object, otherwise unread.
+    /// `dir.keys`: this device's next keys statement. Checked only to be an object.
     Keys(Value),
     /// `dir.sth`: a tree head.
     Sth(SthAsk),
     /// `dir.lookup`: persons with their logs.
     Lookup(Lookup),
-    /// `dir.heads`: what the map holds of persons.
+    /// `dir.heads`: the values that the map commits for persons.
     Heads(HeadsAsk),
-    /// `dir.device`: whose device this is, before `hello`.
+    /// `dir.device`: the owner of a device, before `hello`.
     Device(MachineId),
-    /// `dir.resolve`: persons of a name or an address.
+    /// `dir.resolve`: persons with a given name or address.
     Resolve(Resolve),
-    /// `dir.search`: persons of one's organisation.
+    /// `dir.search`: persons in the requester's organisation.
     Search(Search),
-    /// `dir.watch`: whose changes are to be told. Replaces the list before.
+    /// `dir.watch`: the persons to watch for changes. Replaces the previous list.
     Watch(BTreeSet<HostedPerson>),
-    /// `presence.watch`: whose presence is to be told. Replaces the list before.
+    /// `presence.watch`: the persons to watch for presence. Replaces the previous list.
     WatchPresence(BTreeSet<HostedPerson>),
-    /// `dir.erase`: forget the person of this device.
+    /// `dir.erase`: erase this device's person.
     Erase {
-        /// The removal of each device. Objects, otherwise unread.
+        /// The removal entry of each device. Checked only to be objects.
         entries: Vec<Value>,
-        /// The account service's word that it is the person who asks.
+        /// An account service token proving that the person made the request.
         token: String,
     },
     /// `dir.discoverable`: whether persons outside the organisation find this one by their address.
@@ -64,7 +64,7 @@ pub enum DirAsk {
     Disarm,
 }
 
-/// Which tree head, and what is to be proven of it.
+/// A request for a tree head and proofs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SthAsk {
     /// The size; absent for the latest.
@@ -81,12 +81,12 @@ pub struct SthAsk {
 /// Persons whose logs are wanted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lookup {
-    /// The persons, nobody twice.
+    /// The persons, without duplicates.
     pub persons: List<Asked, 1, DIR_LOOKUP_PERSONS>,
     /// At the tree head of this size; absent for the latest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
-    /// Before `hello`: who asks.
+    /// Proof of the requesting device, needed before `hello`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proof: Option<DirReadProof>,
 }
@@ -105,28 +105,28 @@ pub struct Asked {
 /// Persons whose heads are wanted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HeadsAsk {
-    /// The persons, nobody twice.
+    /// The persons, without duplicates.
     pub persons: List<HostedPerson, 1, DIR_LOOKUP_PERSONS>,
     /// At the tree head of this size; absent for the latest.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
 }
 
-/// How somebody is looked for.
+/// How to look up a person.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resolve {
-    /// By their handle, within one's organisation.
+    /// By their handle, within the requester's organisation.
     Handle(RosterPerson),
     /// By their address, in lower case.
     Email(Email),
 }
 
-/// A search within one's organisation.
+/// A search within the requester's organisation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Search {
     /// The start of a name, a handle or an address.
     pub query: Str<1, 64>,
-    /// The most results.
+    /// The maximum number of results.
     pub limit: u64,
 }
 
@@ -137,7 +137,7 @@ pub struct Arm {
     pub url: Str<1, 2_048>,
     /// The ticket.
     pub ticket: Str<1, 4_096>,
-    /// The sessions whose own person's mail may wake the host.
+    /// The sessions for which mail from this device's own person may wake the host.
     pub agents: List<SessionName, 0, 64>,
     /// The requests whose updates may wake it.
     pub awaiting: List<Ulid, 0, 500>,
@@ -149,7 +149,7 @@ impl std::fmt::Debug for Arm {
     }
 }
 
-/// The names of the requests, for counting.
+/// The names of the requests, for metrics.
 pub const NAMES: [&str; 15] = [
     "dir.bind",
     "dir.append",
@@ -169,12 +169,12 @@ pub const NAMES: [&str; 15] = [
 ];
 
 impl DirRequest {
-    /// The name of a frame, if it is one of these.
+    /// Returns the frame's name if it is a directory request.
     pub(crate) fn name(t: &str) -> Option<&'static str> {
         NAMES.into_iter().find(|name| *name == t)
     }
 
-    /// Reads a frame that has one of the names.
+    /// Parses a frame whose name is a directory request.
     pub(crate) fn read(frame: &mut Named) -> Result<Self, Misshape> {
         #[derive(Deserialize)]
         struct Id {

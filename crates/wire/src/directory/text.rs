@@ -1,5 +1,5 @@
-//! Replies and pushes as text, in one pass: a tree head and its last leaf are written once an epoch, entries and views as they are
-//! stored.
+//! Serializes replies and pushes in one pass. A tree head and its last leaf are serialized once per
+//! epoch, and entries and views are copied as stored.
 //! Spec: §15.10
 
 use messaging_core::directory::{EpochProof, KeyRotation, Path};
@@ -18,12 +18,12 @@ pub struct At<'a> {
     pub head: &'a str,
 }
 
-/// What `dir.sthIs` proves beside the head.
+/// The proofs that `dir.sthIs` carries with the head.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Proofs<'a> {
-    /// From the size that was asked.
+    /// The consistency proof from the requested size.
     pub consistency: Option<&'a Path>,
-    /// Of the epoch that was asked.
+    /// The requested epoch's leaf and proof.
     pub epoch: Option<&'a EpochProof>,
     /// The rotations applied at the head, oldest first.
     pub rotations: &'a [KeyRotation],
@@ -54,13 +54,13 @@ pub fn sth_is(req: &Req, at: At<'_>, proofs: &Proofs<'_>) -> String {
     frame.end()
 }
 
-/// `dir.persons`, of views as JSON.
+/// `dir.persons`, from serialized views.
 #[must_use]
 pub fn persons(req: &Req, at: At<'_>, views: &[String]) -> String {
     listed("dir.persons", req, at, views)
 }
 
-/// `dir.headsAre`, of heads as JSON.
+/// `dir.headsAre`, from serialized heads.
 #[must_use]
 pub fn heads_are(req: &Req, at: At<'_>, heads: &[String]) -> String {
     listed("dir.headsAre", req, at, heads)
@@ -72,7 +72,7 @@ pub fn resolved(req: &Req, persons: &[Found]) -> String {
     Frame::new("dir.resolved").id("req", req).json("persons", persons).end()
 }
 
-/// `dir.ok`. After a change it carries the tree head that does not hold it yet.
+/// `dir.ok`. After a change it carries the current tree head, which does not commit the change yet.
 #[must_use]
 pub fn ok(req: &Req, person: Option<&HostedPerson>, seq: Option<u64>, sth: Option<&str>) -> String {
     let mut frame = Frame::new("dir.ok").id("req", req).some_id("person", person);
@@ -108,7 +108,7 @@ fn listed(t: &'static str, req: &Req, at: At<'_>, items: &[String]) -> String {
     proven(t, req, at, list.len()).raw("persons", &list).end()
 }
 
-/// The JSON of a value of ours.
+/// Serializes one of this project's types to JSON.
 #[must_use]
 pub fn json(value: &(impl Serialize + ?Sized)) -> String {
     // Our types have string keys and finite numbers only: they always print.
